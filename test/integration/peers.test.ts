@@ -132,26 +132,28 @@ describe('a connection to the peer port', () => {
   };
 
   it('is rejected if it sends garbage', () =>
-    expectRejected('garbage', /refused a peer connection: it did not send a handshake/, (it) =>
+    expectRejected('garbage', /a peer connection was rejected: it did not send a handshake/, (it) =>
       it.send(framed(randomBytes(64))),
     ));
 
   it('is rejected if it sends HTTP, which looks like an oversized frame', () =>
-    expectRejected('oversized', /refused a peer connection: it sent a frame of \d+ bytes; the limit is 4096/, (it) =>
-      it.send(Buffer.from('GET / HTTP/1.1\r\nHost: a\r\n\r\n')),
+    expectRejected(
+      'oversized',
+      /a peer connection was rejected: it sent a frame of \d+ bytes; the limit is 4096/,
+      (it) => it.send(Buffer.from('GET / HTTP/1.1\r\nHost: a\r\n\r\n')),
     ));
 
   it('is rejected with its own reason if it uses an old protocol version', () =>
     expectRejected(
       'version',
-      new RegExp(`refused a peer connection: it uses protocol version ${PROTOCOL_VERSION_MIN - 1}, this node `),
+      new RegExp(`a peer connection was rejected: it uses protocol version ${PROTOCOL_VERSION_MIN - 1}, this node `),
       notProved({ version: PROTOCOL_VERSION_MIN - 1 }),
     ));
 
   it('is rejected if it does not know the secret', () =>
     expectRejected(
       'secret',
-      /refused a peer connection: "ap-1" does not know the cluster's secret/,
+      /a peer connection was rejected: "ap-1" does not know the cluster's secret/,
       notProved({ secret: randomBytes(32) }),
     ));
 
@@ -234,10 +236,8 @@ describe('a connection to the peer port', () => {
       expect(events.filter(({ msg, peer }) => /disconnected|is down/.test(String(msg)) && peer === other)).toEqual([]);
       const errors = events
         .filter(({ level }) => level === 'error' || level === 'fatal')
-        .map(({ msg, peer }) => [msg, peer]);
-      expect(errors).toEqual(
-        node === HOST ? [['a peer uses another store than the cluster file of this node says', ABSENT]] : [],
-      );
+        .map(({ event, peer }) => [event, peer]);
+      expect(errors).toEqual(node === HOST ? [['peer.store_mismatch', ABSENT]] : []);
       expect(cluster.process(node).stderr.filter((line) => !line.startsWith('{'))).toEqual([]);
     }
     console.info(`${count} writes replicated meanwhile`);

@@ -129,7 +129,7 @@ describe('a server that may lose commits', () => {
     for (const setting of ['fsync', 'full_page_writes']) {
       await alterSystem(setting, 'off');
       for (const text of ['2', '3']) await put(database, 'k', text);
-      expect(logged.splice(0)).toEqual([{ setting: `${setting} = off` }]);
+      expect(logged.splice(0)).toEqual([{ event: 'postgres.unsafe_setting', setting: `${setting} = off` }]);
     }
   });
 
@@ -137,7 +137,7 @@ describe('a server that may lose commits', () => {
     await alterSystem('fsync', 'off');
     const logged: object[] = [];
     const database = await open({ log: { warn: (fields) => void logged.push(fields) } });
-    expect(logged).toEqual([{ setting: 'fsync = off' }]);
+    expect(logged).toEqual([{ event: 'postgres.unsafe_setting', setting: 'fsync = off' }]);
     await put(database, 'k', '1');
     expect(logged).toHaveLength(1);
   });

@@ -208,7 +208,7 @@ describe('a cache whose Redis fails under reads and writes', () => {
     const isOpen = async () =>
       (await readText(cached, KEYS[0] as RecordKey)) === 'one' && cached.cacheMetrics.breakerOpened > 0;
     await eventually(isOpen, { what: 'an open breaker', everyMs: 5 });
-    expect(logged[0]).toMatch(/does not answer.*WRONGPASS/);
+    expect(logged[0]).toMatch(/is not responding.*WRONGPASS/);
     expect(logged.join('\n')).not.toMatch(/wr0ng/);
     await server.command('CONFIG', 'SET', 'requirepass', 'wr0ng');
     await eventually(async () => cached.cacheMetrics.breaker === 'closed', { what: 'a closed breaker' });

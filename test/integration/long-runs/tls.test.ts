@@ -109,7 +109,7 @@ it('is turned on in a running cluster, and gets a new root, while clients write'
   const next = new Authority(cluster.folder, 'next');
   const everywhere = async (change: (node: string) => void) => {
     const loads = (node: string) =>
-      cluster.process(node).events('the changed certificate files are used for new connections').length;
+      cluster.process(node).events('reloaded the TLS certificate files; new connections use them').length;
     const before = NODES.map(loads);
     NODES.forEach(change);
     const haveLoaded = () => NODES.every((node, at) => loads(node) > (before[at] as number));

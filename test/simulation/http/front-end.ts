@@ -1,6 +1,7 @@
 import type { Server } from 'node:http';
 import { createHttpServer } from '@meridian/server/http/server';
 import type { Service, ServiceAccess } from '@meridian/server/node/service/service';
+import type { LogFields } from '@meridian/server/ports/log';
 import { QUIET_MACHINE } from '@meridian/server/ports/machine.testing';
 import type { Member, Process } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
@@ -86,8 +87,8 @@ export class FrontEnd {
   async #createServer(): Promise<Server> {
     const cluster = this.#cluster;
     const ignore = (): void => undefined;
-    const error = ({ err }: { readonly err?: unknown }, event: string): void =>
-      cluster.onBrokenInvariant(`the HTTP server logs "${event}": ${err instanceof Error ? err.stack : String(err)}`);
+    const error = ({ err }: LogFields, message: string): void =>
+      cluster.onBrokenInvariant(`the HTTP server logs "${message}": ${err instanceof Error ? err.stack : String(err)}`);
     const { app } = await createHttpServer({
       access: this.#access(),
       compressor: simulatedCompressor(new ProcessClock(cluster.time, 0), 1),

@@ -60,7 +60,7 @@ export function newDiskRestartsInBootstrap(): Promise<void> {
     await cluster.settle();
     deepStrictEqual(await cluster.get(LOST, 'last'), ['one']);
     deepStrictEqual(
-      cluster.simulated.log.filter((line) => line.includes('is filled again')),
+      cluster.simulated.log.filter((line) => line.includes('bootstrap.restarted')),
       [],
     );
   });

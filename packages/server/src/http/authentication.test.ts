@@ -185,14 +185,14 @@ describe('the log', () => {
   afterAll(() => closed.http.stop(0));
   beforeEach(() => closed.reset());
 
-  const lines = ({ logged }: Opened) => logged.map(({ fields, event }) => ({ event, ...fields }));
+  const lines = ({ logged }: Opened) => logged.map(({ fields, message }) => ({ message, ...fields }));
 
   it('has a line for each refusal, with who, what, from where and the request id', async () => {
     await closed.call('GET', '/admin/metrics', { headers: { ...as('mrd_shop'), 'x-request-id': 'r1' } });
     await closed.call('DELETE', '/namespaces/shop', { headers: { ...as('mrd_shop'), 'x-request-id': 'r2' } });
     for (const sent of ['', 'Authorization: Bearer no\r\n'])
       await new RawClient(port).send(`GET /kv/a HTTP/1.1\r\nHost: a\r\nX-Request-Id: r3\r\n${sent}\r\n`).until('401');
-    const from = { event: 'access refused', address: '127.0.0.1' };
+    const from = { message: 'access refused', address: '127.0.0.1' };
     expect(lines(closed)).toMatchObject([
       { ...from, requestId: 'r1', client: 'token shop', verb: 'monitor' },
       { ...from, requestId: 'r2', client: 'token shop', verb: 'admin', namespace: 'shop' },
@@ -209,7 +209,7 @@ describe('the log', () => {
     const layout = '{"regions":[{"name":"us-east","stores":[{"name":"us-east-1"}]}]}';
     for (const payload of [`{"dryRun":false,"version":9,"layout":${layout}}`, '{"action":"cancel"}'])
       await closed.call('POST', '/admin/rebalance', { headers, payload });
-    const act = { event: 'administrative act', client: 'token operator', address: '127.0.0.1', requestId: 'r' };
+    const act = { message: 'administrative act', client: 'token operator', address: '127.0.0.1', requestId: 'r' };
     expect(lines(closed)).toMatchObject([
       { ...act, act: 'set namespace', target: 'shop', outcome: 'done' },
       { ...act, act: 'drop namespace', target: 'none', outcome: 'NAMESPACE_NOT_FOUND' },
@@ -237,7 +237,7 @@ describe('the log', () => {
         access: 'log',
       });
     }
-    const refused = lines(logOnly).filter(({ event }) => event === 'access would be refused');
+    const refused = lines(logOnly).filter(({ message }) => message === 'access would be refused');
     expect(refused.map((line) => (line as { client?: string }).client)).toEqual([
       'anonymous',
       'unknown credentials',

@@ -94,7 +94,11 @@ describe('a client with a certificate', () => {
   ])('%s may do nothing, and the log says why', async (_which, make) => {
     await client(make()).send(GET).until(problem(401, 'UNAUTHENTICATED'));
     expect(warnings).toEqual([
-      { remote: expect.any(String), reason: expect.stringMatching(/^(CERT_HAS_EXPIRED|UNABLE_TO_.*)$/) },
+      {
+        event: 'tls.client_certificate_invalid',
+        remote: expect.any(String),
+        reason: expect.stringMatching(/^(CERT_HAS_EXPIRED|UNABLE_TO_.*)$/),
+      },
     ]);
   });
 

@@ -10,6 +10,7 @@ import { ClosedAccess, openAccess } from '../node/access/closed-access.ts';
 import { RequestLimiter } from '../node/rate-limits/request-limits.ts';
 import type { Service, ServiceAccess } from '../node/service/service.ts';
 import { type NodeSetup, SimulatedNode } from '../node/simulated-node.testing.ts';
+import type { LogFields } from '../ports/log.ts';
 import { QUIET_MACHINE } from '../ports/machine.testing.ts';
 import type { SpanSink } from '../ports/spans.ts';
 import type { WanChange, WanLab } from './http-context.ts';
@@ -21,6 +22,7 @@ export interface Logged {
   readonly level: 'debug' | 'info' | 'warn' | 'error';
   readonly fields: Record<string, unknown>;
   readonly event: string;
+  readonly message: string;
 }
 
 export interface Opened {
@@ -68,9 +70,11 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
   const { service } = node;
   const logged: Logged[] = [];
   const wanChanges: WanChange[] = [];
-  const write = (level: Logged['level']) => (fields: object, event: string) => {
-    logged.push({ level, fields: fields as Record<string, unknown>, event });
-  };
+  const write =
+    (level: Logged['level']) =>
+    ({ event, ...fields }: LogFields, message: string) => {
+      logged.push({ level, fields, event, message });
+    };
   const log = { debug: write('debug'), info: write('info'), warn: write('warn'), error: write('error') };
   const wan: WanLab = {
     status: () => ({ changes: wanChanges.length }),

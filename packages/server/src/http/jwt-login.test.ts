@@ -115,7 +115,7 @@ describe('a client with a JWT', () => {
     await new RawClient(open).send(withToken(GET, await sign(key))).until(/^HTTP\/1.1 404 /);
     await logOnly.http.stop(0);
     expect(logOnly.logged).toMatchObject([
-      { event: 'access would be refused', fields: { client: 'unknown credentials (JWT: expired)' } },
+      { message: 'access would be refused', fields: { client: 'unknown credentials (JWT: expired)' } },
     ]);
   });
 });

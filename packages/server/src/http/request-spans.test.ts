@@ -113,7 +113,7 @@ describe('a request with a trace', () => {
     opened.node.failure = new Error('a bug');
     await send('GET', '/kv/b', undefined, headers);
     expect((await opened.call('GET', '/admin/requests')).json().requests).toContainEqual(expect.objectContaining(ids));
-    expect([loggedAs('slow request'), loggedAs('request failed'), traced]).toMatchObject([ids, ids, []]);
+    expect([loggedAs('http.slow_request'), loggedAs('http.request_failed'), traced]).toMatchObject([ids, ids, []]);
   });
 
   it('may come from a page of an allowed origin', async () => {
@@ -133,6 +133,6 @@ describe('a request with a trace', () => {
     const address = await closed.http.listen('127.0.0.1', 0);
     new RawClient(address.port).send(`GET /kv/a HTTP/1.1\r\nHost: a\r\ntraceparent: ${SAMPLED}\r\n\r\n`);
     expect(await onlySpan()).toMatchObject({ name: 'GET', attributes: { 'http.response.status_code': 401 } });
-    expect(loggedAs('access refused', closed)).toMatchObject({ traceId: TRACE_ID });
+    expect(loggedAs('audit.denied', closed)).toMatchObject({ traceId: TRACE_ID });
   });
 });

@@ -84,7 +84,10 @@ export class MeridianNode {
     const { clock, lifecycle, log } = this.#parts.context;
     while (!lifecycle.isStarted && !lifecycle.isStopping)
       await this.#useStore().catch((error: unknown) => {
-        log.error({ reason: (error as Error).message }, 'the node could not finish its start, and tries again');
+        log.error(
+          { event: 'node.start_failed', reason: (error as Error).message },
+          'the node failed to finish starting; retrying',
+        );
         return sleep(clock, PING_MS);
       });
   }

@@ -26,7 +26,11 @@ export function openLog({ level, format, node, region }: LogOptions): Logger {
   const output = new LogOutput({
     write: (bytes) => writeSync(STDOUT, bytes),
     retryLater: (retry) => void setTimeout(retry, RETRY_MS).unref(),
-    onLost: (linesLost) => log.warn({ linesLost }, 'lines of this log were lost because nobody read them in time'),
+    onLost: (linesLost) =>
+      log.warn(
+        { event: 'log.lines_dropped', linesLost },
+        'log lines were dropped because stdout was blocked; check the process that collects the log',
+      ),
   });
   process.once('exit', () => output.flush());
   const log = pino(options, format === 'pretty' ? prettyStream(output) : jsonStream(output));
@@ -41,7 +45,7 @@ function jsonStream(output: LogOutput): { write(line: string): void } {
 /** Fields that the beginning of the line shows already. */
 const NOT_SHOWN: ReadonlySet<string> = new Set(['level', 'time', 'msg', 'node', 'region']);
 
-/** A format for people: time, level, node, event, then the fields. */
+/** A format for people: time, level, node, message, then the fields. */
 function prettyStream(output: LogOutput): { write(line: string): void } {
   return {
     write: (line) => {

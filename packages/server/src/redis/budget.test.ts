@@ -84,7 +84,7 @@ describe('a failure while an answer is made', () => {
     });
     onTestFinished(() => broken.mockRestore());
     expect([await connect().send(command), await connect().send('PING')]).toEqual(['closed', '+PONG']);
-    expect(logged.join()).toContain('command failed');
+    expect(logged.join()).toContain('redis.command_failed');
   });
 });
 

@@ -166,7 +166,10 @@ export class Client {
     if (error instanceof Refusal) this.#logOnce(error);
     if (error) return error;
     const { requestId } = this.options;
-    this.frontEnd.log.error({ requestId, err: thrown }, 'command failed');
+    this.frontEnd.log.error(
+      { event: 'redis.command_failed', requestId, err: thrown },
+      'a Redis command failed with an internal error; please report this as a bug',
+    );
     return refusal('INTERNAL', `The node failed unexpectedly. Look for ${requestId} in its log.`);
   };
 
@@ -176,8 +179,8 @@ export class Client {
     if (loggedRefusals.has(kind)) return;
     loggedRefusals.add(kind);
     log.warn(
-      { requestId: this.options.requestId, address: this.options.address, kind },
-      'refused a command of a Redis client; further ones of this kind are not logged',
+      { event: 'redis.command_rejected', requestId: this.options.requestId, address: this.options.address, kind },
+      'rejected a Redis command; further rejections of this kind are not logged',
     );
   }
 }

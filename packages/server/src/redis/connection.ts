@@ -146,8 +146,13 @@ export class Connection implements LimitedConnection, Outlet {
     const { frontEnd, options, isSubscribed } = this.#client;
     if (isSubscribed)
       frontEnd.log.warn(
-        { requestId: options.requestId, address: this.address, unreadBytes: this.#unsentBytes },
-        'a subscriber does not read its messages, so it is disconnected',
+        {
+          event: 'redis.subscriber_too_slow',
+          requestId: options.requestId,
+          address: this.address,
+          unreadBytes: this.#unsentBytes,
+        },
+        'disconnected a Redis subscriber that was not reading its messages',
       );
     this.destroy();
   }

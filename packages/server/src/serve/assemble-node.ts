@@ -83,21 +83,27 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
     clock: systemClock,
   });
   const onReplaced = (reason: string): void => {
-    log.error({ reason }, "the store's directory was replaced or deleted: exiting without a flush");
+    log.error(
+      { event: 'store.directory_replaced', reason },
+      "the store's directory was replaced or deleted: exiting without a flush",
+    );
     process.exit(1);
   };
   const running = await restartingNode({
     start: (onStoreDamaged) => startOnce({ ...options, ...own, log, spans: spans?.sink, onStoreDamaged, onReplaced }),
     waitFor: (starting) => closesInTime(starting, log, options),
     onFailed: (error) => {
-      log.error({ reason: (error as Error).message }, 'the node could not start again');
+      log.error(
+        { event: 'node.restart_failed', reason: (error as Error).message },
+        'the node failed to restart for a store repair; exiting',
+      );
       process.exit(1);
     },
   });
   const stop = async (): Promise<void> => {
     await running.stop();
     if (!spans || (await spans.close())) return;
-    log.warn({}, 'the last spans did not reach the collector');
+    log.warn({ event: 'tracing.final_spans_dropped' }, 'the last spans did not reach the collector');
     options.onSpansLeft?.();
   };
   return { ...running, stop };
@@ -145,7 +151,10 @@ export async function assembleNode(options: NodeStart) {
   const region = inFile.name as RegionName;
   const nodes = nodesOfOtherCache(inFile, place);
   if (nodes.length > 0)
-    log.warn({ nodes }, 'other nodes of this store use another cache or none, so they do not share cached reads');
+    log.warn(
+      { event: 'cache.config_mismatch', nodes },
+      'other nodes of this store use a different Redis cache or none; cached reads are not shared with them',
+    );
   const system = { clock: systemClock, random: systemRandom, log };
   const forStore = {
     ...system,
@@ -271,7 +280,10 @@ export async function assembleNode(options: NodeStart) {
     cpu: () => cpuLoad.figures(),
   });
   if (machine.precautions().hasUnencryptedLinks)
-    log.warn({}, 'data may go to other nodes unencrypted: use --peer-tls require, unless the network encrypts it');
+    log.warn(
+      { event: 'tls.peers_unencrypted' },
+      'traffic between nodes may be unencrypted; use --peer-tls require, unless the network encrypts it',
+    );
   const http = await createHttpServer({
     machine,
     spans: options.spans,
@@ -299,7 +311,10 @@ export async function assembleNode(options: NodeStart) {
   });
   metrics.watchRefusals(refusals);
   if (!clusterFile.access)
-    log.info({}, 'this cluster is open: without the section "access" in its file, every client may do everything');
+    log.info(
+      { event: 'access.disabled' },
+      'access control is off because the cluster file has no "access" section; every client has all permissions',
+    );
   const alertMetrics = (): AlertMetrics => ({
     node: meridian.metrics(),
     outcomes: metrics.meter.outcomes(),
@@ -351,7 +366,7 @@ function runningNode(
     },
     stop: async () => {
       await closeFrontEnds();
-      if (await closesInTime(stopNode(), log, options)) log.info({}, 'stopped');
+      if (await closesInTime(stopNode(), log, options)) log.info({ event: 'node.stopped' }, 'stopped');
     },
     stopWhole: () => closeFrontEnds().then(stopNode),
   };
@@ -361,7 +376,7 @@ async function closesInTime(closing: Promise<void>, log: Log, { onStoreLeftOpen 
   if (await endsWithin(CLOSE_MS_MAX, closing, systemClock)) return true;
   onStoreLeftOpen();
   log.error(
-    { waitedMs: CLOSE_MS_MAX },
+    { event: 'store.close_timed_out', waitedMs: CLOSE_MS_MAX },
     'the store did not close in time and is left open; acknowledged writes are on disk',
   );
   return false;

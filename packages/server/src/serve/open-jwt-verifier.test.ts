@@ -16,5 +16,5 @@ it.each([
   const log = new KeptLog();
   (await openJwtVerifier([ruleWith({ url })], { clock: systemClock, log }))?.stop();
   expect(download).toHaveBeenCalledOnce();
-  expect(log.warnings().join().includes('come without TLS')).toBe(isWarned);
+  expect(log.warnings().join().includes('jwt.keys_unencrypted')).toBe(isWarned);
 });

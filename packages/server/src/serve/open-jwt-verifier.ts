@@ -14,8 +14,8 @@ export async function openJwtVerifier(
   for (const { issuer, keys } of issuers)
     if ('url' in keys && keys.url.startsWith('http:') && !LOOPBACK.test(keys.url))
       system.log.warn(
-        { issuer, jwksUrl: keys.url },
-        'the keys of a token issuer come without TLS: whoever can change this traffic can make tokens',
+        { event: 'jwt.keys_unencrypted', issuer, jwksUrl: keys.url },
+        'the signing keys of a JWT issuer are fetched without TLS, so anyone who can alter that traffic can forge tokens; use an https URL',
       );
   const { jwtVerifier } = await import('../adapters/jwt/jwt-verifier.ts');
   return jwtVerifier(issuers, system);

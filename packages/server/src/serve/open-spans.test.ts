@@ -74,7 +74,10 @@ describe('the export of spans', () => {
   it('says so if the collector refuses', async () => {
     collector.status = 401;
     expect(await sendOne()).toBe(false);
-    expect(log.warn).toHaveBeenCalledWith({ spansLost: 2, reason: '401' }, 'spans did not reach the collector');
+    expect(log.warn).toHaveBeenCalledWith(
+      { event: 'tracing.spans_dropped', spansLost: 2, reason: '401' },
+      'spans did not reach the collector',
+    );
   });
 
   it('keeps only so many spans for a slow collector, and goes on afterwards', async () => {

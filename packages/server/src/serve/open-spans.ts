@@ -26,16 +26,25 @@ export async function openSpans(
   if (!url || word('SDK_DISABLED') === 'true' || word('TRACES_EXPORTER')?.includes('otlp') === false) return undefined;
   const protocol = word('EXPORTER_OTLP_TRACES_PROTOCOL') ?? word('EXPORTER_OTLP_PROTOCOL') ?? 'http/protobuf';
   if (protocol !== 'http/protobuf' && protocol !== 'http/json') {
-    log.warn({ protocol }, 'no spans are sent: OTEL_EXPORTER_OTLP_PROTOCOL must be http/protobuf or http/json');
+    log.warn(
+      { event: 'tracing.protocol_unsupported', protocol },
+      'span export is disabled; OTEL_EXPORTER_OTLP_PROTOCOL must be http/protobuf or http/json',
+    );
     return undefined;
   }
   if (!/^https?:\/\/[^/]/i.test(url) || !URL.canParse(url)) {
-    log.warn({}, 'no spans are sent: OTEL_EXPORTER_OTLP_ENDPOINT must be a URL such as http://collector:4318');
+    log.warn(
+      { event: 'tracing.endpoint_invalid' },
+      'span export is disabled; OTEL_EXPORTER_OTLP_ENDPOINT must be a URL such as http://collector:4318',
+    );
     return undefined;
   }
   const { OtlpSpans } = await import('../adapters/otlp/otlp-spans.ts');
   const sink = new OtlpSpans({ ...options, url, isJson: protocol === 'http/json' });
   // The rest of the URL may have a secret.
-  log.info({ collector: new URL(url).origin, protocol }, 'spans of sampled requests go to a collector');
+  log.info(
+    { event: 'tracing.enabled', collector: new URL(url).origin, protocol },
+    'exporting the spans of sampled requests to a collector',
+  );
   return { sink, close: () => endsWithin(LAST_SPANS_MS_MAX, sink.close(), clock).catch(() => false) };
 }

@@ -28,7 +28,7 @@ describe('the store of a node', () => {
     rmSync(join(place.store, 'leveldb', 'commits-0.log'));
     await expect(openStore(place, false, settingsWith(), SYSTEM)).rejects.toThrow('No other store has its data');
     await (await openStore(place, true, settingsWith(), SYSTEM)).store.close();
-    expect(SYSTEM.log.warnings().join()).toContain('continues with its undamaged rows');
+    expect(SYSTEM.log.warnings().join()).toContain('store.salvaged');
   });
 
   it.each(['password_file', 'sslrootcert'])('is not opened if the %s of its cache is missing', async (parameter) => {

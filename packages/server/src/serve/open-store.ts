@@ -46,7 +46,11 @@ export async function openStore(
   settings: NodeSettings,
   system: System,
 ): Promise<OpenedStore> {
-  const onError = (error: unknown): void => system.log.error({ reason: (error as Error).message }, 'the store failed');
+  const onError = (error: unknown): void =>
+    system.log.error(
+      { event: 'store.failed', reason: (error as Error).message },
+      "the storage engine reported an error; check the store's disk or database",
+    );
   if (storePlace(place.store)?.kind !== 'postgres')
     return openEmbedded(place, hasOtherStores, settings, system, onError);
   // The cache's settings come first: if they are wrong, nothing is open yet.
@@ -72,21 +76,39 @@ async function openEmbedded(
     onError,
     onReplaced,
     hasOtherStores,
-    onSalvaging: (reason) => log.error({ reason }, 'files of this store are damaged: copying the undamaged rows'),
+    onSalvaging: (reason) =>
+      log.error(
+        { event: 'store.salvaging', reason },
+        'store files are corrupt; copying the intact rows to a new store',
+      ),
     onSalvaged: (replaced) =>
-      log.warn(replaced, 'this store continues with its undamaged rows: the folder has the damaged files'),
-    onProgress: reportTo(log, 'rows', 'taking over the rows that the earlier release has stored'),
-    onInspecting: reportTo(log, 'bytes', 'checking the rows that the earlier release has stored'),
+      log.warn(
+        { event: 'store.salvaged', ...replaced },
+        'the store continues with its intact rows; remove the directory with the corrupt files after the repair',
+      ),
+    onProgress: progressReporter('rows', (progress) =>
+      log.info({ event: 'upgrade.migrating', ...progress }, 'migrating the rows from an earlier release'),
+    ),
+    onInspecting: progressReporter('bytes', (progress) =>
+      log.info({ event: 'upgrade.checking', ...progress }, 'checking the rows from an earlier release'),
+    ),
     onRepaired: (faults, records) => {
       const figures = { records, wrongRows: faults.outdatedRows + faults.returnedRows, ...faults };
       if (figures.wrongRows + faults.strayIndexEntries === 0)
-        log.info(figures, 'the check of this store found no wrong row');
-      else log.warn(figures, 'this store had wrong rows or index entries, and is repaired: see the changelog of 0.6.0');
+        log.info(
+          { event: 'upgrade.check_passed', ...figures },
+          'the check of the rows from an earlier release found no errors',
+        );
+      else
+        log.warn(
+          { event: 'upgrade.rows_repaired', ...figures },
+          'repaired incorrect rows or index entries from an earlier release; see the changelog of 0.6.0',
+        );
     },
     onPutAside: (folder) =>
       log.warn(
-        { folder },
-        'an earlier release has written to this store, which continues from that state: the folder has what was written before, and other regions send it again',
+        { event: 'upgrade.data_set_aside', folder },
+        'an earlier release wrote to this store after a rollback, and the store continues from that state; data from before the rollback was moved aside, and other regions replicate it again',
       ),
   });
   return { store, engine: 'leveldb', storeMetrics: [] };
@@ -95,13 +117,16 @@ async function openEmbedded(
 const REPORT_MS = 2_000;
 
 /** The first start after an upgrade takes a while, and the log says how far it is. */
-function reportTo(log: Log, unit: 'rows' | 'bytes', message: string): (done: number, inAll: number) => void {
+function progressReporter(
+  unit: 'rows' | 'bytes',
+  report: (progress: object) => void,
+): (done: number, inAll: number) => void {
   let reportedAtMs = performance.now();
   return (done, inAll) => {
     if (performance.now() - reportedAtMs < REPORT_MS) return;
     reportedAtMs = performance.now();
     const percent = Math.floor((100 * done) / Math.max(done, inAll));
-    log.info({ percent, [`${unit}Done`]: done, [`${unit}InAll`]: inAll }, message);
+    report({ percent, [`${unit}Done`]: done, [`${unit}InAll`]: inAll });
   };
 }
 

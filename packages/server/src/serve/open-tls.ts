@@ -42,8 +42,8 @@ export async function openTls(
   const canCheckClients = tls !== undefined && tls.http !== 'off' && tls.paths.ca !== undefined;
   if (clientsMayLogIn && !canCheckClients)
     system.log.warn(
-      {},
-      'clients cannot log in with certificates here: this needs TLS for HTTP clients and --tls-ca-file',
+      { event: 'tls.client_login_unavailable' },
+      'clients cannot log in with certificates at this node; enable TLS for HTTP clients and set --tls-ca-file',
     );
   if (!tls) return undefined;
   const [{ CertificateFiles }, { certificateMetrics, tlsPortMetrics }, { peerTls }, { TlsPort }] = await Promise.all([

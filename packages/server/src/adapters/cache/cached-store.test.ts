@@ -490,7 +490,10 @@ describe('a cache that does not answer', () => {
       const { reads } = store;
       await cached.getRecent(A);
       expect(store.reads).toBe(reads);
-      expect(logged).toEqual(['the cache does not answer; reads go to the store', 'the cache answers again']);
+      expect(logged).toEqual([
+        'the Redis cache is not responding; reads go to the store until it recovers',
+        'the Redis cache is responding again',
+      ]);
     }));
 
   it('costs no time if it refuses at once', () =>

@@ -61,8 +61,12 @@ export class GuardedCache {
     this.breaker = new CircuitBreaker({
       clock,
       probe: () => this.#probe(),
-      onOpen: () => log.warn({ reason: this.#lastReason }, 'the cache does not answer; reads go to the store'),
-      onClosed: () => log.info({}, 'the cache answers again'),
+      onOpen: () =>
+        log.warn(
+          { event: 'cache.unavailable', reason: this.#lastReason },
+          'the Redis cache is not responding; reads go to the store until it recovers',
+        ),
+      onClosed: () => log.info({ event: 'cache.recovered' }, 'the Redis cache is responding again'),
     });
   }
 

@@ -79,7 +79,7 @@ describe('the keys of an issuer', () => {
     await passes(KEYS_KEPT_MS - HOUR_MS);
     expect((await find('first')).type).toBe('public');
     expect(log.lines).toEqual([
-      'warn the keys of a token issuer cannot be loaded; the known ones stay in use for a while {"issuer":"https://a","reason":"ECONNREFUSED","keptForHours":24}',
+      'warn cannot refresh the signing keys of a JWT issuer; using the cached keys until they expire {"event":"jwt.keys_stale","issuer":"https://a","reason":"ECONNREFUSED","keptForHours":24}',
     ]);
     await passes(2 * HOUR_MS);
     await expect(find('first')).rejects.toThrow(NoKeys);

@@ -122,7 +122,8 @@ export class IssuerKeys {
       this.#onChange();
     }
     this.#loadedAtMs = clock.monotonicMs();
-    if (this.#problem !== undefined) log.info({ issuer }, 'the keys of a token issuer can be loaded again');
+    if (this.#problem !== undefined)
+      log.info({ event: 'jwt.keys_recovered', issuer }, 'the signing keys of a JWT issuer can be loaded again');
     this.#problem = undefined;
   }
 
@@ -133,10 +134,14 @@ export class IssuerKeys {
       const keptForHours = Math.round((this.#loadedAtMs + KEYS_KEPT_MS - clock.monotonicMs()) / 3_600_000);
       if (this.#find)
         log.warn(
-          { issuer, reason, keptForHours },
-          'the keys of a token issuer cannot be loaded; the known ones stay in use for a while',
+          { event: 'jwt.keys_stale', issuer, reason, keptForHours },
+          'cannot refresh the signing keys of a JWT issuer; using the cached keys until they expire',
         );
-      else log.warn({ issuer, reason }, 'the keys of a token issuer cannot be loaded; its tokens are refused');
+      else
+        log.warn(
+          { event: 'jwt.keys_unavailable', issuer, reason },
+          'cannot load the signing keys of a JWT issuer; its tokens are rejected until loading succeeds',
+        );
     }
     this.#problem = reason;
     if (!this.#find || clock.monotonicMs() - this.#loadedAtMs < KEYS_KEPT_MS) return;
@@ -144,8 +149,8 @@ export class IssuerKeys {
     this.#text = '';
     this.#onChange();
     log.error(
-      { issuer, reason },
-      'the keys of a token issuer are too old, and cannot be loaded; its tokens are refused',
+      { event: 'jwt.keys_expired', issuer, reason },
+      'the cached signing keys of a JWT issuer have expired and cannot be refreshed; its tokens are rejected',
     );
   }
 }

@@ -176,7 +176,7 @@ describe('the server with the keys', () => {
     expect(await verifier.verify(await sign(key, { sub: 'bob' }), Date.now())).toHaveProperty('claims');
     const late = open(rule);
     expect(await late.verifier.verify(await sign(key), Date.now())).toEqual(UNCHECKED);
-    expect(late.log.warnings()).toEqual([expect.stringMatching(/^warn .* its tokens are refused .*"ECONNREFUSED"/)]);
+    expect(late.log.warnings()).toEqual([expect.stringMatching(/^warn .* its tokens are rejected .*"ECONNREFUSED"/)]);
   });
 
   it.each([

@@ -108,6 +108,6 @@ export class OtlpSpans implements SpanSink {
     this.#lost += count;
     if (clock.monotonicMs() - this.#warnedAtMs < WARNING_INTERVAL_MS) return;
     this.#warnedAtMs = clock.monotonicMs();
-    log.warn({ spansLost: this.#lost, reason }, 'spans did not reach the collector');
+    log.warn({ event: 'tracing.spans_dropped', spansLost: this.#lost, reason }, 'spans did not reach the collector');
   }
 }

@@ -88,8 +88,8 @@ export class Connections {
     this.#address = this.#addresses[0] as Address;
     this.timelines = new Timelines(clock, (server) => {
       log?.warn(
-        { timeline: server.number },
-        'the promoted database server is gone and took no writes: returning to the previous primary',
+        { event: 'postgres.failover_reverted', timeline: server.number },
+        'the promoted database server disappeared before it accepted any writes; returning to the previous primary',
       );
       this.#server = server;
       this.#reconnect();
@@ -278,8 +278,8 @@ export class Connections {
     if (server) {
       if (this.#server && !isSameTimeline(server, this.#server)) {
         this.#log?.warn(
-          { server: addressText(this.#address), timeline: server.number },
-          'the database has a new primary',
+          { event: 'postgres.primary_changed', server: addressText(this.#address), timeline: server.number },
+          'the database has a new primary; reconnecting to it',
         );
         this.#dropAll(client);
       }

@@ -8,5 +8,5 @@ it.each(['fsync', 'full_page_writes', 'data_checksums'])('warns once that %s is 
   const selected = [...SAFEGUARDS.text.matchAll(/\('(\w+)',/g)].map(([, name]) => name);
   const cells = selected.map((name) => (name === setting ? 'off' : 'on'));
   for (let times = 0; times < 2; times++) safety.check({ command: 'SELECT', rows: [cells] });
-  expect(logged).toEqual([{ setting: `${setting} = off` }]);
+  expect(logged).toEqual([{ event: 'postgres.unsafe_setting', setting: `${setting} = off` }]);
 });

@@ -3,9 +3,9 @@ import type { StatementAnswer } from './pipeline.ts';
 
 /** In the order in which `SAFEGUARDS` returns the settings, from `FIRST_CELL` on. */
 const DANGERS = [
-  ['fsync', 'a crash of its machine can damage the whole database'],
-  ['full_page_writes', 'a crash of its machine can damage pages, unless its file system always writes whole pages'],
-  ['data_checksums', 'a damaged page can be read as a wrong value, which then reaches other regions'],
+  ['fsync', 'a crash of the database host can corrupt the whole database'],
+  ['full_page_writes', 'a crash of the database host can corrupt pages, unless its file system writes them atomically'],
+  ['data_checksums', 'a corrupt page can be read as a wrong value, which then replicates to other regions'],
 ] as const;
 const FIRST_CELL = 2;
 
@@ -26,7 +26,10 @@ export class CrashSafety {
     for (const [at, [setting, danger]] of DANGERS.entries()) {
       const isOff = cells[FIRST_CELL + at] === 'off';
       if (isOff && !this.#wasOff[at])
-        this.#log?.warn({ setting: `${setting} = off` }, `the database server is not safe: ${danger}`);
+        this.#log?.warn(
+          { event: 'postgres.unsafe_setting', setting: `${setting} = off` },
+          `a PostgreSQL safety setting is off and should be turned on: ${danger}`,
+        );
       this.#wasOff[at] = isOff;
     }
   }

@@ -34,7 +34,10 @@ export class Inbound {
     const { host, port } = this.#context.listen;
     await once(server.listen(port, host), 'listening');
     server.on('error', ({ code, name }: NodeJS.ErrnoException) =>
-      this.#context.log.error({ code: code ?? name }, 'the server for other nodes has failed'),
+      this.#context.log.error(
+        { event: 'peer.listener_failed', code: code ?? name },
+        'the listener for peer connections failed; other nodes may be unable to connect to this node',
+      ),
     );
   }
 

@@ -256,8 +256,8 @@ export class Outbound {
     const isSecond = this.#context.clock.monotonicMs() - secondSinceMs >= this.#context.limits.secondMs;
     if (!isSecond || !this.#isElsewhere) return false;
     this.#context.log.error(
-      { peer: node },
-      'another node of this name runs at the address in the layout, so this one does not connect to the peer any more. To open a copy of a store, give it a cluster file with another cluster name and secret',
+      { event: 'node.duplicate_name', peer: node },
+      'another node with this name runs at the address in the layout, so this node stops connecting to the peer; to run a copy of a store, use a cluster file with a different cluster name and secret',
     );
     return true;
   }

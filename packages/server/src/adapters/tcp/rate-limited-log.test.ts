@@ -8,9 +8,13 @@ describe('the rate-limited log', () => {
     let nowMs = 0;
     const log = new KeptLog();
     const quiet = new RateLimitedLog(log, { ...systemClock, monotonicMs: () => nowMs });
-    for (; nowMs < 10_000; nowMs += 1_000) quiet.warn('one', {}, 'one');
-    quiet.warn('two', {}, 'two');
-    quiet.warn('one', {}, 'one again');
-    expect(log.lines).toEqual(['warn one {}', 'warn two {}', 'warn one again {"repeatsNotLogged":9}']);
+    for (; nowMs < 10_000; nowMs += 1_000) quiet.warn('one', { event: 'a.b' }, 'one');
+    quiet.warn('two', { event: 'a.b' }, 'two');
+    quiet.warn('one', { event: 'a.b' }, 'one again');
+    expect(log.lines).toEqual([
+      'warn one {"event":"a.b"}',
+      'warn two {"event":"a.b"}',
+      'warn one again {"event":"a.b","repeatsNotLogged":9}',
+    ]);
   });
 });

@@ -1,6 +1,6 @@
 import { BoundedMap } from '@meridian/core/base/bounded-map';
 import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Log, LogFields } from '../../ports/log.ts';
 
 const REPEAT_MS = 10_000;
 /** Limits the memory: unknown clients can have many addresses. */
@@ -20,7 +20,7 @@ export class RateLimitedLog {
     this.#clock = clock;
   }
 
-  warn(key: string, fields: object, event: string): void {
+  warn(key: string, fields: LogFields, message: string): void {
     const nowMs = this.#clock.monotonicMs();
     const seen = this.#seen.get(key);
     if (seen && nowMs - seen.atMs < REPEAT_MS) {
@@ -28,6 +28,6 @@ export class RateLimitedLog {
       return;
     }
     this.#seen.set(key, { atMs: nowMs, repeats: 0 });
-    this.#log.warn(seen && seen.repeats > 0 ? { ...fields, repeatsNotLogged: seen.repeats } : fields, event);
+    this.#log.warn(seen && seen.repeats > 0 ? { ...fields, repeatsNotLogged: seen.repeats } : fields, message);
   }
 }

@@ -355,7 +355,7 @@ describe('the tcp transport', () => {
       const b = await start(B, { limits: { frameBytesMax: 1_000 } });
       await provedStranger();
       expect(b.transport.send(A, carrying(1, new Uint8Array(1_000)))).toBe(false);
-      expect(b.log.warnings()[0]).toMatch(/larger than a frame may be/);
+      expect(b.log.warnings()[0]).toMatch(/peer\.frame_too_large/);
       expect(b.transport.send(A, carrying(1, new Uint8Array(900)))).toBe(true);
     });
   });
@@ -496,7 +496,7 @@ describe('the tcp transport', () => {
       second.transport.follow(
         [A, B].map((name) => ({ name, region: 'us' as RegionName, peer: `127.0.0.1:${portOf(name)}` })),
       );
-      await until(() => second.log.warnings().some((line) => line.includes('does not connect to the peer any more')));
+      await until(() => second.log.warnings().some((line) => line.includes('node.duplicate_name')));
       await first.transport.stop();
       // Many times the pause between two attempts.
       await pause(2_000);

@@ -266,7 +266,10 @@ class TcpNode implements TcpTransport {
     this.#metrics.connects++;
     if (this.#wasUp.has(peer)) this.#metrics.reconnects++;
     this.#wasUp.add(peer);
-    this.#options.log.info({ peer, remote: connection.remote, ...(link.via && { via: link.via }) }, 'peer is up');
+    this.#options.log.info(
+      { event: 'peer.up', peer, remote: connection.remote, ...(link.via && { via: link.via }) },
+      'peer is up',
+    );
     this.#handler?.onUp(peer, version);
   }
 
@@ -274,8 +277,8 @@ class TcpNode implements TcpTransport {
     const fields = { peer: connection.peer, bytes, bytesMax: this.#limits.frameBytesMax };
     this.#limitedLog.warn(
       `too large ${connection.peer}`,
-      fields,
-      'a message was not sent, because it is larger than a frame may be',
+      { event: 'peer.frame_too_large', ...fields },
+      'a message to a peer exceeds the frame size limit and was not sent',
     );
   }
 
@@ -300,18 +303,22 @@ class TcpNode implements TcpTransport {
       this.#live.delete(peer);
       link.bulk?.finish(reason);
       const fields = { peer, remote, ...(rejection ? { rejection } : {}) };
-      if (rejection) this.#options.log.warn(fields, `peer is down: ${reason}`);
-      else this.#options.log.info(fields, `peer is down: ${reason}`);
+      if (rejection)
+        this.#options.log.warn({ event: 'peer.dropped', ...fields }, `peer is down: ${reason}; waiting to reconnect`);
+      else this.#options.log.info({ event: 'peer.down', ...fields }, `peer is down: ${reason}`);
     } else if (rejection) {
       const party = dialer?.node ?? addressIn(remote);
       this.#limitedLog.warn(
         `${rejection} ${party}`,
-        { rejection, remote, ...(dialer ? { peer: dialer.node } : {}) },
-        `refused a peer connection: ${reason}`,
+        { event: 'peer.connection_rejected', rejection, remote, ...(dialer ? { peer: dialer.node } : {}) },
+        `a peer connection was rejected: ${reason}`,
       );
     } else if (dialer && !isFine && !dialer.loggedReasons.has(reason) && !this.#isStopping) {
       dialer.loggedReasons.add(reason);
-      this.#options.log.info({ peer: dialer.node, remote }, `peer cannot be reached: ${reason}`);
+      this.#options.log.info(
+        { event: 'peer.unreachable', peer: dialer.node, remote },
+        `peer cannot be reached: ${reason}`,
+      );
     }
     if (dialer) this.#outbound.onClosed(dialer, reason, rejection);
     if (!wasUp) return;

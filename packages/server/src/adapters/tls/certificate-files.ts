@@ -101,8 +101,8 @@ export class CertificateFiles {
     for (const listener of this.#listeners) listener();
     const expiresAt = Math.min(...this.#current.expiries.map(({ expiresAtMs }) => expiresAtMs));
     this.#options.log.info(
-      { nextExpiry: new Date(expiresAt).toISOString() },
-      'the changed certificate files are used for new connections',
+      { event: 'tls.reloaded', nextExpiry: new Date(expiresAt).toISOString() },
+      'reloaded the TLS certificate files; new connections use them',
     );
   }
 
@@ -110,8 +110,8 @@ export class CertificateFiles {
   #refuse(problem: string): void {
     if (problem !== this.#problem)
       this.#options.log.error(
-        { reason: problem },
-        'the changed certificate files cannot be used, so the old ones stay in use',
+        { event: 'tls.reload_failed', reason: problem },
+        'cannot load the changed TLS certificate files; the previous certificates stay in use until the files are fixed',
       );
     this.#problem = problem;
   }

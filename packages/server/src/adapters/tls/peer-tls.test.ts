@@ -170,7 +170,7 @@ it('the authority can be replaced in steps, while nodes connect at any time', { 
     current = await start(network, A, logs.a, tlsOf('require', logs.a, paths.a));
     await isUp(current, b).toBe(true);
   };
-  const loads = () => logs.b.lines.filter((line) => line.includes('changed certificate files are used')).length;
+  const loads = () => logs.b.lines.filter((line) => line.includes('tls.reloaded')).length;
   const step = async (change: () => void) => {
     const before = loads();
     change();

@@ -118,8 +118,11 @@ export class TlsPort implements ClientCertificates {
     if (certificate) this.#certificates.set(socket, certificate);
     else if (socket.getPeerX509Certificate()) {
       const [remote, reason] = [remoteOf(socket), String(socket.authorizationError)];
-      const event = 'the certificate of a client is not valid, so it gives no rights';
-      this.#log.warn(`${reason} ${addressIn(remote)}`, { remote, reason }, event);
+      this.#log.warn(
+        `${reason} ${addressIn(remote)}`,
+        { event: 'tls.client_certificate_invalid', remote, reason },
+        'a client presented an invalid certificate; the certificate grants no permissions',
+      );
     }
   }
 
@@ -138,7 +141,11 @@ export class TlsPort implements ClientCertificates {
     // Node has forgotten the client's address by now, but the socket under this one still has it. Node does not document `_parent`.
     const remote = remoteOf((socket as { readonly _parent?: Socket })._parent ?? socket);
     const reason = String(socket.authorizationError ?? error.code ?? error.message);
-    this.#log.warn(`${reason} ${addressIn(remote)}`, { remote, reason }, 'a TLS handshake failed');
+    this.#log.warn(
+      `${reason} ${addressIn(remote)}`,
+      { event: 'tls.handshake_failed', remote, reason },
+      'a TLS handshake failed and the connection was closed; check the certificates and TLS settings on both sides',
+    );
   }
 }
 

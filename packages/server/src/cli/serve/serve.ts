@@ -24,10 +24,11 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
   reload = () => reloadFiles(node, options.clusterFile, clusterText);
   // If the signal came during the start, no load balancer knows the node yet, so there is nothing to wait for.
   if (request.isMade) request.skipDelay();
-  for (const warning of warnings) node.log.warn({}, warning);
+  for (const warning of warnings) node.log.warn({ event: 'config.secret_file_readable' }, warning);
   const place = findNode(options.clusterFile, options.nodeName);
   node.log.info(
     {
+      event: 'node.ready',
       http: place?.node.http,
       redis: options.settings.redisListen,
       wanLab: options.settings.wanLab,
@@ -36,7 +37,7 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
     'ready',
   );
   const reason = await request.made;
-  node.log.info({ reason }, 'stopping');
+  node.log.info({ event: 'node.stopping', reason }, 'stopping');
   await node.leave(request.hurry);
   request.skipDelay();
   await node.stop();
@@ -44,12 +45,15 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
 }
 
 function reloadFiles(node: RunningNode, file: ClusterFile, textAtStart: string | undefined): void {
-  node.log.info({}, 'reloading the certificates after SIGHUP; changed settings need a restart');
+  node.log.info(
+    { event: 'node.reloading' },
+    'reloading the certificates after SIGHUP; changed settings need a restart',
+  );
   node.reloadCertificates?.();
   if (textOf(file) !== textAtStart)
     node.log.warn(
-      {},
-      'the cluster file has changed; except for a layout that was applied, this takes effect only at a restart',
+      { event: 'config.cluster_file_changed' },
+      'the cluster file has changed; except for an applied layout, the changes take effect only at a restart',
     );
 }
 

@@ -104,7 +104,11 @@ describe('an HTTP port with TLS', () => {
     expect(error).toMatchObject({ code: 'ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION' });
     expect(tls.failures).toBe(1);
     expect(failures).toEqual([
-      { reason: 'ERR_SSL_UNSUPPORTED_PROTOCOL', remote: expect.stringMatching(/^127\.0\.0\.1:\d/) },
+      {
+        event: 'tls.handshake_failed',
+        reason: 'ERR_SSL_UNSUPPORTED_PROTOCOL',
+        remote: expect.stringMatching(/^127\.0\.0\.1:\d/),
+      },
     ]);
     await client({ maxVersion: 'TLSv1.2' }).send('GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n').until(/ 200 /);
   });

@@ -123,7 +123,10 @@ export class EventStream implements WatchSink {
     const error = publicError(thrown);
     http.spans?.of(raw.req)?.onFailure(requestId, error);
     if (error.code === 'INTERNAL')
-      http.log.error({ requestId, traceId: traceIdOf(raw.req), err: thrown }, 'watch failed');
+      http.log.error(
+        { event: 'http.watch_failed', requestId, traceId: traceIdOf(raw.req), err: thrown },
+        'a watch ended with an internal error; please report this as a bug',
+      );
     // A client that does not read would keep the connection, and with it a node that stops.
     if (this.#socket.writableLength > UNSENT_BYTES_MAX.tls || (http.isStopping && !this.hasRoom())) raw.destroy();
     else raw.end(`${linesOf('error', binaryText(renderProblem(error, requestId)))}\n`, 'latin1');

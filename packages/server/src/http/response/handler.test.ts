@@ -13,7 +13,7 @@ it('logs a slow request with the status of its answer', async () => {
     opened.logged.length = 0;
     const more = payload === undefined ? {} : { headers: JSON_HEADERS, payload };
     const answer = await opened.call(method, url, more);
-    await expect.poll(() => opened.logged.map((line) => line.event)).toEqual(['slow request']);
+    await expect.poll(() => opened.logged.map((line) => line.event)).toEqual(['http.slow_request']);
     expect(opened.logged[0]?.fields.status).toBe(answer.statusCode);
     return answer.statusCode;
   };
@@ -24,7 +24,7 @@ it('logs a slow request with the status of its answer', async () => {
   opened.node.failure = new Error('secret');
   const before = opened.logged;
   const answer = await opened.call('GET', '/kv/a');
-  await expect.poll(() => before.at(-1)?.event).toBe('slow request');
+  await expect.poll(() => before.at(-1)?.event).toBe('http.slow_request');
   expect([answer.statusCode, before.at(-1)?.fields.status]).toEqual([500, 500]);
 });
 

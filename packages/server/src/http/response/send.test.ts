@@ -18,5 +18,5 @@ it('a failure while an answer is written ends only its connection', async () => 
       () => 'closed',
     );
   expect([await status(), await status()]).toEqual(['closed', 200]);
-  expect(logged.map(({ event }) => event)).toEqual(['request failed']);
+  expect(logged.map(({ event }) => event)).toEqual(['http.request_failed']);
 });

@@ -106,7 +106,10 @@ export function writeAnswers(): void {
 
 /** For a failure that no answer can report. Only the connection of this request ends. */
 export function abort(http: HttpContext, request: IncomingMessage, thrown: unknown): void {
-  http.log.error({ traceId: traceIdOf(request), err: thrown }, 'request failed');
+  http.log.error(
+    { event: 'http.request_failed', traceId: traceIdOf(request), err: thrown },
+    'a request failed with an internal error; please report this as a bug',
+  );
   http.arriving.release(request);
   request.socket.destroy();
 }
@@ -300,12 +303,18 @@ function logFailure(
   thrown: unknown,
 ): void {
   if (error.code === 'INTERNAL') {
-    http.log.error({ requestId, traceId: traceIdOf(request), err: thrown }, 'request failed');
+    http.log.error(
+      { event: 'http.request_failed', requestId, traceId: traceIdOf(request), err: thrown },
+      'a request failed with an internal error; please report this as a bug',
+    );
     return;
   }
   if (error.status < 500 || UNLOGGED.has(error.code) || error instanceof UnknownWrite) return;
   const nowMs = performance.now();
   if (nowMs - (refusalLoggedMs.get(error.code) ?? -Infinity) < REFUSAL_LOG_INTERVAL_MS) return;
   refusalLoggedMs.set(error.code, nowMs);
-  http.log.warn({ requestId, traceId: traceIdOf(request), code: error.code, detail: error.message }, 'request refused');
+  http.log.warn(
+    { event: 'http.request_rejected', requestId, traceId: traceIdOf(request), code: error.code, detail: error.message },
+    'a request was rejected with a 5xx status; look up its error code in the runbooks',
+  );
 }

@@ -3,14 +3,15 @@ import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/
 import { AccessLog } from './access-log.ts';
 
 interface Line {
-  readonly event: string;
+  readonly event?: string;
+  readonly message: string;
   readonly client?: string;
   readonly refusalsNotLogged?: number;
 }
 
 function open() {
   const lines: Line[] = [];
-  const write = (fields: object, event: string) => void lines.push({ event, ...fields });
+  const write = (fields: object, message: string) => void lines.push({ message, ...fields });
   const time = new VirtualTime();
   const log = new AccessLog(
     { debug: write, info: write, warn: write, error: write },
@@ -29,10 +30,16 @@ describe('the log of refusals', () => {
     expect(lines.at(-1)).toMatchObject({ client: 'token shop', verb: 'read', namespace: 'default' });
     await time.run(() => time.nowMs >= 10_000);
     expect(lines.slice(11)).toEqual([
-      { event: 'more refusals', client: 'unknown', address: '10.0.0.1', refusalsNotLogged: 990 },
+      {
+        event: 'audit.denials_suppressed',
+        message: 'more refusals',
+        client: 'unknown',
+        address: '10.0.0.1',
+        refusalsNotLogged: 990,
+      },
     ]);
     log.refused('unknown', { requestId: 'next', address: '10.0.0.1' });
-    expect(lines.at(-1)).toMatchObject({ event: 'access refused', requestId: 'next' });
+    expect(lines.at(-1)).toMatchObject({ event: 'audit.denied', message: 'access refused', requestId: 'next' });
   });
 
   it('has no line breaks from clients', () => {
@@ -47,6 +54,8 @@ describe('the log of refusals', () => {
       log.refused('unknown', { requestId: 'r', address: `10.0.${at >> 8}.${at & 255}` });
     expect(lines).toHaveLength(100);
     log.stop();
-    expect(lines.slice(100)).toEqual([{ event: 'more refusals', client: 'others', refusalsNotLogged: 900 }]);
+    expect(lines.slice(100)).toEqual([
+      { event: 'audit.denials_suppressed', message: 'more refusals', client: 'others', refusalsNotLogged: 900 },
+    ]);
   });
 });

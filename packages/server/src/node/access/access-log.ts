@@ -47,7 +47,8 @@ export class AccessLog {
     counted.count += 1;
     if (counted.count > LINES_MAX) return;
     const fields = { requestId, traceId, client, address, verb: wanted?.verb, namespace: safe(wanted?.namespace) };
-    this.#log.warn(fields, this.#mode === 'log' ? 'access would be refused' : 'access refused');
+    if (this.#mode === 'log') this.#log.warn({ event: 'audit.would_deny', ...fields }, 'access would be refused');
+    else this.#log.warn({ event: 'audit.denied', ...fields }, 'access refused');
   }
 
   #countedFor(client: string, address: string | undefined): Counted {
@@ -81,7 +82,7 @@ export class AccessLog {
     beganAt?: string,
   ): void {
     const fields = { requestId, traceId, client, address, act, target: safe(target), outcome, beganAt };
-    this.#log.info(fields, 'administrative act');
+    this.#log.info({ event: 'audit.admin_action', ...fields }, 'administrative act');
   }
 
   /** Ends the current period, and logs how many refusals were not logged one by one. The next refusal starts a new period. */
@@ -90,7 +91,8 @@ export class AccessLog {
     this.#cancel = undefined;
     for (const { client, address, count } of this.#refusals.values()) {
       const refusalsNotLogged = count - LINES_MAX;
-      if (refusalsNotLogged > 0) this.#log.warn({ client, address, refusalsNotLogged }, 'more refusals');
+      if (refusalsNotLogged > 0)
+        this.#log.warn({ event: 'audit.denials_suppressed', client, address, refusalsNotLogged }, 'more refusals');
     }
     this.#refusals.clear();
   }

@@ -107,7 +107,10 @@ export class EarlyWrites {
       keys += records.length;
     }
     if (keys > 0)
-      log.warn({ keys }, 'writes from before this node met its cluster were carried over to the current default');
+      log.warn(
+        { event: 'namespace.early_writes_imported', keys },
+        'writes that this node accepted before it joined the cluster were imported into the current default namespace',
+      );
   }
 
   /** A store that is not bootstrapped takes no partial updates, so only whole values have to be carried over. */

@@ -172,7 +172,10 @@ export class WriterWatch {
     });
     this.#rivals = [...new Set(open.map(otherIn).map(writerName))];
     if (this.problem && this.problem !== before)
-      this.#context.log.error({ reason: this.problem }, 'the backup has a second writer');
+      this.#context.log.error(
+        { event: 'backup.second_writer', reason: this.problem },
+        "another machine, such as a clone, has written to this store's backup; the reason field says how to exclude it",
+      );
   }
 
   get #ownIds(): readonly string[] {

@@ -20,7 +20,11 @@ export class ClockMonitor {
     const aheadMs = clusterClock.ownAheadMs();
     if ((aheadMs !== 0) === this.#isWrong) return;
     this.#isWrong = !this.#isWrong;
-    if (this.#isWrong) log.warn({ aheadMs }, "the clock of this node differs from the cluster's");
-    else log.info({}, "the clock of this node agrees with the cluster's again");
+    if (this.#isWrong)
+      log.warn(
+        { event: 'clock.skewed', aheadMs },
+        "this node's clock differs from the cluster's; check its time synchronization",
+      );
+    else log.info({ event: 'clock.recovered' }, "this node's clock agrees with the cluster's again");
   }
 }

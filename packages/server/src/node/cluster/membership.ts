@@ -76,8 +76,8 @@ export class Membership {
     this.#onConfirmed = onConfirmed;
     if (this.hasOtherName)
       log.warn(
-        { store: this.#identity.name, file: nameInFile },
-        'the store remembers another cluster name than the cluster file has',
+        { event: 'cluster.name_mismatch', store: this.#identity.name, file: nameInFile },
+        'the cluster name in the store differs from the one in the cluster file; unless you are renaming the cluster, check that this node has the right store',
       );
   }
 
@@ -199,7 +199,7 @@ export class Membership {
     this.#foreignUseAtMs = clock.monotonicMs();
     if (this.#foreignUse) return;
     this.#foreignUse = `a node of the cluster ${stored} has used this database of ${nameInFile} in the last five minutes; give each cluster its own database, and check the data`;
-    log.error({ cluster: stored }, this.#foreignUse);
+    log.error({ event: 'cluster.database_shared', cluster: stored }, this.#foreignUse);
   }
 
   #rejection(node: NodeName, origin: StoreOrigin): string {
@@ -216,7 +216,11 @@ export class Membership {
       this.#hasAdopted ||= !origin.isBlank;
       return;
     }
-    if (!this.#foreign.has(node)) log.error({ peer: node }, this.#rejection(node, origin).replace('it', 'this node'));
+    if (!this.#foreign.has(node))
+      log.error(
+        { event: 'cluster.foreign_peer', peer: node },
+        this.#rejection(node, origin).replace('it', 'this node'),
+      );
     this.#foreign.set(node, origin);
   }
 

@@ -97,7 +97,11 @@ export class Upgrade implements UpgradeService {
       if (!(await store.replaceNote(PROTOCOL_NOTE, this.#note.text, JSON.stringify(noted))))
         await store.shared?.refresh();
     }
-    if (isOld) log.warn({}, 'from now on, releases before 0.6.0 cannot open this store');
+    if (isOld)
+      log.warn(
+        { event: 'upgrade.store_converted' },
+        'the store was upgraded; releases before 0.6.0 can no longer open it',
+      );
     // A new cluster of one node has nobody to wait for, so even its first write gets the newest rules.
     if (this.#others().length === 0 && this.#noted.madeBy >= this.#newest && !this.isOn(this.#newest))
       await this.#enable(this.#newest);
@@ -282,7 +286,10 @@ export class Upgrade implements UpgradeService {
   async #enable(version: number): Promise<void> {
     await this.#require(version);
     await this.#keep({ neededByAll: Math.max(this.#noted.neededByAll, version) });
-    this.#parts.log.info({ protocol: version }, 'all nodes need this version now');
+    this.#parts.log.info(
+      { event: 'upgrade.protocol_required', protocol: version },
+      'all nodes must now support this protocol version',
+    );
   }
 
   #keep(change: Partial<Noted>): Promise<void> {

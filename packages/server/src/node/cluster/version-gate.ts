@@ -73,7 +73,7 @@ export class VersionGate extends WrappedTransport {
       handler.onMessage(node, ping);
     } else if (!waiting.isRefused) {
       waiting.isRefused = true;
-      this.#log.warn({ peer: node }, `refused a peer: ${UNFINISHED.reason}`);
+      this.#log.warn({ event: 'upgrade.peer_too_old', peer: node }, `rejected a peer: ${UNFINISHED.reason}`);
       handler.onRefused?.(node, UNFINISHED);
     }
   }

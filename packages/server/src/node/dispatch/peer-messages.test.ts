@@ -44,7 +44,7 @@ it('ignores a node outside the layout', () =>
     await startNew(cluster, layoutOf({ ...TWO_REGIONS, ap: 1 }).regions);
     await cluster.time.sleep(1_000);
     expect(await askForStream(cluster, 'ap-1')).toMatchObject({ streams: false, answersPings: false });
-    expect(cluster.simulated.log.join('\n')).not.toContain('could not be handled');
+    expect(cluster.simulated.log.join('\n')).not.toContain('peer.message_failed');
   }));
 
 it('takes only heartbeats from a disk whose loss was accepted', () =>

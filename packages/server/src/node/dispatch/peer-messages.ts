@@ -97,8 +97,8 @@ export class PeerMessages implements TransportHandler {
       this.#dispatch(from, message);
     } catch (error) {
       this.#context.log.error(
-        { peer: from, kind: message[KIND], reason: (error as Error).message },
-        'a message from a peer could not be handled',
+        { event: 'peer.message_failed', peer: from, kind: message[KIND], reason: (error as Error).message },
+        'failed to process a message from a peer; the message was dropped',
       );
     }
   }

@@ -25,7 +25,10 @@ export function repairReplicas(
         ? localStore.merge([{ key, bytes }])
         : peer && calls.call(peer.node, requestId, REPAIR_WAIT_MS, [MERGE, [[key, bytes]]], mergeResult);
     repaired?.catch((error: unknown) =>
-      log.debug({ requestId, store, reason: (error as Error).message }, 'read repair failed'),
+      log.debug(
+        { event: 'repair.read_repair_failed', requestId, store, reason: (error as Error).message },
+        'read repair failed',
+      ),
     );
   }
 }

@@ -54,7 +54,10 @@ export class Greetings {
     if (this.#misplaced.has(node)) return;
     this.#misplaced.add(node);
     const figures = { peer: node, theirs, ours: storeName };
-    this.#context.log.error(figures, 'a peer uses another store than the cluster file of this node says');
+    this.#context.log.error(
+      { event: 'peer.store_mismatch', ...figures },
+      "a peer uses a different store than this node's cluster file assigns to it; give all nodes the same cluster file",
+    );
   }
 
   /** If the peer's store has a new id, returns the former id under which this store replicated from it. */

@@ -67,7 +67,7 @@ export class Heartbeat {
     this.#context.peers.cameUp(peer, protocol);
     this.#claims.onUp(peer);
     this.#context.quotas.reportAllAgain();
-    this.#context.log.info({ peer: peer.node, peerRegion: peer.region }, 'peer connected');
+    this.#context.log.info({ event: 'peer.connected', peer: peer.node, peerRegion: peer.region }, 'peer connected');
     this.greet(peer);
   }
 
@@ -75,7 +75,11 @@ export class Heartbeat {
     peer.isUp = false;
     peer.link.onDown();
     this.#parts.replication.receiver.onDown(peer);
-    if (!isStopping) this.#context.log.warn({ peer: peer.node, peerRegion: peer.region, reason }, 'peer disconnected');
+    if (!isStopping)
+      this.#context.log.warn(
+        { event: 'peer.disconnected', peer: peer.node, peerRegion: peer.region, reason },
+        'peer disconnected; if it does not reconnect, check that node and the network',
+      );
   }
 
   /**

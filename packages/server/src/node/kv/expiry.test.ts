@@ -226,9 +226,7 @@ describe.each([HOUR_MS, -HOUR_MS])('with one clock of three %d ms off', (offsetM
     play(THREE_REGIONS, async (cluster) => {
       const aheadMs = () => NODES.map((node) => Math.round(cluster.node(node).metrics().clockAheadMs / 1000) * 1000);
       const said = () =>
-        cluster.simulated.log
-          .filter((line) => line.includes('the clock of this node'))
-          .map((line) => line.split(' ')[1]);
+        cluster.simulated.log.filter((line) => line.includes('"event":"clock.')).map((line) => line.split(' ')[1]);
       expect([aheadMs(), said()]).toEqual([[0, offsetMs, 0], ['eu-1']]);
       await setClock(cluster, 'eu-1', 0);
       expect([aheadMs(), said()]).toEqual([

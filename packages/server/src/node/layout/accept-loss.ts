@@ -67,7 +67,10 @@ export async function acceptLoss(
     namespaces: namesIn(open),
     ...(unnoticed.length > 0 && { raised: namesIn(unnoticed) }),
   };
-  log.warn(accepted, 'an operator has accepted that acknowledged writes may be lost');
+  log.warn(
+    { event: 'loss.accepted', ...accepted },
+    'an operator has accepted that acknowledged writes may be lost; the affected namespaces continue with the remaining data',
+  );
   return accepted;
 }
 

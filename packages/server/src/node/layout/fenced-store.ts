@@ -19,7 +19,10 @@ export async function reinstateOnlyStore(context: Dependencies, rollback: Loss):
   // The open loss blocks strong keys until their versions exceed those that the replacement has issued.
   await losses.learn([rollback]).catch(rejectUnwritable);
   await store.renewId().catch(asMeridianError);
-  log.warn({ former, store: store.id }, 'an operator has gone back to a disk whose loss was accepted');
+  log.warn(
+    { event: 'loss.fenced_disk_restored', former, store: store.id },
+    'an operator has returned to a disk that was declared lost; the store continues from that disk under a new id',
+  );
 }
 
 /** The agreed layout counts too, because an edited cluster file may omit the other stores. */

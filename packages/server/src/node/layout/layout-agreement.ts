@@ -124,7 +124,11 @@ export class LayoutAgreement {
         ? undefined
         : definitionOf(placement.layout, found),
     );
-    if (agreed) log.info({ version: agreed.version }, 'the layout of the cluster file is the agreed one now');
+    if (agreed)
+      log.info(
+        { event: 'layout.agreed', version: agreed.version },
+        'the cluster has adopted the layout in the cluster file',
+      );
   }
 
   /** Changes the agreed layout by consensus. See `DefinitionRegisters.change` for the retries and the errors. */
@@ -140,8 +144,8 @@ export class LayoutAgreement {
     if (this.#isReported || !catalog.layout.latest) return;
     this.#isReported = true;
     log.error(
-      { agreed: catalog.layout.latest.version },
-      'the stores in the cluster file of this node differ from the layout that the nodes agreed on',
+      { event: 'layout.file_mismatch', agreed: catalog.layout.latest.version },
+      "the stores in this node's cluster file differ from the cluster's agreed layout; correct the file and restart the node",
     );
   }
 

@@ -76,8 +76,8 @@ async function noteStrandedKeys(context: Dependencies): Promise<void> {
   if (stranded.length === 0) return;
   const stores = distinct(stranded.map(({ store }) => store));
   log.error(
-    { stores, namespaces: distinct(stranded.map(({ namespace }) => namespace.name)) },
-    'the cluster file leaves out all replicas of some keys: go back to the previous file, or accept the loss',
+    { event: 'layout.replicas_omitted', stores, namespaces: distinct(stranded.map(({ namespace }) => namespace.name)) },
+    'the cluster file omits all replicas of some keys; restore the previous file, or run meridian layout accept-loss',
   );
   const loss = losses.describe(stores, distinct(stranded.map(({ namespace }) => namespace.id)), false);
   await losses.learn([{ ...loss, placedBy: fingerprintOf(agreed.layout.regions, hashes) }]);

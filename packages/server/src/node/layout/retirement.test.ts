@@ -189,7 +189,7 @@ describe('a store with several nodes', () => {
       expect(cluster.storeId('eu-2')).toBe(id);
       const { retired } = await cluster.node('us-1').service.layout.agreed(optionsOf());
       expect(retired).toMatchObject([{ store: 'eu-1', ids: [former], returnedAs: id }]);
-      expect(cluster.simulated.log.filter((line) => line.includes('it takes a new id'))).toHaveLength(1);
+      expect(cluster.simulated.log.filter((line) => line.includes('"store.new_id"'))).toHaveLength(1);
       for (const node of ['eu-1', 'eu-2']) {
         expect(cluster.node(node).metrics().isFilled).toBe(true);
         expect(await cluster.get(node, 'key', { level: 'quorum' })).toEqual(['value']);

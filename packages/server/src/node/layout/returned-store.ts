@@ -70,7 +70,7 @@ export class ReturnedStore {
     const options = { requestId: 'layout', level: 'strong', timeoutMs: CALL_TIMEOUT_MS } as const;
     const { id } = store;
     await this.#parts.agreement.change(options, (found) => found && withReturned(found, id));
-    log.info({ store: id }, 'this store is back in the layout after it was retired');
+    log.info({ event: 'layout.store_returned', store: id }, 'this retired store has rejoined the layout');
     this.#parts.followAllAgain();
   }
 }

@@ -126,8 +126,8 @@ export class Links {
     if (!bulk || flow === undefined) return this.#sendNow(to, message, 'urgent', traffic, bytes) ? AT_ONCE : undefined;
     if (bytes <= MESSAGE_BYTES_MAX) return bulk.sender.add(message, bytes, flow, traffic);
     this.#parts.log.warn(
-      { peer: to, bytes, bytesMax: MESSAGE_BYTES_MAX },
-      'a message was not sent, because it is too large',
+      { event: 'peer.message_too_large', peer: to, bytes, bytesMax: MESSAGE_BYTES_MAX },
+      'a message to a peer exceeds the message size limit and was not sent',
     );
     return undefined;
   }
@@ -277,7 +277,10 @@ export class Links {
     try {
       return this.#parts.codec.unpack(bytes);
     } catch (error) {
-      this.#parts.log.warn({ peer: from, reason: (error as Error).message }, 'a peer has sent an invalid message');
+      this.#parts.log.warn(
+        { event: 'peer.message_invalid', peer: from, reason: (error as Error).message },
+        'cannot decode a message from a peer; the message was dropped',
+      );
       return undefined;
     }
   }

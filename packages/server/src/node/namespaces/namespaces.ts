@@ -92,8 +92,15 @@ export class Namespaces implements NamespaceService {
     const code = obstacle instanceof MeridianError ? obstacle.code : 'unnamed keys';
     const cause = obstacle instanceof NotAtomic ? obstacle.obstacle : code;
     this.#context.log.warn(
-      { requestId: options.requestId, address: options.address, namespace: name, command, cause },
-      'a command could not be atomic, and runs in parts; further ones in this namespace are only counted',
+      {
+        event: 'namespace.command_not_atomic',
+        requestId: options.requestId,
+        address: options.address,
+        namespace: name,
+        command,
+        cause,
+      },
+      'a command could not run atomically and runs as separate operations; repeats in this namespace are counted but not logged',
     );
   }
 

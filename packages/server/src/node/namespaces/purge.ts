@@ -49,7 +49,11 @@ export class Purge {
       const removed = await this.removeAll(planned.id).catch((error: unknown) => void errors.push(error));
       if (this.job.isStopped) return;
       if (removed !== undefined) this.#planned.delete(planned);
-      if (removed) log.info({ namespaceId: planned.id, removed }, 'a dropped namespace was removed from this store');
+      if (removed)
+        log.info(
+          { event: 'namespace.purged', namespaceId: planned.id, removed },
+          'removed the data of a dropped namespace from this store',
+        );
     }
     if (errors.length > 0) throw errors[0];
   }

@@ -28,7 +28,10 @@ export class LimitLog {
       return;
     }
     this.#clients.add(client);
-    this.#log.warn({ requestId, traceId, client, address, limit }, 'client refused for its number of requests');
+    this.#log.warn(
+      { event: 'rate_limit.exceeded', requestId, traceId, client, address, limit },
+      'a client exceeded its rate limit; its excess requests are rejected',
+    );
   }
 
   onTick(nowMs: number): void {
@@ -37,7 +40,10 @@ export class LimitLog {
 
   finish(): void {
     if (this.#notLogged > 0)
-      this.#log.warn({ refusalsNotLogged: this.#notLogged }, 'more clients refused for their number of requests');
+      this.#log.warn(
+        { event: 'rate_limit.rejections_suppressed', refusalsNotLogged: this.#notLogged },
+        'more requests were rejected by rate limits than were logged individually',
+      );
     this.#clients.clear();
     this.#notLogged = 0;
   }

@@ -14,7 +14,7 @@ const IMPORT = { name: 'token import', roles: ['importer'] };
 
 function open() {
   const lines: object[] = [];
-  const write = (fields: object, event: string) => void lines.push({ event, ...fields });
+  const write = (fields: object) => void lines.push(fields);
   const passed = { ms: 0 };
   const clock = { monotonicMs: () => passed.ms } as Clock;
   const limits = new RequestLimiter(LIMITS, clock, { debug: write, info: write, warn: write, error: write });
@@ -55,7 +55,7 @@ describe('the limits of a node', () => {
     for (const id of ['r1', 'r2', 'r3']) refuse('token shop', id);
     expect(lines).toEqual([
       {
-        event: 'client refused for its number of requests',
+        event: 'rate_limit.exceeded',
         requestId: 'r1',
         client: 'token shop',
         address: '::1',

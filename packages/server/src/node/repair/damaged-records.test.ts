@@ -65,7 +65,8 @@ describe('a damaged record', () => {
       await cluster.time.sleep(30_000);
       expect(await cluster.get('eu-1', 'key')).toEqual(['next']);
       expect(figuresOf(cluster)).toEqual([1, 1]);
-      expect(cluster.simulated.log.filter((line) => line.includes('damaged')).join()).not.toContain('key');
+      const logged = cluster.simulated.log.filter((line) => line.includes('store.record_corrupt'));
+      expect(logged).toEqual([expect.not.stringContaining('key')]);
     }));
 
   it('without another replica is reported until some time after its namespace was purged', () =>

@@ -51,8 +51,8 @@ export class DamagedRecords {
     metrics.recordsDamaged += 1;
     metrics.recordsDamagedRecently += 1;
     log.error(
-      { namespaceId: namespaceIdOf(key) },
-      'the disk has damaged a record, which will be replaced from the other replicas',
+      { event: 'store.record_corrupt', namespaceId: namespaceIdOf(key) },
+      'a record on disk is corrupt; repairing it from the other replicas',
     );
   }
 

@@ -67,10 +67,13 @@ export class DamagedStore {
     if (this.#isReported) return;
     this.#isReported = true;
     if (peers.otherStores().length === 0) {
-      log.error({ files }, 'files of this store are damaged, and no other store has its data: it answers nothing');
+      log.error(
+        { event: 'store.corrupt_without_replica', files },
+        'store files are corrupt and no other replica exists; requests are rejected until you restore a backup or accept the loss',
+      );
       return;
     }
-    log.error({ files }, 'files of this store are damaged: the node starts again to mend it');
+    log.error({ event: 'store.corrupt', files }, 'store files are corrupt; restarting to repair them');
     this.#startAgain();
   }
 
@@ -86,8 +89,12 @@ export class DamagedStore {
     const lost = lostKeys.withoutReplica(catalog.held());
     await this.#note({ ...salvage, stage: 'filled', lost });
     const { files } = salvage;
-    if (lost.length === 0) log.info({ files }, 'the other replicas have mended this store');
-    else log.error({ files }, 'damaged files held keys that no other store has: requests for them are refused');
+    if (lost.length === 0) log.info({ event: 'store.repaired', files }, 'the other replicas have mended this store');
+    else
+      log.error(
+        { event: 'store.keys_lost', files },
+        'corrupt store files held the only replica of some keys; requests for those keys are rejected',
+      );
   }
 
   #note(salvage: Salvage): Promise<void> {

@@ -156,7 +156,7 @@ export class MissingRows {
     const [lost] = this.#lostAmong(merged, peer);
     if (lost === undefined || store.id !== id || !isCaughtUp()) return;
     log.error(
-      { store: absence.id, namespaceId: namespaceIdOf(lost) },
+      { event: 'store.peer_incomplete', store: absence.id, namespaceId: namespaceIdOf(lost) },
       `another store has lost rows; copy them back with: meridian layout refill ${peer.storeName}`,
     );
     await incompleteStores.add([absence.id]).catch(asMeridianError);

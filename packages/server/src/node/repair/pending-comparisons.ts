@@ -104,12 +104,15 @@ export class PendingComparisons {
     const { catalog, metrics, log, store } = this.#context;
     metrics.storesReplaced += 1;
     const figures = { peer: peer.node, former, now: peer.storeId };
-    log.warn(figures, 'the store of a peer was replaced, so the other stores will be compared');
+    log.warn(
+      { event: 'repair.peer_store_replaced', ...figures },
+      "a peer's store was replaced; comparing data with the other stores to find missing writes",
+    );
     const namespaces = namespacesLostWith(catalog, peer.storeName);
     if (namespaces.length > 0)
       log.error(
-        { ...figures, namespaces },
-        'the replaced store was the only replica of some keys, so those that its new disk lacks are lost',
+        { event: 'loss.only_replica_replaced', ...figures, namespaces },
+        'a replaced store was the only replica of some keys; those that are missing from its new disk are lost unless you restore a backup',
       );
     const others = this.#others().map(({ name }) => name);
     for (const other of others) {
@@ -226,8 +229,8 @@ export class PendingComparisons {
       if (wasPending) this.#pending.add(other);
       this.#timeoutsMs.set(other, Math.min(2 * timeoutMs, COMPARE_TIMEOUT_MS_MAX));
       log.warn(
-        { peerStore: other, reason: (error as Error).message },
-        'a comparison with another store failed and will be tried again',
+        { event: 'repair.comparison_failed', peerStore: other, reason: (error as Error).message },
+        'failed to compare data with another store; retrying',
       );
       return `the comparison with ${other} has failed: ${publicReason(error)}`;
     }

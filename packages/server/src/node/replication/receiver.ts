@@ -350,7 +350,10 @@ export class StreamReceiver {
         const { log, status } = this.#context;
         // While the store refuses all writes, every batch fails. That failure has been logged once already, so do not repeat it.
         if (status.isStoreWritable)
-          log.warn({ peer: origin.node, reason: (error as Error).message }, 'merging changes of a peer failed');
+          log.warn(
+            { event: 'replication.merge_failed', peer: origin.node, reason: (error as Error).message },
+            'failed to apply changes replicated from a peer; they will be requested again',
+          );
       },
     );
   }

@@ -316,8 +316,14 @@ export class StreamSender {
     this.#followers.set(node, follower);
     if (cursor < this.#context.store.sequence) {
       this.#context.log.debug(
-        { peer: node, cursor, sequence: this.#context.store.sequence, isBootstrap },
-        'catch-up starts',
+        {
+          event: 'replication.catch_up_started',
+          peer: node,
+          cursor,
+          sequence: this.#context.store.sequence,
+          isBootstrap,
+        },
+        'a peer has started to catch up',
       );
     }
     if (isBootstrap) {
@@ -370,8 +376,8 @@ export class StreamSender {
         // Drop the follower. It requests the stream again when nothing arrives.
         if (this.#followers.get(follower.node) === follower) this.#followers.delete(follower.node);
         this.#context.log.warn(
-          { peer: follower.node, reason: (error as Error).message },
-          'the id of a new store could not be stored',
+          { event: 'replication.store_id_not_saved', peer: follower.node, reason: (error as Error).message },
+          'failed to record the id of a new store; replication to it starts when it asks again',
         );
       },
     );
@@ -531,8 +537,8 @@ export class StreamSender {
       this.#readOn(follower).catch((error: unknown) => {
         follower.isReading = false;
         this.#context.log.error(
-          { peer: follower.node, reason: (error as Error).message },
-          'reading changes for a peer failed',
+          { event: 'replication.read_failed', peer: follower.node, reason: (error as Error).message },
+          'failed to read changes from this store for a peer; replication to that peer is delayed',
         );
       });
     });

@@ -178,7 +178,10 @@ export class Job {
     if (this.#isStopped || !Number.isInteger(Math.log2(times))) return;
     const level = error instanceof MeridianError && times < REFUSALS_TO_WARN ? 'debug' : 'warn';
     const reason = error instanceof Error ? error.message : String(error);
-    this.#context.log[level]({ what: this.#work.name, reason, times }, 'background work failed');
+    this.#context.log[level](
+      { event: 'job.failed', what: this.#work.name, reason, times },
+      'a background job failed; if this repeats, check meridian status',
+    );
   }
 
   #record({ problem, isUnfinished }: PassEnd): void {

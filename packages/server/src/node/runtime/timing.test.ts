@@ -71,7 +71,9 @@ describe('background work', () => {
     };
     for (let at = 0; at < 100; at++) await run(Promise.reject(new Error('full')));
     expect(log.lines).toHaveLength(7);
-    expect(log.lines.at(-1)).toBe('warn background work failed {"what":"merging","reason":"full","times":64}');
+    expect(log.lines.at(-1)).toBe(
+      'warn a background job failed; if this repeats, check meridian status {"event":"job.failed","what":"merging","reason":"full","times":64}',
+    );
     await run(Promise.resolve());
     await run(Promise.reject(new Error('full')));
     expect(log.lines.at(-1)).toContain('"times":1}');

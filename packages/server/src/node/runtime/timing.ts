@@ -124,7 +124,10 @@ export function inBackground(log: Log, what: string, work: Promise<unknown>): vo
       const times = (counts.get(what) ?? 0) + 1;
       counts.set(what, times);
       if (Number.isInteger(Math.log2(times)))
-        log.warn({ what, reason: (error as Error).message, times }, 'background work failed');
+        log.warn(
+          { event: 'job.failed', what, reason: (error as Error).message, times },
+          'a background job failed; if this repeats, check meridian status',
+        );
     },
   );
 }

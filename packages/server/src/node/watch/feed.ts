@@ -78,7 +78,10 @@ export class Feed {
   start(): void {
     for (const source of this.view.sources)
       this.#follow(source).catch((error: unknown) => {
-        this.#parts.log.error({ err: error, reason: (error as Error).message }, 'a feed of watchers failed');
+        this.#parts.log.error(
+          { event: 'watch.feed_failed', err: error, reason: (error as Error).message },
+          'a change feed failed; its watchers resume from their last positions',
+        );
         this.end();
       });
   }

@@ -77,7 +77,10 @@ export class Pages {
     const page = await this.#ask({ namespace, store: source, keys, from, waitMs, unrelated }).catch(
       (error: unknown) => {
         const level = error instanceof BrokenInvariant ? 'error' : 'debug';
-        this.#context.log[level]({ source, reason: (error as Error).message }, 'no page for watchers');
+        this.#context.log[level](
+          { event: 'watch.page_failed', source, reason: (error as Error).message },
+          'failed to fetch changes for watchers from a store; retrying',
+        );
       },
     );
     // A store that is two phases further may have deleted keys that it has handed over.

@@ -112,7 +112,11 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     monotonicMs: () => clock.monotonicMs(),
     pause: (ms) => sleep(clock, ms),
     onGrowth: (growth) => storeChunks.onGrowth(growth),
-    onBrokenInvariant: ({ message }) => log.error({ reason: message }, 'a write was stopped before it stored anything'),
+    onBrokenInvariant: ({ message }) =>
+      log.error(
+        { event: 'store.invariant_violated', reason: message },
+        'a write failed an internal consistency check and stored nothing; please report this as a bug',
+      ),
   });
   const { deferredClaims } = localStore;
   const refusals = new Refusals(peers);

@@ -50,7 +50,11 @@ export class AlertReceiver {
     this.#isCalled = true;
     try {
       await this.#call(this.#stopping.signal, message);
-      if (this.#failures > 0) this.#log.info({ receiver: this.#name }, 'alerts can be sent again');
+      if (this.#failures > 0)
+        this.#log.info(
+          { event: 'alerts.receiver_recovered', receiver: this.#name },
+          'alerts are being delivered again',
+        );
       this.#failures = 0;
       this.#pausedUntilMs = Number.NEGATIVE_INFINITY;
       return true;
@@ -58,7 +62,10 @@ export class AlertReceiver {
       if (this.#stopping.signal.aborted) return false;
       this.#reason = (error as Error).message;
       if (this.#failures === 0)
-        this.#log.warn({ receiver: this.#name, reason: this.#reason }, 'a receiver of alerts cannot be reached');
+        this.#log.warn(
+          { event: 'alerts.receiver_failed', receiver: this.#name, reason: this.#reason },
+          'cannot deliver alerts to a receiver; retrying',
+        );
       const pauseMs = backoffMs(this.#failures, PAUSE_MS_MIN, PAUSE_MS_MAX);
       this.#pausedUntilMs = this.#clock.monotonicMs() + pauseMs;
       this.#failures += 1;

@@ -123,7 +123,10 @@ export class ClusterAlerts implements AlertNews {
     const { clock, log } = this.#options;
     this.#cancelTimer = clock.timer(LOOK_EVERY_MS, () => {
       const looked = this.#look(metrics()).catch((error: unknown) => {
-        log.error({ reason: (error as Error).message }, 'the alerts could not be checked');
+        log.error(
+          { event: 'alerts.evaluation_failed', reason: (error as Error).message },
+          'failed to evaluate the alert rules; retrying at the next interval',
+        );
       });
       void looked.then(() => {
         if (!this.#isStopped) this.#lookLater(metrics);

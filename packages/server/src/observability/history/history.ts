@@ -83,7 +83,10 @@ export class History implements HistorySource {
         this.#look(running);
       } catch (error) {
         // An error in monitoring must not crash the node.
-        this.#parts.log.error({ reason: (error as Error).message }, 'the history of this node could not be recorded');
+        this.#parts.log.error(
+          { event: 'history.recording_failed', reason: (error as Error).message },
+          "failed to record this node's metrics history; the console's charts may have a gap",
+        );
       }
       this.#lookLater(running.looks < LOOKS_IN_PERIOD ? running : this.#periodAfter(running));
     });

@@ -88,7 +88,7 @@ describe('a subscriber', () => {
       expect(((await inTime(reader.reply())) as string[])[2]).toHaveLength(body.length);
     }
     expect(receivers).toBe(1);
-    expect(logged.filter((line) => line.startsWith('a subscriber does not read'))).toHaveLength(1);
+    expect(logged.filter((line) => line.includes('redis.subscriber_too_slow'))).toHaveLength(1);
   });
 
   it('does not make room for a new connection, as an idle client does', async () => {
@@ -162,7 +162,7 @@ describe('rights on channels', () => {
     ]);
     (access as ClosedAccess).learn(NO_ACCESS_DEFINITION);
     expect(await inTime(client.reply())).toBe('closed');
-    expect(logged.join()).toMatch(/a subscriber is disconnected.*NOAUTH/);
+    expect(logged.join()).toMatch(/redis\.subscription_failed.*NOAUTH/);
   });
 });
 

@@ -146,8 +146,8 @@ class Subscriptions implements ChannelSink {
     const { frontEnd, options, outlet, failed } = this.#client;
     const { requestId, address } = options;
     frontEnd.log.info(
-      { requestId, address, reason: failed(error).message },
-      'a subscriber is disconnected, because its subscriptions cannot be kept',
+      { event: 'redis.subscription_failed', requestId, address, reason: failed(error).message },
+      'disconnected a Redis subscriber because its subscriptions could not be maintained',
     );
     outlet?.end();
     this.close();

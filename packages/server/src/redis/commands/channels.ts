@@ -76,8 +76,8 @@ async function runLogged(client: Client, publish: () => unknown): Promise<void> 
   } catch (thrown) {
     const { requestId } = client.options;
     client.frontEnd.log.warn(
-      { requestId, reason: client.failed(thrown).message },
-      'a message of a transaction is lost',
+      { event: 'redis.publish_failed', requestId, reason: client.failed(thrown).message },
+      'a transaction committed, but one of its pub/sub messages could not be published and is lost',
     );
   }
 }

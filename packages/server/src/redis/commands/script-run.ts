@@ -193,7 +193,11 @@ async function replyOf(
     frontEnd.scripts.delete(name);
     return new RedisError(`ERR Error compiling script (new function): ${end.message}`);
   }
-  for (const text of end.logged) frontEnd.log.debug({ requestId: options.requestId, sha, text }, 'a script logs');
+  for (const text of end.logged)
+    frontEnd.log.debug(
+      { event: 'redis.script_log', requestId: options.requestId, sha, text },
+      'log message from a Lua script',
+    );
   if (end.reply.startsWith('-')) return new RedisError(end.reply.slice(1, -2));
   const output = new ReplyOutput();
   output.add(end.reply);

@@ -56,8 +56,8 @@ export function failed(http: HttpContext, thrown: unknown, options: RequestOptio
   const error = publicError(thrown);
   if (error.code === 'INTERNAL')
     http.log.error(
-      { requestId: options.requestId, traceId: options.traceId, err: thrown },
-      'operation of a batch failed',
+      { event: 'http.batch_operation_failed', requestId: options.requestId, traceId: options.traceId, err: thrown },
+      'an operation in a batch failed with an internal error; please report this as a bug',
     );
   return { body: problemText(error, options.requestId) };
 }

@@ -77,7 +77,7 @@ it('sends each event on one line, the cursor only with the last, and no detail o
     expect.stringMatching(/^event: error\ndata: [^/]*"INTERNAL"[^/]*$/),
     '',
   ]);
-  expect(opened.logged.at(-1)).toMatchObject({ event: 'watch failed' });
+  expect(opened.logged.at(-1)).toMatchObject({ event: 'http.watch_failed' });
 });
 
 it('shows neither the value nor its context to a watcher without values, although another has got them', async () => {

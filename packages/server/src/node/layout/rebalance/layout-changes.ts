@@ -192,7 +192,11 @@ export class LayoutChanges {
   async #step(epoch: number): Promise<PassEnd> {
     const options = { requestId: 'layout', level: 'strong', timeoutMs: STEP_TIMEOUT_MS } as const;
     const stepped = await this.#agreement.change(options, (found) => found && withNextPhase(found, epoch));
-    if (stepped) this.#context.log.info({ phase: stepped.running?.phase }, 'the change of the layout has gone on');
+    if (stepped)
+      this.#context.log.info(
+        { event: 'layout.change_advanced', phase: stepped.running?.phase },
+        'the layout change has advanced to its next phase',
+      );
     return { pauseMs: STEP_AGAIN_MS };
   }
 }

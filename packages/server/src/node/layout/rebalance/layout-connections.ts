@@ -34,7 +34,7 @@ export class LayoutConnections {
     this.#leaving = moved.filter(({ name }) => !remaining.some((node) => node.name === name));
     this.#changedAtMs = this.#context.clock.monotonicMs();
     if (phase === 'stable' && !this.#isIn(remaining))
-      this.#context.log.info({}, 'this node has left the cluster and can be stopped');
+      this.#context.log.info({ event: 'layout.node_removed' }, 'this node has left the cluster and can be stopped');
   }
 
   #isIn(nodes: readonly LayoutNode[]): boolean {

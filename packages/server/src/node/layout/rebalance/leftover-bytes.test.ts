@@ -61,7 +61,10 @@ it('tells if there is no room, and tries again when it is called again', async (
   store.eraseRemoved.mockRejectedValueOnce(new Error('no room'));
   await leftoverBytes.expect();
   await leftoverBytes.remove();
-  expect(warn).toHaveBeenCalledWith({ reason: 'no room' }, expect.stringContaining('stay on the disk'));
+  expect(warn).toHaveBeenCalledWith(
+    { event: 'layout.erase_failed', reason: 'no room' },
+    expect.stringContaining('stays on disk'),
+  );
   await leftoverBytes.remove();
   expect(store.eraseRemoved).toHaveBeenCalledTimes(2);
   expect(warn).toHaveBeenCalledTimes(1);

@@ -80,7 +80,10 @@ export class LeftoverBytes {
     } catch (error) {
       if (this.#context.lifecycle.isStopping) throw error;
       const { message: reason } = error as Error;
-      log.warn({ reason }, 'bytes of data that has left this region stay on the disk until a later attempt succeeds');
+      log.warn(
+        { event: 'layout.erase_failed', reason },
+        'failed to erase data that has moved out of this region; it stays on disk until a retry succeeds',
+      );
       return;
     }
     if (!this.#isMoreExpected) await store.setNote(NOTE, '');

@@ -35,7 +35,10 @@ export async function cancelIfStranding(
   await agreement.change(OPTIONS, (found) =>
     found?.running?.epoch === running.epoch ? withCancel(found, reason) : undefined,
   );
-  log.warn({ reason }, 'the change of the layout was cancelled');
+  log.warn(
+    { event: 'layout.change_cancelled', reason },
+    'the layout change was cancelled; the previous layout stays in effect',
+  );
   return false;
 }
 

@@ -422,7 +422,7 @@ describe('a bootstrap', () => {
       const bootstrap = fillingOf(alone, { ...silent, info: (_figures, event) => said.push(event) });
       await Promise.all([bootstrap.check(), bootstrap.check()]);
       await bootstrap.check();
-      expect(said).toEqual(['this store is filled']);
+      expect(said).toEqual(['bootstrap complete']);
     }));
 
   it.each([['again', fingerprint] as const, ['under another layout', 'former'] as const])(
@@ -481,7 +481,7 @@ describe('a bootstrap', () => {
         expect(told.length, `fill ${fill}`).toBe(from);
         await alone.time.sleep(2_000);
         for (let at = 0; at < 50; at++) await bootstrap.check();
-        expect(told.slice(from)).toEqual([expect.stringContaining('until the missing stores are there')]);
+        expect(told.slice(from)).toEqual([expect.stringContaining('waiting for unreachable stores')]);
       }
     }));
 

@@ -207,7 +207,10 @@ export class Bootstrap {
     this.#isMissingReported = false;
     this.#mustForget = true;
     await this.#forget(this.count);
-    this.#parts.log.warn({ reason }, 'this store is filled again from its peers, and counts in no quorum until then');
+    this.#parts.log.warn(
+      { event: 'bootstrap.restarted', reason },
+      'this store is copying its data from its peers again; it does not count towards quorums until that finishes',
+    );
   }
 
   /**
@@ -373,7 +376,10 @@ export class Bootstrap {
     if (this.#isMissingReported || nowMs - this.#missingSinceMs < MISSING_UNREPORTED_MS) return;
     this.#isMissingReported = true;
     const figures = { missing: missing.join(', ') };
-    this.#parts.log.warn(figures, 'this store counts in no quorum until the missing stores are there to fill it');
+    this.#parts.log.warn(
+      { event: 'bootstrap.waiting', ...figures },
+      'bootstrap is waiting for unreachable stores; this store does not count towards quorums until it has copied their data',
+    );
   }
 
   /** Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless a newer bootstrap has begun meanwhile. */
@@ -384,7 +390,10 @@ export class Bootstrap {
     if (count !== this.count) return;
     const layout = this.#followsRunning ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
     if (!(await this.#parts.store.replaceNote(BOOTSTRAPPED_NOTE, note, layout))) return;
-    this.#parts.log.info({ origins: sources, sequence: this.#parts.store.sequence }, 'this store is filled');
+    this.#parts.log.info(
+      { event: 'bootstrap.completed', origins: sources, sequence: this.#parts.store.sequence },
+      'bootstrap complete',
+    );
   }
 
   /**

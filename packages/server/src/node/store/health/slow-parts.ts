@@ -35,11 +35,11 @@ export function gradeParts(
       peer.region === context.self.region && peer.isUp && peer.told.links === WELL && linkGradeOf(peer) !== WELL,
   );
   if ((before === WELL) === (peers.own.grade === WELL)) return;
-  if (before !== WELL) log.info({}, 'this node is no longer slow');
+  if (before !== WELL) log.info({ event: 'node.speed_recovered' }, 'this node is no longer slow');
   else
     log.info(
-      { part: peers.own.links === WELL ? 'disk' : 'processor or network' },
-      'this node is slow, so others take over its work',
+      { event: 'node.slow', part: peers.own.links === WELL ? 'disk' : 'processor or network' },
+      'this node is slow; other nodes take over its work',
     );
 }
 

@@ -23,7 +23,11 @@ export function warningLog(context: Sources & Pick<NodeContext, 'log'>): Backgro
     onTick: () => {
       const warnings = warningsOf(context);
       for (const reason of warnings)
-        if (!logged.includes(reason)) context.log.warn({ reason }, "this node's setup needs attention");
+        if (!logged.includes(reason))
+          context.log.warn(
+            { event: 'node.setup_warning', reason },
+            "this node's setup needs attention; the reason field says what to check",
+          );
       logged = warnings;
     },
   };

@@ -45,7 +45,10 @@ export class WriteProbe {
     const { log, localStore, status } = this.#context;
     if (status.isStoreWorking) {
       if (this.#brokenAtMs === undefined) return;
-      log.info({ afterMs: Math.round(nowMs - this.#brokenAtMs) }, 'the store takes writes again');
+      log.info(
+        { event: 'store.writable', afterMs: Math.round(nowMs - this.#brokenAtMs) },
+        'the store accepts writes again',
+      );
       this.#brokenAtMs = undefined;
       return;
     }
@@ -53,7 +56,7 @@ export class WriteProbe {
       this.#brokenAtMs = nowMs;
       const stalled = `the ${this.#context.store.shared ? 'database' : 'disk'} is stalled`;
       const reason = localStore.failure ?? (status.isStoreReachable ? stalled : 'the database does not answer');
-      log.warn({ reason }, 'the store takes no writes');
+      log.warn({ event: 'store.unwritable', reason }, 'the store cannot accept writes; check its disk or database');
     }
   }
 }

@@ -304,7 +304,10 @@ export class StoreIdentity {
     refilled
       .then(() => this.#events.followAllAgain())
       .catch((error: unknown) =>
-        log.error({ reason: (error as Error).message }, 'the store could not begin to be filled'),
+        log.error(
+          { event: 'bootstrap.start_failed', reason: (error as Error).message },
+          "failed to start copying data from peers; check this store's disk or database",
+        ),
       );
   }
 
@@ -325,7 +328,7 @@ export class StoreIdentity {
   }
 
   #renewBehind(seen: Sequence): void {
-    const warning = 'peers have seen more of this store than it holds itself';
+    const warning = 'peers have seen writes from it that it no longer has';
     const reason = 'its disk is older than what its peers have seen of it';
     this.#renew(warning, reason, () => this.takeNewIdIfBehind(seen, true), { seen, rollback: 'proven' });
   }
@@ -341,7 +344,7 @@ export class StoreIdentity {
     // to have lost nothing, because it may be the only disk that has all of those writes.
     if (this.#isVerified) this.#surelyHeldTo = undefined;
     const reason = 'it was retired while it was away';
-    this.#renew('this store was retired while it was away', reason, () => this.renewRetired(note), { note });
+    this.#renew('it was retired while it was offline', reason, () => this.renewRetired(note), { note });
   }
 
   /**
@@ -353,7 +356,7 @@ export class StoreIdentity {
     if (this.#isRenewing) return;
     this.#surelyHeldTo = NO_SEQUENCE;
     const reason = 'it comes back after it had left the layout';
-    this.#renew('this store comes back after it had left the layout', reason, () => this.renewRejoined(note), { note });
+    this.#renew('it is rejoining the layout', reason, () => this.renewRejoined(note), { note });
   }
 
   /** Takes a new id and bootstraps the store again, because it has lost rows, and with them perhaps Paxos promises. */
@@ -362,7 +365,7 @@ export class StoreIdentity {
     if (this.#isVerified) this.#surelyHeldTo = undefined;
     const { bootstrap, store } = this.#context;
     const currentUpTo = bootstrap.isBootstrapped() ? store.sequence : bootstrap.currentUpTo;
-    const warning = 'an operator has asked to refill this store';
+    const warning = 'an operator requested a refill';
     this.#renew(warning, 'it has lost rows', () => this.renewIncomplete(), { currentUpTo });
   }
 
@@ -372,7 +375,7 @@ export class StoreIdentity {
    */
   #renewUnasked(): void {
     if (this.#isRenewing) return;
-    const warning = 'not all peers could be asked how much they have seen of this store';
+    const warning = 'not all peers could confirm that it is up to date';
     this.#renew(warning, undefined, (wasFull) => {
       const { bootstrap, peers } = this.#context;
       // Every other reason for a new id begins a bootstrap.
@@ -400,7 +403,7 @@ export class StoreIdentity {
    */
   #renewCopy(): void {
     if (this.#isRenewing || !this.#gate.isHeld) return;
-    const warning = 'the files of this store may be an older copy, and not all peers could be asked';
+    const warning = 'its files may be an older copy, and not all peers were reachable';
     this.#renew(warning, 'it may be an older copy', () => this.#renewCopy(), { rollback: 'suspected' });
   }
 
@@ -420,7 +423,10 @@ export class StoreIdentity {
     this.#isRenewing = true;
     this.#mustRenew = true;
     this.#gate.hold(cause.currentUpTo !== undefined);
-    log.warn({ store: store.id, sequence: store.sequence, seen }, `${warning}: it takes a new id`);
+    log.warn(
+      { event: 'store.new_id', store: store.id, sequence: store.sequence, seen },
+      `this store takes a new id, because ${warning}`,
+    );
     const renewed =
       bootstrapReason === undefined ? this.#takeNewId() : this.#bootstrapUnderNewId(bootstrapReason, cause);
     // If the new id cannot be stored, writes stay blocked and a timer retries. The retry is not left to the next client write, because
@@ -433,7 +439,10 @@ export class StoreIdentity {
       },
       (error: unknown) => {
         this.#isRenewing = false;
-        this.#context.log.error({ reason: (error as Error).message }, 'the store could not take a new id');
+        this.#context.log.error(
+          { event: 'store.new_id_failed', reason: (error as Error).message },
+          'failed to save a new id for this store; check its disk or database',
+        );
         if (this.#isStopped) return;
         // Another failure may pass within a write's timeout, but a full disk needs an operator.
         const isFull = error instanceof StoreFullError;

@@ -38,7 +38,11 @@ export class SplitStore {
     const problem =
       others[0] &&
       `it uses a different database than ${others[0].node}, although they share a store: make the URL lead only to the right database, and restart the nodes that use the other`;
-    if (problem && !this.problem) log.error({ reason: problem }, 'the nodes of this store use different databases');
+    if (problem && !this.problem)
+      log.error(
+        { event: 'store.databases_differ', reason: problem },
+        'nodes that share this store are connected to different databases; correct the database URL and restart the affected nodes',
+      );
     this.problem = problem;
   }
 

@@ -114,7 +114,10 @@ export class Losses {
 
   /** Records a loss that this node has found. It is durable when the promise resolves. */
   add(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback = false): Promise<void> {
-    this.#parts.log.error({ stores, namespaces }, 'acknowledged writes may be lost with a majority of their replicas');
+    this.#parts.log.error(
+      { event: 'loss.detected', stores, namespaces },
+      'acknowledged writes may be lost with a majority of their replicas',
+    );
     return this.learn([this.describe(stores, namespaces, isRollback)]);
   }
 
