@@ -86,6 +86,11 @@ export const EXEMPTIONS = {
     why: 'A put brings back what it had read if the merge that replaced it has expired.',
     history: 'all: put a=v1 at 0; read at 0; create a=v2 at 0 ttl 1000; wait for 1500; save b=v3 at 0',
   },
+  'merge-replaces-only-copy': {
+    why: 'A replica that has a merged field only from a write-back cannot replace the merge itself, which it lacks.',
+    history: `versions: put b=v0 at 0; heal; read at 1 client 1; merge a=v6 at 1; merge a=v7 at 2; send at 1 to 2;
+      read at 2 valueContext; save b=v10 at 1; save a=v12 at 1 client 1; remove a at 1`,
+  },
   'clocks-decide-at-lagging-store': {
     why: 'If a replica lacks the value that a client replaces, unequal clocks may make that value the winner.',
     history: `versions, clocks 0 0 2000: put a=v1 at 1; heal; merge b=v2 at 1; update b=v3 at 2; send at 1 to 2;

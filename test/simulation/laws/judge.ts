@@ -91,7 +91,7 @@ export class Judge {
     if (this.#isOver(write) && shows(values, fact) && !this.#mayOutlive(fact, copies, wins))
       yield ['gone', `${write.name} was over`];
     const isUndone = (one: Write) =>
-      one.sets && !this.#hasRival(one, field) && !this.#mayBeUndone(one, copies) && !this.#mayLose(one, fact);
+      one.sets && !this.#hasRival(one, field) && !this.#mayBeUndone(one, write, copies) && !this.#mayLose(one, fact);
     if (wins && copies.length > 0 && replacers.some(isUndone))
       yield ['alone', `${write.name} was replaced and is back`];
     if (wins || replacers.length > 0) return;
@@ -199,13 +199,15 @@ export class Judge {
   }
 
   /** The exemptions from law 4, for a merge without a rival whose field is set back by one of these write-backs. */
-  #mayBeUndone(merge: Write, copies: readonly Write[]): boolean {
+  #mayBeUndone(merge: Write, replaced: Write, copies: readonly Write[]): boolean {
     const hasEnded = this.#writes.some(({ endMs }) => endMs <= this.#latestMs);
     return (
       this.#exempt(
         'write-back-restores-object',
         merge.sets!.length > 1 && copies.some((put) => areConcurrent(put, merge)),
-      ) || this.#exempt('write-back-after-expiry', hasEnded)
+      ) ||
+      this.#exempt('write-back-after-expiry', hasEnded) ||
+      this.#exempt('merge-replaces-only-copy', replaced.sets !== undefined && !merge.met.has(replaced))
     );
   }
 
