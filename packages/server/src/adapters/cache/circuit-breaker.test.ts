@@ -53,8 +53,19 @@ describe('a circuit breaker', () => {
     for (let count = 0; count < 20; count++) {
       fail(breaker, 1);
       await pass(400);
+      breaker.succeeded();
     }
     expect(breaker.isClosed).toBe(true);
+  });
+
+  it('opens if rare calls all fail', async () => {
+    const { breaker, pass } = bed();
+    for (let count = 0; count < FAILURES_TO_OPEN; count++) {
+      expect(breaker.isClosed).toBe(true);
+      await pass(2_000);
+      fail(breaker, 1);
+    }
+    expect(breaker.isClosed).toBe(false);
   });
 
   it('stays closed if nearly all calls succeed', () => {

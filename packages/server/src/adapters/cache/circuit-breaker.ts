@@ -1,7 +1,7 @@
 import { backoffMs } from '@meridian/core/base/backoff';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 
-/** The breaker opens after this many failures within the window: one lost answer is no outage. */
+/** The breaker opens after this many failures within the window, or in a row: one lost answer is no outage. */
 export const FAILURES_TO_OPEN = 5;
 /** The failures must also be this share of all calls, so that a busy cache stays in use despite rare slow answers. */
 const FAILED_SHARE_TO_OPEN = 0.2;
@@ -28,6 +28,8 @@ export class CircuitBreaker {
   #windowFromMs: number;
   #calls = 0;
   #failures = 0;
+  /** With little traffic, no window would ever collect enough failures. */
+  #failuresInRow = 0;
   #failedProbes = 0;
   #cancelProbe: CancelTimer = () => {};
   #isStopped = false;
@@ -57,12 +59,17 @@ export class CircuitBreaker {
 
   succeeded(): void {
     this.#count();
+    this.#failuresInRow = 0;
   }
 
   failed(): void {
     this.#count();
     this.#failures += 1;
-    if (this.#failures >= FAILURES_TO_OPEN && this.#failures >= this.#calls * FAILED_SHARE_TO_OPEN) this.trip();
+    this.#failuresInRow += 1;
+    const isFrequent = this.#failures >= FAILURES_TO_OPEN && this.#failures >= this.#calls * FAILED_SHARE_TO_OPEN;
+    // In a busy window, a few failures in a row are only the calls that one short stall has caught.
+    const isSilent = this.#failuresInRow >= FAILURES_TO_OPEN && this.#failures === this.#calls;
+    if (isFrequent || isSilent) this.trip();
   }
 
   /** Opens the breaker without waiting for further failures. */
@@ -109,6 +116,7 @@ export class CircuitBreaker {
     if (this.#isStopped) return;
     if (isAnswering) {
       this.#state = 'closed';
+      this.#failuresInRow = 0;
       this.#startWindow(this.#options.clock.monotonicMs());
       this.#options.onClosed();
       return;
