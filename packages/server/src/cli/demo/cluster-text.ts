@@ -45,6 +45,11 @@ export function clusterText(nodes: readonly PlannedNode[], settings: DemoSetting
   document.set('regions', regions);
   document.set('wan', { rtt: roundTrips(places, byLinkName(written.wan?.rtt ?? {})) });
   setTokens(document, written.access, settings);
+  if (!settings.isSecure && (written.limits?.perToken ?? written.limits?.roles))
+    throw new SettingError(
+      settings.dataDir,
+      'has limits for tokens or roles in its cluster file; add --secure, or remove those limits',
+    );
   return HEADING + document.toString({ lineWidth: 0 });
 }
 

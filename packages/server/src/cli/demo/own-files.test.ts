@@ -62,6 +62,18 @@ describe("a user's files in the directory of a demo", () => {
     expect(entries()).toEqual(['.gitignore', 'admin.token', 'cluster.secret']);
   });
 
+  it("survive a reset if they were added later, with names like the demo's", () => {
+    start();
+    for (const name of ['us-east-1-damaged-notes.txt', 'us-east-1.postgres/dump.sql', 'us-east-1-damaged-2/a'])
+      write(name);
+    resetDemo(dataDir);
+    expect(entries().filter((name) => !name.includes('/'))).toEqual([
+      '.gitignore',
+      'us-east-1-damaged-notes.txt',
+      'us-east-1.postgres',
+    ]);
+  });
+
   it('are safe from an edited list, and an invalid cluster file does not prevent a reset', () => {
     write('outside');
     dataDir = join(dataDir, 'demo');

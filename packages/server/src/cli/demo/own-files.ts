@@ -3,11 +3,12 @@ import { join } from 'node:path';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { SettingError } from '../../config/setting-error.ts';
 import { keepOutOfGit } from '../setup/git-ignore.ts';
+import type { Engine } from './settings.ts';
 
 export const LOCK_FILE = 'demo.lock';
 const LIST_FILE = 'demo.files';
-const HEADING = '# The files that `meridian demo` created here. It overwrites and deletes no others.';
-/** A name in the directory or in `tls`, so that an edited list cannot lead a reset elsewhere. A final `*` matches any text. */
+const HEADING = '# The names that `meridian demo` uses here. It overwrites and deletes no other files.';
+/** A name in the directory or in `tls`, so that an edited list cannot lead a reset elsewhere. A final `*` matches a number, or nothing. */
 const ENTRY = /^(tls\/)?[a-z0-9][a-z0-9.-]*\*?$/;
 
 /** The files that demos have created in a data directory, which may hold a user's files too. */
@@ -67,8 +68,10 @@ export class OwnFiles {
     const slash = name.indexOf('/');
     const [directory, base] = [join(this.#dataDir, name.slice(0, slash + 1)), name.slice(slash + 1)];
     const entries = orUndefined(() => readdirSync(directory)) ?? [];
+    const stem = base.slice(0, -1);
+    const isNumbered = (entry: string): boolean => entry.startsWith(stem) && /^-?\d*$/.test(entry.slice(stem.length));
     return entries
-      .filter((entry) => (base.endsWith('*') ? entry.startsWith(base.slice(0, -1)) : entry === base))
+      .filter((entry) => (base.endsWith('*') ? isNumbered(entry) : entry === base))
       .map((entry) => join(directory, entry));
   }
 }
@@ -80,18 +83,11 @@ export function foreignFile(path: string): SettingError {
   );
 }
 
-/** A node's log, its store of either engine, and what a repair or a first start leaves beside the store. */
-export function filesOfNode(node: string): readonly string[] {
-  const endings = [
-    '',
-    '.log',
-    '.pid',
-    '-salvaging',
-    '-salvaged',
-    '-damaged*',
-    '.postgres',
-    '.postgres.log',
-    '.postgres.partial-*',
-  ];
-  return endings.map((ending) => node + ending);
+/** A node's log, its store, and what a repair or a first start leaves beside the store. */
+export function filesOfNode(node: string, engine: Engine): readonly string[] {
+  const ofStore =
+    engine === 'leveldb'
+      ? ['', '-salvaging', '-salvaged', '-damaged*']
+      : ['.postgres', '.postgres.log', '.postgres.partial-*'];
+  return ['.log', '.pid', ...ofStore].map((ending) => node + ending);
 }

@@ -34,7 +34,8 @@ const read = (name: string) => readFileSync(join(dataDir, name), 'utf8');
 /** Leaves the folder as a demo does that has run. */
 function afterDemo(more?: Partial<DemoSettings>): void {
   prepareDemo(settings(more));
-  for (const name of ['us-east-1', 'eu-west-1.postgres', 'tls']) mkdirSync(join(dataDir, name), { recursive: true });
+  const ending = more?.engine === 'postgres' ? '.postgres' : '';
+  for (const name of [`us-east-1${ending}`, `eu-west-1${ending}`, 'tls']) mkdirSync(join(dataDir, name), { recursive: true });
 }
 
 describe('the folder of a demo', () => {
@@ -106,7 +107,7 @@ describe('the folder of a demo', () => {
     afterDemo();
     const added = 'limits:\n  roles:\n    reader: { perSecond: 5 }\n';
     writeFileSync(join(dataDir, 'cluster.yaml'), read('cluster.yaml') + added);
-    expect(() => prepareDemo(settings())).toThrow('limits.roles');
+    expect(() => prepareDemo(settings())).toThrow('add --secure');
     expect(prepareDemo(settings({ isSecure: true })).limits).toBeDefined();
   });
 

@@ -51,7 +51,7 @@ export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure
     ...[CLUSTER_FILE, PARTIAL_FILE, CONTROL_FILE, FIXED_PORTS_FILE],
     // A secret that the user has put there is only read, and stays the user's.
     ...secrets.filter((name) => !existsSync(join(dataDir, name))),
-    ...nodes.flatMap(filesOfNode),
+    ...nodes.flatMap((node) => filesOfNode(node, engine)),
     ...(isSecure ? certificateFiles(nodes) : []),
     ...(hasCache ? CACHE_FILES : []),
   ]);
@@ -107,13 +107,14 @@ function ownFilesIn(dataDir: string): OwnFiles {
   const file = (isListed ? orUndefined(() => readDemoFile(dataDir)) : readDemoFile(dataDir))?.file;
   if (!file) return new OwnFiles(dataDir);
   const nodes = nodesOf(file).map(({ name }) => name);
-  const inferred = [CLUSTER_FILE, PARTIAL_FILE, ...nodes.flatMap(filesOfNode)];
+  const engine = engineOfNodes(nodesOf(file));
+  const inferred = [CLUSTER_FILE, PARTIAL_FILE, ...nodes.flatMap((node) => filesOfNode(node, engine))];
   if (isListed) return new OwnFiles(dataDir, inferred);
   const wasSecure = certificateFiles(nodes.slice(0, 1)).every((name) => existsSync(join(dataDir, name)));
   return new OwnFiles(dataDir, [
     ...inferred,
     SECRET_FILE,
-    ...(engineOfNodes(nodesOf(file)) === 'postgres' ? [PASSWORD_FILE] : []),
+    ...(engine === 'postgres' ? [PASSWORD_FILE] : []),
     ...(wasSecure ? [...certificateFiles(nodes), ...Object.values(TOKEN_FILES)] : []),
   ]);
 }
