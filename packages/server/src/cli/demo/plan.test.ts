@@ -35,7 +35,8 @@ const read = (name: string) => readFileSync(join(dataDir, name), 'utf8');
 function afterDemo(more?: Partial<DemoSettings>): void {
   prepareDemo(settings(more));
   const ending = more?.engine === 'postgres' ? '.postgres' : '';
-  for (const name of [`us-east-1${ending}`, `eu-west-1${ending}`, 'tls']) mkdirSync(join(dataDir, name), { recursive: true });
+  for (const name of [`us-east-1${ending}`, `eu-west-1${ending}`, 'tls'])
+    mkdirSync(join(dataDir, name), { recursive: true });
 }
 
 describe('the folder of a demo', () => {
@@ -135,7 +136,7 @@ describe('meridian demo leaves the data alone', () => {
       ...flags.split(' '),
     ]);
     expect([code, err, read('cluster.yaml')]).toEqual([2, expect.stringContaining(why), before]);
-    expect(readdirSync(dataDir)).toContain('us-east-1');
+    expect(readdirSync(dataDir)).toContainEqual(expect.stringMatching(/^us-east-1(.postgres)?$/));
   }
 
   beforeEach(() => afterDemo());
