@@ -40,7 +40,7 @@ export function expectNote(store: Store, name: string): void {
 }
 
 /** The type with all optional fields required, at any depth, and with plain strings and numbers for branded ones. */
-export type Complete<Value> = Value extends object
+type Complete<Value> = Value extends object
   ? Value extends string
     ? string
     : Value extends number

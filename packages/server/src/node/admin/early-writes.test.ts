@@ -14,7 +14,7 @@ it('keeps the early writes for the next start if the node stops while it carries
           log: SILENT_LOG,
           bootstrap: { isNeverBootstrapped: true, isBootstrapped: () => true },
           catalog: { hasDefinitionOf: () => false, get: () => ({ id: namespaceIdFor('default', 2) }) },
-          peers: { otherStores: () => ['eu-1'] },
+          peers: { otherStores: () => [['eu-1', []] as const] },
         }),
         stub({}),
       );
