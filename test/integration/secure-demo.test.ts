@@ -91,5 +91,5 @@ it('takes clients of Redis only with TLS and a token', async () => {
     null,
     expect.stringContaining('-NOPERM'),
   ]);
-  expect(await new RespClient(port).send('PING')).toContain('only takes TLS');
+  expect(await new RespClient(port).send('PING')).toContain('only accepts TLS');
 });

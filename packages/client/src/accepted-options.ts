@@ -26,7 +26,7 @@ const TTL =
 const CONDITION = /^(?:ifmatch|ifnonematch|context|etag|version|versionstamp|cas|condition)$/;
 const KEY_SPACE: Advice[number] = [
   /^(?:db|database|ns|namespace|keyprefix)$/,
-  'Keys are kept apart with the option `namespace` of the client, or of a call about keys.',
+  'To separate keys, pass the option `namespace` to the client or to a key operation.',
 ];
 const SCHEMA: Advice[number] = [
   /^schema$/,
@@ -53,7 +53,7 @@ const REFUSED_BY_WRITES: Advice = [
     /^idempotencykey$/,
     'Only transactions and writes of one key take it, such as `put` and `increment`, in a namespace of mode strong.',
   ],
-  [/^dry(?:run)?$/, 'Only `deletePrefix` can be tried out, with `dryRun`. For a layout, use `planLayout`.'],
+  [/^dry(?:run)?$/, 'Only `deletePrefix` has a dry run, with `dryRun`. For a layout, use `planLayout`.'],
   [
     TTL,
     'Use `ttlSeconds`, the TTL from now on. The calls that store or change a value take it, and those that create a token.',
@@ -62,7 +62,7 @@ const REFUSED_BY_WRITES: Advice = [
 
 /** Advice for options of other clients that can be ignored. */
 export const HINTS: Advice = [
-  [/timeout$/, 'Use `timeoutMs`, for the client or for a call about keys.'],
+  [/timeout$/, 'Use `timeoutMs`, for the client or for a key operation.'],
   [/^(?:password|username|auth|apikey|token)$/, 'A client logs in with the option `token` of its constructor.'],
   [/^(?:url|host|port)$/, 'The option `endpoint` of the constructor names the node.'],
   [/^type$/, 'The result of `get` has the parsed `value`, and `getRaw` returns the bytes.'],
@@ -108,7 +108,7 @@ export const CLIENT = reading(
     clientCertificate: true,
   }),
   [/^prefix$/, KEY_SPACE[1]],
-  [/^(?:tls|ssl)$/, 'Use an `endpoint` with https://, and `ca` for a root of your own.'],
+  [/^(?:tls|ssl)$/, 'Use an `endpoint` with https://, and `ca` for your own CA certificate.'],
   [TTL, 'Pass `ttlSeconds` to each write, or set the `defaultTtl` of the namespace.'],
 );
 
@@ -143,7 +143,7 @@ export const WATCH = reading(
   ['prefix', 'key', ...namesOf<WatchOptions>({ ...following, cursor: true, values: true, progressMs: true })],
   [
     /^(?:since|from|after|index|(?:start)?rev(?:ision)?|resume(?:after|token|from)?|lasteventid)$/,
-    'Use `cursor`, with that of an event.',
+    'Use `cursor`, with the cursor of an event.',
   ],
   UNKNOWN_SCOPE,
   FILTER,
@@ -237,7 +237,7 @@ export const TRANSACTION = writing(
 function buffering(names: readonly OptionName[]): Accepted {
   return writing(
     names,
-    [/^(?:namespace|idempotencykey)$/, 'It holds for the whole transaction: pass it after the function.'],
+    [/^(?:namespace|idempotencykey)$/, 'It applies to the whole transaction: pass it after the function.'],
     [/^(?:nx|xx|ifnotexists|ifexists|onlyifnew)$/, READ_INSTEAD[1]],
     READ_INSTEAD,
   );

@@ -85,6 +85,6 @@ function repeatable(operations: readonly string[], results: readonly BatchResult
 }
 
 function inDoubt(key: string): BatchResult {
-  const detail = 'The operation went on to another node, whose answer was lost. It may have been applied.';
+  const detail = 'The operation was forwarded to another node, whose response was lost. It may have been applied.';
   return { status: 504, code: 'OUTCOME_UNKNOWN', detail, key };
 }

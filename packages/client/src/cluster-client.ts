@@ -554,6 +554,6 @@ function healthHidden(token: unknown): MeridianRequestError {
     : new MeridianRequestError(
         403,
         'FORBIDDEN',
-        'The token lacks the right "monitor", which shows the health of nodes.',
+        'The token lacks the permission "monitor", which is required to see node health.',
       );
 }

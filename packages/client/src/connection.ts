@@ -224,7 +224,7 @@ export class HttpConnection implements Sender {
       const { cause, reason, wasSent } = error.failure;
       if (!isLate) throw new MeridianUnreachableError(this.endpoint, reason, { isTimeout: false, wasSent, cause });
       const late = { isTimeout: true, wasSent: true, cause: error.thrown };
-      throw new MeridianUnreachableError(this.endpoint, `no answer within ${Math.round(waitedMs)} ms`, late);
+      throw new MeridianUnreachableError(this.endpoint, `no response within ${Math.round(waitedMs)} ms`, late);
     } finally {
       clearTimeout(timer);
       signal?.removeEventListener('abort', abort);

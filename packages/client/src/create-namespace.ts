@@ -24,7 +24,7 @@ export async function createNamespace(requests: Requests, name: string, body: Js
   throw new MeridianRequestError(
     409,
     'NAMESPACE_CONFLICT',
-    `Another request has created the namespace "${name}" at the same moment, and a node before 0.8.0 has given it your settings. Check its settings and placement.`,
+    `Another request created the namespace "${name}" concurrently, and a node older than 0.8.0 applied your settings to it. Check its settings and placement.`,
     { namespace: name },
   );
 }

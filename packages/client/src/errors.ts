@@ -102,7 +102,7 @@ export function allFailed(errors: readonly unknown[]): unknown {
     ? new MeridianUnreachableError(endpoint, first.reason, common)
     : new MeridianUnreachableError(endpoint, reasons, {
         ...common,
-        message: `None of the ${unanswered.length} nodes answers: ${reasons}`,
+        message: `None of the ${unanswered.length} nodes responds: ${reasons}`,
       });
 }
 
@@ -127,14 +127,14 @@ const CAUSES_AT_PROXIES: Readonly<Record<number, string>> = {
   413: 'limits the size of bodies. Raise that limit, which is `client_max_body_size` in nginx',
   414: 'limits the length of URLs. Raise that limit, or use shorter keys',
   431: 'limits the size of headers. Raise that limit',
-  502: 'has reached no node, or has lost or refused its answer',
+  502: 'could not reach a node, or lost or rejected its response',
   503: 'has found no node that is ready',
-  504: 'has stopped waiting for the answer',
+  504: 'timed out waiting for the response',
 };
 
 function unexplained(status: number): string {
   const cause = CAUSES_AT_PROXIES[status];
-  return `The server answered with status ${status}.${cause ? ` Probably a proxy in front of the nodes ${cause}.` : ''}`;
+  return `The server responded with status ${status}.${cause ? ` Probably a proxy in front of the nodes ${cause}.` : ''}`;
 }
 
 /** Reads a problem document. For other answers, such as a proxy's page, only the status is known. */

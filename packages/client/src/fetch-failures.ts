@@ -38,7 +38,7 @@ const NEVER_SENT = new Set([
 /** Bytes that are not TLS. They can also arrive after the request, from a faulty proxy. */
 const NOT_TLS = new Set(['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG']);
 const NOT_TRUSTED =
-  "the server's certificate is from an authority that is not trusted. Name its root with `ca` or --ca-file";
+  "the server's certificate is from an authority that is not trusted. Pass its CA certificate with `ca` or --ca-file";
 const REASONS: Readonly<Record<string, string>> = {
   [BLOCKED_PORT]: '`fetch` blocks this port',
   [BUN_REFUSED]: 'nothing listens there',

@@ -195,13 +195,13 @@ class Lock {
     }
     if (!head) return undefined;
     if (head.version === undefined)
-      throw refusal('endpoint', 'A lock needs the `ETag` of the answer, but a proxy has removed or replaced it.');
+      throw refusal('endpoint', 'A lock needs the `ETag` of the response, but a proxy has removed or replaced it.');
     this.#etag = head.etag;
     signal?.throwIfAborted();
     // The answer may have taken so long that too little of the TTL is left for any work.
     if (this.#leftMs() < this.#safeMs / 2 && !(await this.#renew(signal))) return undefined;
     if (this.#leftMs() <= 0)
-      throw refusal('ttlSeconds', 'The requests of the lock take longer than it can be held. Give it a longer TTL.');
+      throw refusal('ttlSeconds', "The lock's requests take longer than its TTL allows. Give it a longer TTL.");
     this.#watchTtl();
     this.#renewing = this.#keepRenewing();
     return head.version;

@@ -69,7 +69,7 @@ export function checkKey(key: string): void {
 function keyProblem(key: string): string | undefined {
   if (typeof key !== 'string') return `A key must be a string, not ${key === null ? 'null' : typeof key}.`;
   if (key === '') return 'A key must have at least one byte.';
-  if (key === '.' || key === '..') return `"${key}" cannot be a key, because URLs use it for folders.`;
+  if (key === '.' || key === '..') return `"${key}" cannot be a key, because URLs treat it as a relative path.`;
   if (!key.isWellFormed()) return 'The key is not valid Unicode.';
   // A code unit takes at most three bytes.
   if (3 * key.length <= KEY_BYTES_MAX) return undefined;

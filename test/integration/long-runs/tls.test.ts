@@ -104,7 +104,7 @@ it('is turned on in a running cluster, and gets a new root, while clients write'
     await restart(node, ['--peer-tls', 'require']);
     await areConnected(secure(caText(authority)));
   }
-  await expect(cluster.client('us-1').health()).rejects.toThrow('This port only takes HTTPS');
+  await expect(cluster.client('us-1').health()).rejects.toThrow('This port only accepts HTTPS');
 
   const next = new Authority(cluster.folder, 'next');
   const everywhere = async (change: (node: string) => void) => {

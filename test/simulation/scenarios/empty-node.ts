@@ -148,7 +148,7 @@ export function earlyWritesWaitForQuota(): Promise<void> {
     await cluster.settle();
     await restart(cluster);
     await cluster.settle();
-    match((await healthOf(cluster, 'eu-1')).problems.join(), /cannot carry.*quota/i);
+    match((await healthOf(cluster, 'eu-1')).problems.join(), /cannot move.*quota/i);
     await setQuota(1_000_000);
     await cluster.settle();
     deepStrictEqual(await cluster.get('ap-1', 'order'), ['early']);

@@ -28,7 +28,7 @@ export class Troubles {
     const wasCutOff = this.#isCutOff;
     this.#isCutOff = reach <= 0.5 && isLeftBehind(freshness);
     if (!this.#isCutOff || wasCutOff) return;
-    const detail = `${endpoint} reaches no majority of the replicas, so the watch lacks the changes that are made elsewhere.`;
+    const detail = `${endpoint} cannot reach a majority of the replicas, so the watch is missing changes made elsewhere.`;
     this.#report(new MeridianRequestError(503, 'REPLICA_UNAVAILABLE', detail, { reach }), true);
   }
 

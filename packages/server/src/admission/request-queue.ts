@@ -158,9 +158,7 @@ export class RequestQueue<Request> {
 }
 
 export function overloaded(): MeridianError {
-  return new MeridianError(
-    'RATE_LIMITED',
-    'This node gets more requests than it can answer in time. Nothing was done. Try again later.',
-    { limit: 'nodeLoad' },
-  );
+  return new MeridianError('RATE_LIMITED', 'This node is overloaded. Nothing was done. Try again later.', {
+    limit: 'nodeLoad',
+  });
 }

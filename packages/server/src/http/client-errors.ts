@@ -83,7 +83,7 @@ function endWithError(error: NodeJS.ErrnoException, socket: Socket, requestId: s
   closeWithin(socket, requestTimeoutMs);
 }
 
-const NOT_REDIS = '-ERR This port of Meridian speaks HTTP. Clients of Redis need the one of --redis-listen.\r\n';
+const NOT_REDIS = '-ERR This port of Meridian speaks HTTP. Redis clients must use the port set by --redis-listen.\r\n';
 
 function isOfRedisClient({ rawPacket }: Error & { readonly rawPacket?: Buffer }): boolean {
   return /^\*\d+\r\n\$/.test(rawPacket?.toString('latin1', 0, 16) ?? '');
@@ -106,7 +106,7 @@ export function answerConnect(socket: Socket, requestId: string, requestTimeoutM
 export function answerWithoutTls(socket: Socket, requestId: string, lingerMs: number): void {
   const error = new MeridianError(
     'INVALID_REQUEST',
-    'This port only takes HTTPS. Use a URL that begins with https://.',
+    'This port only accepts HTTPS. Use a URL that begins with https://.',
   );
   socket.end(problemMessage(error, requestId));
   closeWithin(socket, lingerMs);

@@ -5,7 +5,7 @@ import { isAllowedPage } from './response/cors.ts';
 import { refuse } from './response/send.ts';
 
 const OTHER_HOST =
-  'This node does not answer to the name in the header "Host". Add the name to its setting --allowed-hosts.';
+  'This node does not accept the name in the header "Host". Add the name to its setting --allowed-hosts.';
 const OTHER_ORIGIN =
   'This node does not allow requests from pages of other origins. Add the origin of the page to its setting --cors-origins.';
 

@@ -44,7 +44,7 @@ export class Budget {
     const error = (): Error =>
       refusal(
         'VALUE_TOO_LARGE',
-        `The work of a command on one key may take at most ${workMsMax} ms. Nothing was written. Ask for less at once.`,
+        `A command may process one key for at most ${workMsMax} ms. Nothing was written. Ask for less at once.`,
       );
     this.queue = new WorkQueue({ msMax: workMsMax, error }, () => this.onChange?.());
   }

@@ -26,7 +26,7 @@ const HTTP_ANSWER =
 
 const LEFT_DURING_PAUSE = new Refusal(
   'left during a pause',
-  'TRYAGAIN The node was held up, and the client has closed its side meanwhile. This command and those behind it were not run.',
+  'TRYAGAIN The node was stalled, and the client closed its side of the connection meanwhile. This command and the following ones were not run.',
 );
 
 /** What the server does for its connections. */

@@ -78,7 +78,7 @@ describe('a pipeline', () => {
     vi.spyOn(server.frontEnd.pauses, 'wasPaused').mockReturnValue(true);
     const socket = connect(port, '127.0.0.1');
     await once(socket, 'connect');
-    expect(await text(socket.end('set a 1\r\nset a 2\r\n'))).toMatch(/^-TRYAGAIN The node was held up.*\r\n$/);
+    expect(await text(socket.end('set a 1\r\nset a 2\r\n'))).toMatch(/^-TRYAGAIN The node was stalled.*\r\n$/);
     expect(await client().send('GET a')).toBeNull();
   });
 });
@@ -250,7 +250,7 @@ describe('the Redis port', () => {
     const { connect, server } = await openResp();
     vi.spyOn(server, 'schedule').mockImplementation((connection) => connection.work(true));
     expect(await connect().pipeline('SET a 1', 'PING')).toEqual([
-      expect.stringContaining('more requests than it can answer'),
+      expect.stringContaining('This node is overloaded'),
       '+PONG',
     ]);
     expect(server.frontEnd.refusedForLoad).toBe(1);

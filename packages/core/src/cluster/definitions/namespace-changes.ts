@@ -75,7 +75,7 @@ export function withSettings(former: Definition | undefined, change: NamespaceCh
   if (!isStrong && change.localReads !== undefined && change.localReads !== 'none')
     throw new MeridianError(
       'INVALID_NAMESPACE',
-      '"localReads" is for namespaces of mode strong. An eventual one is read locally anyway.',
+      '"localReads" is for namespaces of mode strong. Eventual namespaces are always read locally.',
       { field: 'localReads' },
     );
   const before = former?.isDropped ? recreated(former) : (former ?? DEFAULT_DEFINITION);

@@ -49,7 +49,7 @@ describe('checkPlacement', () => {
     [{ 'us-east': null }, 'placement of us-east'],
     [
       { 'us-east': 1, atlantis: 1 },
-      'names "atlantis", which is no region of this cluster. The regions are us-east, eu-central.',
+      'names "atlantis", which is not a region of this cluster. The regions are us-east, eu-central.',
     ],
     [JSON.parse('{"__proto__": {"us-east": 1}}') as unknown, 'names "__proto__"'],
     [{ ['x'.repeat(100_000)]: 1 }, `names "${'x'.repeat(64)}"`],

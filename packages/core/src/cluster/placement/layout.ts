@@ -112,7 +112,7 @@ export function checkPlacement(placement: unknown, layout: Layout): PlacementChe
   for (const [region, count] of Object.entries(placement) as [string, unknown][]) {
     if (!known.has(region)) {
       return {
-        problem: `The placement names ${JSON.stringify(region.slice(0, 64))}, which is no region of this cluster. The regions are ${[...known].join(', ')}.`,
+        problem: `The placement names ${JSON.stringify(region.slice(0, 64))}, which is not a region of this cluster. The regions are ${[...known].join(', ')}.`,
       };
     }
     if (typeof count !== 'number' || !Number.isInteger(count) || count < 0 || count > REPLICAS_PER_REGION_MAX) {

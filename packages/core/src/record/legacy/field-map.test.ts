@@ -83,5 +83,5 @@ it.each([
   ['f', 'v', 0, '1', 1],
   ['f', 'v', 0, 1, '1'],
 ])('a stored field with a wrong type is damaged (%#)', (...entry) => {
-  expect(() => completed(merging([entry]))).toThrow('damaged');
+  expect(() => completed(merging([entry]))).toThrow('corrupt');
 });

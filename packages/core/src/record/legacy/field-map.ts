@@ -125,7 +125,7 @@ class FoundEntries {
           (isCount && !WHOLE.test(value)) ||
           isDamaged(write)
         )
-          throw new TypeError('a field is damaged');
+          throw new TypeError('a field is corrupt');
         const compared = this.#note(name, { value, isCount, write, keptBy: 0, lastIn: 0 });
         if (pace.isDue(name.length + ENTRY_LENGTH * compared)) yield;
       }

@@ -80,7 +80,7 @@ export function overwriteIn({ body }: Sibling): Overwrite {
   const marks = readTotals(reader);
   const form = reader.uint8();
   if (form === NO_VALUE && reader.isAtEnd) return { marks, body: null, contentType: '' };
-  if (form !== TYPED_VALUE && form !== COMPRESSED_VALUE) throw new MalformedBytes('a value with marks is damaged');
+  if (form !== TYPED_VALUE && form !== COMPRESSED_VALUE) throw new MalformedBytes('a value with marks is corrupt');
   const contentType = form === COMPRESSED_VALUE ? COMPRESSED : reader.shortText();
   return { marks, body: (body as Uint8Array).subarray(reader.at), contentType };
 }

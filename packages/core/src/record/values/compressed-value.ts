@@ -78,7 +78,7 @@ export function plainBytesOf(value: MaybeValue): number {
 export function checkCompressed({ body, contentType }: MaybeValue): void {
   if (contentType !== COMPRESSED) return;
   const view = body && body.length > CHECKSUM_BYTES ? viewOf(body) : undefined;
-  if (!view || view.getUint32(0) !== checksumOf(view)) throw new MalformedBytes('a packed value is damaged');
+  if (!view || view.getUint32(0) !== checksumOf(view)) throw new MalformedBytes('a compressed value is corrupt');
 }
 
 /**

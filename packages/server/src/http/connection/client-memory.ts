@@ -96,7 +96,7 @@ export class ArrivingBodies {
     const { bytesMax } = this.#room;
     return new MeridianError(
       'RATE_LIMITED',
-      `Too many request bodies are arriving at once, from this client or in all: together they may take ${bytesMax} bytes of memory. Nothing was done. Try again later.`,
+      `Too many request bodies are arriving at once, from this client or from all clients: together they may use ${bytesMax} bytes of memory. Nothing was done. Try again later.`,
       { bytesMax },
     );
   }
@@ -130,7 +130,7 @@ export class UnsentAnswers {
       const { bytesMax } = room;
       throw new MeridianError(
         'RATE_LIMITED',
-        `Too many large answers are still being sent, to this client or in all: together they may take ${bytesMax} bytes of memory. Nothing was done. Try again later.`,
+        `Too many large responses are still being sent, to this client or to all clients: together they may use ${bytesMax} bytes of memory. Nothing was done. Try again later.`,
         { bytes, bytesMax },
       );
     }

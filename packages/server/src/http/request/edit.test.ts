@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { editOf } from './edit.ts';
 
 it('refuses "removeWith" without a merge', () => {
-  expect(() => editOf({ ttl: 1, removeWith: '-' }, 100)).toThrow('belongs to a "merge"');
+  expect(() => editOf({ ttl: 1, removeWith: '-' }, 100)).toThrow('can only be used with a "merge"');
 });
 
 it.each(['merge', 'increment'])('takes no %s that is larger than a value may be', async (change) => {

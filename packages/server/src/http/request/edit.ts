@@ -22,7 +22,8 @@ export interface CheckedEdit {
 /** The one change that a request asks for. Many steps are checked in turn with other requests. @throws INVALID_BODY, VALUE_TOO_LARGE */
 export function editOf(sent: CheckedEdit, valueBytesMax: number): Edit | Promise<Edit> {
   const { increment, min, max, merge, create } = sent;
-  if (sent.removeWith !== undefined && merge === undefined) throw invalidBody('"removeWith" belongs to a "merge".');
+  if (sent.removeWith !== undefined && merge === undefined)
+    throw invalidBody('"removeWith" can only be used with a "merge".');
   if (increment !== undefined) {
     if (merge !== undefined)
       throw invalidBody(
@@ -36,10 +37,13 @@ export function editOf(sent: CheckedEdit, valueBytesMax: number): Edit | Promise
     if (min !== undefined && max !== undefined && min > max) throw invalidBody('"min" must not be above "max".');
     return { kind: 'increment', by: stepOf(increment), min, max, ttlMs: ttlMsOf(sent) };
   }
-  if (min !== undefined || max !== undefined) throw invalidBody('"min" and "max" belong to an "increment".');
+  if (min !== undefined || max !== undefined)
+    throw invalidBody('"min" and "max" can only be used with an "increment".');
   if (merge !== undefined) return mergeOf(merge, sent, valueBytesMax);
   if (create !== undefined)
-    throw invalidBody('"create" belongs to a "merge". A "ttl" alone changes the TTL of a value that exists.');
+    throw invalidBody(
+      '"create" can only be used with a "merge". A "ttl" alone changes the TTL of a value that exists.',
+    );
   const ttlMs = ttlMsOf(sent);
   if (ttlMs === undefined) throw invalidBody('The body must have an "increment", a "ttl" or a "merge".');
   return { kind: 'touch', ttlMs };
@@ -48,7 +52,7 @@ export function editOf(sent: CheckedEdit, valueBytesMax: number): Edit | Promise
 function* fieldIncrementOf(steps: Buffer, sent: CheckedEdit, valueBytesMax: number): Generator<void, Edit> {
   if (sent.min !== undefined || sent.max !== undefined)
     throw invalidBody(
-      '"min" and "max" bound a key that is a number, not fields. Keep a number with bounds in a key of its own.',
+      '"min" and "max" apply only to a key whose value is a number, not to fields. Keep a number with bounds in a key of its own.',
     );
   checkSize('increment', steps, valueBytesMax);
   yield* checkSteps(steps);

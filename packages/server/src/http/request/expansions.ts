@@ -51,9 +51,9 @@ function ignore(): void {}
 
 function refusalOf(problem: Extract<Expanded, string>, coding: Coding, bytesMax: number): MeridianError {
   if (problem === 'too-large')
-    return new MeridianError('VALUE_TOO_LARGE', `The body has more than ${bytesMax} bytes once it is unpacked.`, {
+    return new MeridianError('VALUE_TOO_LARGE', `The body has more than ${bytesMax} bytes after decompression.`, {
       bytesMax,
     });
   const form = coding === 'gzip' ? 'compressed with gzip' : 'one frame of zstd';
-  return invalidBody(`The body is damaged, or not ${form}, as its "Content-Encoding" says.`);
+  return invalidBody(`The body is corrupt, or not ${form}, as its "Content-Encoding" says.`);
 }

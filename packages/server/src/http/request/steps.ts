@@ -44,7 +44,7 @@ export function* checkSteps(json: Buffer): Generator<void, void> {
     checkMembers((yield* readJson(json, STEPS)) as object, 'increment');
   } catch (error) {
     if (error instanceof PartError) {
-      const detail = `An increment can count in up to ${PATCH_FIELDS_MAX} fields at once. Nothing was written.`;
+      const detail = `An increment can change at most ${PATCH_FIELDS_MAX} fields at once. Nothing was written.`;
       throw new MeridianError('VALUE_TOO_LARGE', detail, { fieldsMax: PATCH_FIELDS_MAX });
     }
     throw error instanceof JsonError ? invalidBody(`"increment" ${error.message}.`) : error;
@@ -55,7 +55,7 @@ function checkMembers(steps: object, path: string): void {
   const members = Object.entries(steps);
   if (members.length === 0)
     throw invalidBody(
-      `"${shortened(path, NAME_LENGTH_SHOWN)}" is an empty object. Name the fields to count in, as in ${EXAMPLE}.`,
+      `"${shortened(path, NAME_LENGTH_SHOWN)}" is an empty object. Name the fields to increment, as in ${EXAMPLE}.`,
     );
   for (const [name, step] of members) {
     if (typeof step === 'number') continue;

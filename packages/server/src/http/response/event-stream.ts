@@ -39,8 +39,7 @@ export class EventStream implements WatchSink {
     if (http.closesConnections) end();
     // A client that has closed its side has left, unless it has only sent a request in this way and waits for the first answer.
     else if (raw.socket) this.#socket.once('end', () => raw.headersSent && this.#socket.destroy());
-    else
-      this.fail(new MeridianError('INVALID_REQUEST', 'A watch needs its connection for itself. Do not pipeline it.'));
+    else this.fail(new MeridianError('INVALID_REQUEST', 'A watch needs a dedicated connection. Do not pipeline it.'));
   }
 
   follow(watch: Watch): void {

@@ -97,9 +97,9 @@ export class AccessAdministration implements AccessService {
     const unknown = added.flatMap(({ roles }) => roles).find((role) => !this.#hasRole(access, role));
     if (unknown !== undefined) throw invalidBody(`There is no role "${unknown}". Create it first.`, { role: unknown });
     if (access.tokens.length > TOKENS_MAX)
-      throw conflict(`There are ${TOKENS_MAX} tokens, and no more are possible. Revoke some that are not used.`);
+      throw conflict(`There are ${TOKENS_MAX} tokens, which is the limit. Revoke some that are not used.`);
     if (access.roles.length > ROLES_MAX)
-      throw conflict(`There are ${ROLES_MAX} roles, and no more are possible. Delete some that are not used.`);
+      throw conflict(`There are ${ROLES_MAX} roles, which is the limit. Delete some that are not used.`);
     return access;
   }
 
@@ -129,9 +129,7 @@ export class AccessAdministration implements AccessService {
 
   async revokeToken(id: string, options: RequestOptions): Promise<void> {
     if (this.#rules?.tokens.some(({ name }) => name === id))
-      throw conflict(
-        `The token "${id}" is in the cluster file. Remove it there, and restart one node after the other.`,
-      );
+      throw conflict(`The token "${id}" is in the cluster file. Remove it there, and restart the nodes one at a time.`);
     await this.#change(options, (found) => {
       const tokens = found.tokens.filter((token) => token.id !== id);
       if (tokens.length === found.tokens.length) throw tokenNotFound(id, this.#live(found));
@@ -157,7 +155,7 @@ export class AccessAdministration implements AccessService {
       if (roles.length === found.roles.length)
         throw new MeridianError(
           'ROLE_NOT_FOUND',
-          'There is no role with this name. It was deleted before, or the name is wrong: list the roles to see theirs.',
+          'There is no role with this name. It was deleted before, or the name is wrong: list the roles to see their names.',
         );
       // Refuse to delete a role that a token still has. A later role with the same name would give that token unintended rights.
       const user = this.#live(found).find((token) => token.roles.includes(name));
@@ -170,7 +168,7 @@ export class AccessAdministration implements AccessService {
     if (BUILT_IN_ROLES.has(name)) throw conflict(`Every cluster has the role "${name}". Choose another name.`);
     if (this.#rules?.roles.has(name))
       throw conflict(
-        `The role "${name}" is in the cluster file. Change it there, and restart one node after the other.`,
+        `The role "${name}" is in the cluster file. Change it there, and restart the nodes one at a time.`,
       );
   }
 
@@ -182,9 +180,7 @@ export class AccessAdministration implements AccessService {
     // Refuse changes on an open cluster (one without access control), because anybody could create a token there that would still work
     // after access control is turned on.
     if (!this.#rules)
-      throw conflict(
-        'Every client of this cluster may do everything. Add the section "access" to the cluster file first.',
-      );
+      throw conflict('This cluster has no access control. Add the section "access" to the cluster file first.');
     await this.#definitions.change(ACCESS_NAME, options, (found = NO_ACCESS_DEFINITION) =>
       change({ ...found, tokens: this.#live(found) }),
     );
@@ -218,7 +214,7 @@ function tokenNotFound(given: string, live: readonly StoredToken[]): MeridianErr
   return new MeridianError(
     'TOKEN_NOT_FOUND',
     ids.length === 0
-      ? 'No token has this id. It was revoked before or has expired, or the id is wrong: list the tokens to see theirs.'
+      ? 'No token has this id. It was revoked before or has expired, or the id is wrong: list the tokens to see their ids.'
       : `Nothing was revoked: "${given}" is the name of ${named}: ${ids.map((id) => `"meridian token revoke ${id}"`).join(', ')}.`,
   );
 }

@@ -23,7 +23,7 @@ export function uncheckable(): MeridianError {
 export function forbidden(wanted: WantedRight): MeridianError {
   return new MeridianError(
     'FORBIDDEN',
-    `The request needs the right "${wanted.verb}" ${placeOf(wanted)}. An administrator can grant it with a role.`,
+    `The request needs the permission "${wanted.verb}" ${placeOf(wanted)}. An administrator can grant it with a role.`,
     { ...wanted },
   );
 }

@@ -65,7 +65,7 @@ describe('the change feed', () => {
 
   it('fails at a damaged record, and has it repaired', async () => {
     const { read, onDamaged } = feedOf([{ ...row(1), record: BYTES.subarray(0, 3) }]);
-    await expect(read()).rejects.toThrow('damaged');
+    await expect(read()).rejects.toThrow('corrupt');
     expect(onDamaged).toHaveBeenCalledWith(row(1).key);
   });
 

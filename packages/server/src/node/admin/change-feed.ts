@@ -142,6 +142,6 @@ function withRemoved(rows: readonly StoredRow[], removed: readonly StoredRow[], 
 function forgotten(): MeridianError {
   return new MeridianError(
     'CHANGES_FORGOTTEN',
-    'Keys were removed after this sequence, and are not listed any more. Read again with "since=0", and then drop what you have of keys that were not listed.',
+    'Keys were removed after this sequence, and are not listed any more. Read again with "since=0", and then discard your copies of any keys that were not listed.',
   );
 }

@@ -59,7 +59,7 @@ export class EarlyWrites {
   problems(): readonly string[] {
     if (this.#problem === undefined || this.#writers.length === 0) return [];
     return [
-      `it keeps writes from before it met its cluster, and cannot carry them over to default yet: ${this.#problem}`,
+      `it holds writes from before it joined its cluster, and cannot move them to the namespace default yet: ${this.#problem}`,
     ];
   }
 

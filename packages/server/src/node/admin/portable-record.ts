@@ -112,7 +112,7 @@ function causalMetadataFrom(text: string, timeMs: number): CausalMetadata {
   } catch (error) {
     if (!(error instanceof MalformedBytes || error instanceof SyntaxError)) throw error;
   }
-  throw invalidBody('The "notes" of a value are damaged. Send them as they were exported.');
+  throw invalidBody('The "notes" of a value are corrupt. Send them as they were exported.');
 }
 
 /**
@@ -157,7 +157,7 @@ function storedRecordFrom(bytes: Uint8Array, vector: VersionVector): VersionedRe
     if (!(error instanceof MalformedBytes)) throw error;
   }
   throw invalidBody(
-    'The "stored" form of a record is damaged, or does not belong to its vector. Send the record as it was exported.',
+    'The "stored" form of a record is corrupt, or does not belong to its vector. Send the record as it was exported.',
   );
 }
 

@@ -82,7 +82,10 @@ export class BackupChecks {
     });
     const uncovered = this.uncovered();
     if (uncovered.length === 0) return ofTargets;
-    return [...ofTargets, `no backup gets ${namesText(uncovered)}, because no target is in a region of its placement`];
+    return [
+      ...ofTargets,
+      `no backup includes ${namesText(uncovered)}, because no target is in a region of its placement`,
+    ];
   }
 
   /** Names the namespaces that the target gets from this node's region. Only strong ones need a snapshot of transactions. */

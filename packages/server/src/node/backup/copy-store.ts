@@ -94,7 +94,7 @@ export async function* readForCut(
 }
 
 async function prepareToRead({ lostKeys, store }: Dependencies): Promise<void> {
-  if (lostKeys.hasAny) throw new Error('damaged files of the store held keys that it does not have again');
+  if (lostKeys.hasAny) throw new Error('corrupt store files held keys that have not been recovered');
   await store.shared?.refresh();
 }
 

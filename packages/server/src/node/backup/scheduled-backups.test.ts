@@ -82,7 +82,7 @@ describe('a scheduled backup', () => {
         await sleep(cluster, 3_000);
         expect(await problems()).toEqual([]);
         await cluster.node('us-1').service.namespaces.put('private', { placement: { eu: 1 } }, optionsOf());
-        expect(await problems()).toEqual([expect.stringContaining('no backup gets private')]);
+        expect(await problems()).toEqual([expect.stringContaining('no backup includes private')]);
         expect(cluster.node('us-1').metrics().namespacesWithoutBackup).toEqual(['private']);
       },
       schedule({ region: 'us' }),

@@ -101,7 +101,7 @@ const ANSWERS_RESENT: ReadonlySet<CallKind> = new Set([
 ]);
 const NO_ROOM: Failure = [
   'REPLICA_UNAVAILABLE',
-  'The answer is too large for the link at the moment. Ask for less, or try again later.',
+  'The response is too large for the link at the moment. Ask for less, or try again later.',
   '{}',
 ];
 
@@ -187,7 +187,7 @@ export class Calls {
     forwarding?: Forwarding,
   ): Promise<Result> {
     const waiting = this.#pendingCounts.get(to) ?? 0;
-    if (waiting >= CALLS_PENDING_MAX) throw new CallFailed(`too many calls wait for ${to}`, false);
+    if (waiting >= CALLS_PENDING_MAX) throw new CallFailed(`too many calls are queued for ${to}`, false);
     this.#pendingCounts.set(to, waiting + 1);
     const id = ++this.#lastId;
     const timeoutMs = typeof timeout === 'number' ? timeout : timeout.timeoutMs;
@@ -222,7 +222,7 @@ export class Calls {
     );
     pending.wasMoving = pending.transfer?.isMoving ?? false;
     if (!pending.transfer) {
-      const reason = this.#links.isUp(to) ? `too much waits for the link to ${to}` : `${to} is not connected`;
+      const reason = this.#links.isUp(to) ? `too much data is queued for the link to ${to}` : `${to} is not connected`;
       this.#settle(id)?.reject(new CallFailed(reason, false));
     }
     return ensure(result, await promise);
@@ -235,7 +235,7 @@ export class Calls {
       pending.cancelTimer = this.#clock.timer(timeoutMs, () => this.#onTimeout(id, timeoutMs));
       return;
     }
-    this.#fail(id, `no answer within ${timeoutMs} ms`);
+    this.#fail(id, `no response within ${timeoutMs} ms`);
     this.#links.send(pending.to, [CANCEL, id]);
   }
 
@@ -372,7 +372,7 @@ function errorOf([code, detail, figures]: Failure): MeridianError {
   if (!isErrorCode(code))
     return new MeridianError(
       'INTERNAL',
-      'A peer answered with an error that this version does not know. Upgrade this node.',
+      'A peer returned an error that this version does not know. Upgrade this node.',
     );
   return new MeridianError(code, detail, figuresOf(figures));
 }

@@ -121,7 +121,7 @@ class SharedCalls<Question, Result> {
     }
     const waiting = this.#waiting.get(peer) ?? 0;
     if (waiting >= CALLS_PENDING_MAX) {
-      const failure = new CallFailed(`too many calls wait for ${peer.node}`, false);
+      const failure = new CallFailed(`too many calls are queued for ${peer.node}`, false);
       for (const { reject } of members) reject(failure);
       return;
     }

@@ -71,7 +71,7 @@ export class PeerCalls {
       return Promise.reject(
         new MeridianError(
           'REPLICA_UNAVAILABLE',
-          `The store of ${from} was retired. It must be filled again before it can answer together with others.`,
+          `The store of ${from} was retired. It must bootstrap again before it can count towards a quorum.`,
         ),
       );
     if (permit?.leftMs() === 0 || this.#isLate(from, request)) return Promise.reject(givenUp());

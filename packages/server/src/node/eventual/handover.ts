@@ -186,6 +186,6 @@ function stopping(): MeridianError {
 function undecided(): MeridianError {
   return new MeridianError(
     'RATE_LIMITED',
-    'Another replica in this region may be writing this key, and does not answer in time. Nothing was written. Try again later.',
+    'Another replica in this region may be writing this key, and did not respond in time. Nothing was written. Try again later.',
   );
 }

@@ -120,7 +120,7 @@ export class Erasure implements ErasureService {
       await leftoverBytes.eraseNow();
       const copies = (await store.olderCopies?.()) ?? [];
       if (copies.length > 0)
-        problems.push(`older copies stay in its store's folder until you delete them: ${copies.join(', ')}`);
+        problems.push(`older copies stay in its store's directory until you delete them: ${copies.join(', ')}`);
     }
     return problems.join('; ') || null;
   }

@@ -111,7 +111,7 @@ export async function takeOverFloors(
   if (!mayLack(away))
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
-      `This store must learn from the others what was deleted, and does not reach ${away.join(', ')}.`,
+      `This store must ask the other stores which keys were deleted, but cannot reach ${away.join(', ')}.`,
       { stores: away },
     );
   // Ask only peers that have writes, because no others can have removed something. So a new cluster sends no messages here.

@@ -20,11 +20,12 @@ export function ensureAtomic(
     if (fits) return;
     throw new NotAtomic(
       'size',
-      `In a strong namespace, one step may use at most ${TRANSACTION_KEYS_MAX} keys, whose names have at most ${TRANSACTION_NAME_BYTES_MAX} bytes together. Nothing was done.`,
+      `In a strong namespace, one atomic operation may use at most ${TRANSACTION_KEYS_MAX} keys, whose names have at most ${TRANSACTION_NAME_BYTES_MAX} bytes together. Nothing was done.`,
     );
   }
   const keysMax = isLargeStep ? LARGE_STEP_KEYS_MAX : STEP_KEYS_MAX;
-  if (keys.length > keysMax) throw new NotAtomic('size', `One step may use at most ${keysMax} keys. Nothing was done.`);
+  if (keys.length > keysMax)
+    throw new NotAtomic('size', `One atomic operation may use at most ${keysMax} keys. Nothing was done.`);
   const { catalog } = context;
   if (catalog.isAloneWith(namespace)) return;
   const stored = keys.map((key) => recordKey(namespace.id, key));
@@ -35,7 +36,7 @@ export function ensureAtomic(
       : 'This namespace ignores hash tags. Use a new one, in which keys with the same {tag} stay together,';
   throw new NotAtomic(
     'placement',
-    `These keys lie on different stores, so they cannot be used in one step. Nothing was done. ${remedy} a strong namespace, or one that was created with partitionBy "namespace".`,
+    `These keys are on different stores, so they cannot be used in one atomic operation. Nothing was done. ${remedy} a strong namespace, or one that was created with partitionBy "namespace".`,
   );
 }
 

@@ -193,26 +193,26 @@ function refuseInEventual(
   )
     throw new MeridianError(
       'CONDITION_NEEDS_STRONG_NAMESPACE',
-      'In an eventual namespace each region counts by itself, so "min" and "max" cannot be kept. Nothing was written. Use a namespace of mode strong.',
+      'In an eventual namespace each region counts by itself, so "min" and "max" cannot be enforced. Nothing was written. Use a namespace of mode strong.',
     );
   if (mutation.kind === 'delete' && contextText === '')
     throw new MeridianError(
       'INVALID_CONTEXT',
-      'A delete needs the context of a read that found a value, but this one found none. Nothing was deleted. Read the key again, and decide by what it has now.',
+      'A delete needs the context of a read that found a value, but this one found none. Nothing was deleted. Read the key again, and decide based on its current value.',
     );
 }
 
 function needsStrongNamespace({ name }: Namespace): MeridianError {
   return new MeridianError(
     'CONDITION_NEEDS_STRONG_NAMESPACE',
-    `The namespace "${name}" is eventual, so each region writes by itself. Nothing was done. Transactions need a namespace of mode strong.`,
+    `The namespace "${name}" is eventual, so each region writes independently. Nothing was done. Transactions need a namespace of mode strong.`,
   );
 }
 
 function overlapNeedsContext(): MeridianError {
   return new MeridianError(
     'INVALID_PARAMETER',
-    'To refuse an overlap, a write needs the context of its read. Nothing was written. If the read found no value, send an empty context.',
+    'To be rejected on a concurrent change, a write needs the context of its read. Nothing was written. If the read found no value, send an empty context.',
     { parameter: 'Meridian-Overlap' },
   );
 }

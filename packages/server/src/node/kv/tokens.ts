@@ -158,7 +158,7 @@ export class Tokens implements SessionService {
     if (!context)
       throw new MeridianError(
         'INVALID_CONTEXT',
-        'This cluster did not issue the context for this key. Read the key again, and make your change to what it has now.',
+        'This cluster did not issue the context for this key. Read the key again, and apply your change to its current value.',
       );
     return context;
   }

@@ -30,7 +30,7 @@ export function checkTicket(context: Dependencies, namespace: Namespace, { timeM
 }
 
 export function outdatedWriteId(): MeridianError {
-  const detail = 'The id of this write is out of date, so this request had no effect.';
+  const detail = 'The id of this write has expired, so this request had no effect.';
   return new MeridianError('INVALID_PARAMETER', detail, { parameter: WRITE_ID });
 }
 

@@ -81,7 +81,7 @@ function withAdvice(error: unknown): unknown {
   if (!Array.isArray(missingRegions) || missingRegions.length === 0) return error;
   return new MeridianError(
     error.code,
-    `Accepting the loss needs ${Number(required)} replicas but reached ${Number(reached)}. Missing: ${missingRegions.join(', ')}. A node that runs does not count while it is starting, or while its store waits for the others. Start all nodes, wait until "meridian status --check" passes or reports the loss, and try again.`,
+    `Accepting the loss needs ${Number(required)} replicas but reached ${Number(reached)}. Missing: ${missingRegions.join(', ')}. A running node does not count while it is starting, or while its store waits for the others. Start all nodes, wait until "meridian status --check" passes or reports the loss, and try again.`,
     error.figures,
   );
 }

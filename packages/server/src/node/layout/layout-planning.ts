@@ -128,7 +128,7 @@ function refuseDifferingNodes(agreement: LayoutAgreement): void {
   if (nodes.length === 0) return;
   throw new MeridianError(
     'LAYOUT_CONFLICT',
-    `The cluster files of ${nodes.join(', ')} have other stores than the agreed layout. Correct them first, and restart these nodes.`,
+    `The cluster files of ${nodes.join(', ')} list different stores than the agreed layout. Correct them first, and restart these nodes.`,
     { nodes },
   );
 }
@@ -149,7 +149,7 @@ function continuedRegions(context: Dependencies, regions: readonly PlacedRegion[
   );
   const invalid =
     stores > PLANNED_STORES_MAX
-      ? `The layout has ${stores} present and former stores. At most ${PLANNED_STORES_MAX} can be planned.`
+      ? `The layout has ${stores} current and former stores. At most ${PLANNED_STORES_MAX} can be planned.`
       : problemOfRegions(regions);
   if (invalid !== undefined) throw invalidBody(invalid);
   const present = context.placement.layout.regions;

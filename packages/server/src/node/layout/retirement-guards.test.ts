@@ -53,7 +53,7 @@ describe('retiring a store', () => {
     [{ isLive: true }, 'us-1 can reach it'],
     [{ unreachableFromEu: [] }, 'eu-1 can reach it'],
     [{ holders: ['ap', 'retired'] }, 'has the only replica of keys in shop'],
-    [{ laterHolders: ['ap'] }, 'is to have the only replica of keys in shop'],
+    [{ laterHolders: ['ap'] }, 'would have the only replica of keys in shop'],
   ])('is refused with %j', (situation, reason) => expect(retire(situation)).rejects.toThrow(reason));
 
   it('ignores the last report of a node that is down', async () => {

@@ -84,7 +84,7 @@ function refuseOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
   if (later.length > 0)
     throw new MeridianError(
       'LAYOUT_CONFLICT',
-      `The layout is changing, and ${store} is to have the only replica of keys in ${later.join(', ')}. Start it again, or cancel the change first.`,
+      `The layout is changing, and ${store} would have the only replica of keys in ${later.join(', ')}. Start it again, or cancel the change first.`,
       { store, namespaces: later },
     );
 }

@@ -25,7 +25,7 @@ export function namespaceNotFound(name: string, restorable: readonly DroppedName
 function notFoundDetail(name: string, restorable: readonly DroppedNamespace[]): string {
   if (!isNamespaceName(name)) return `There can be no namespace with this name. ${NAME_RULE}`;
   if (!restorable.some((one) => one.name === name))
-    return `There is no namespace "${name}". Check the name. A new one is eventual for good, unless you add --mode strong. Create it with: meridian namespace create ${name}`;
+    return `There is no namespace "${name}". Check the name. A new namespace is permanently eventual, unless you add --mode strong. Create it with: meridian namespace create ${name}`;
   return `The namespace "${name}" was dropped. It can be restored with: meridian namespace restore ${name}`;
 }
 
@@ -44,7 +44,7 @@ export function cannotDropDefault(): MeridianError {
  * `keepsDropped` says whether the live namespace could be restored later if the client dropped it to free the name.
  */
 export function nameIsTaken(name: string, id: string | undefined, keepsDropped: boolean): MeridianError {
-  const effect = keepsDropped ? '(it can be restored too)' : '(its data is then deleted for good)';
+  const effect = keepsDropped ? '(it can be restored too)' : '(its data is then deleted permanently)';
   const detail =
     id === undefined
       ? `The namespace "${name}" exists, and there is no dropped namespace with this name to restore.`
@@ -65,6 +65,6 @@ function figuresOf(name: string): { readonly namespace: string } {
 export function defaultUnknown(): MeridianError {
   return new MeridianError(
     'QUORUM_UNAVAILABLE',
-    'This node has a new disk, and has not learned yet where the keys of "default" lie. Nothing was done. Start the other nodes, and try again.',
+    'This node has a new disk, and has not learned yet where the keys of "default" are stored. Nothing was done. Start the other nodes, and try again.',
   );
 }

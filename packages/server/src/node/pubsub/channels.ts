@@ -121,7 +121,7 @@ export class Channels implements ChannelService {
     } catch (error) {
       if (!peers.isLive(peer) || (error instanceof MeridianError && error.code === 'SHUTTING_DOWN')) return [];
       if (!(error instanceof CallFailed)) throw error;
-      throw new MeridianError('REPLICA_UNAVAILABLE', `${peer.node} has not told its subscribers in time. Try again.`);
+      throw new MeridianError('REPLICA_UNAVAILABLE', `${peer.node} did not notify its subscribers in time. Try again.`);
     }
   }
 
@@ -145,7 +145,7 @@ export class Channels implements ChannelService {
     const regions = placement.layout.regions.filter(({ name }) => replicasPerRegion(namespace, name) > 0);
     throw new MeridianError(
       'NOT_BUILT',
-      `The messages of "${namespace.name}" do not come to ${self.region}. Subscribe at a node in ${regions.map(({ name }) => name).join(' or ')}.`,
+      `The messages of "${namespace.name}" are not delivered to ${self.region}. Subscribe at a node in ${regions.map(({ name }) => name).join(' or ')}.`,
     );
   }
 

@@ -44,7 +44,7 @@ export class Subscriber {
       return;
     }
     if (held.bytes >= CHANNEL_LIMITS.waitingBytesMax)
-      this.fail(new MeridianError('RATE_LIMITED', 'Too many messages have waited for the check of the token.'));
+      this.fail(new MeridianError('RATE_LIMITED', 'Too many messages were queued while the token was being checked.'));
     held.deliveries.push([group, delivery]);
     held.bytes += bytes;
   }

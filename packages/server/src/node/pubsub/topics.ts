@@ -103,6 +103,6 @@ export function checkCounted(names: number): void {
   if (names <= countedMax) return;
   throw new MeridianError(
     'VALUE_TOO_LARGE',
-    `A node counts or lists at most ${countedMax} channels at once. Name fewer, or give a pattern with a longer beginning.`,
+    `A node counts or lists at most ${countedMax} channels at once. Name fewer, or give a pattern with a longer prefix.`,
   );
 }

@@ -366,7 +366,7 @@ function notReached(stores: readonly StoreName[]): MeridianError {
 }
 
 function notAnswered({ node }: Peer): MeridianError {
-  const detail = `The node ${node} did not answer. What was repaired before stays repaired. Try again later.`;
+  const detail = `The node ${node} did not respond. Repairs made so far are kept. Try again later.`;
   return new MeridianError('REPLICA_UNAVAILABLE', detail, { node });
 }
 

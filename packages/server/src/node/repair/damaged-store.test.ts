@@ -162,7 +162,7 @@ describe('a salvaged store', () => {
         await startSalvaged(cluster, lostIn('near'));
         await cluster.settle();
         expect((await health(cluster)).problems).toContainEqual(expect.stringContaining('nightly'));
-        expect(cluster.simulated.log.join('\n')).toContain('damaged files of the store held keys');
+        expect(cluster.simulated.log.join('\n')).toContain('corrupt store files held keys');
       },
       ({ simulated }) => {
         simulated.backupSchedules = [{ name: 'nightly', everyMs: 1_000, keepMs: 60_000 }];

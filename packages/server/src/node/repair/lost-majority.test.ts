@@ -92,6 +92,6 @@ describe('a store that is being bootstrapped', () => {
     ['missing', { haveReported: false }],
     ['old', { ...forgotten, reportedAtMs: -1 }],
   ])('decides nothing while reports are %s', (_name, situation) =>
-    expect(lossesOf(situation)).rejects.toThrow('have not said yet'),
+    expect(lossesOf(situation)).rejects.toThrow('have not reported yet'),
   );
 });

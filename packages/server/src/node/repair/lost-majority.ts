@@ -135,7 +135,10 @@ async function untilReported({ clock }: Dependencies, awaited: () => readonly Pe
 }
 
 function notKnownYet(): MeridianError {
-  return new MeridianError('REPLICA_UNAVAILABLE', 'Some stores have not said yet whether they have lost their data.');
+  return new MeridianError(
+    'REPLICA_UNAVAILABLE',
+    'Some stores have not reported yet whether they have lost their data.',
+  );
 }
 
 /** Tells a replaced disk from the first one of a store. A disk has positions for the ids that it has had itself. */

@@ -9,5 +9,5 @@ it('an answer meets a bound up to that age, but not if its age is unknown', () =
     false,
   ]);
   expect(isFreshEnough(1, optionsOf({ maxStalenessMs: 0 }))).toBe(false);
-  expect(tooStale(null, optionsOf({ maxStalenessMs: 0 })).message).toContain('is not known');
+  expect(tooStale(null, optionsOf({ maxStalenessMs: 0 })).message).toContain('is unknown');
 });

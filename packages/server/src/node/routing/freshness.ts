@@ -8,7 +8,7 @@ export function isFreshEnough(stalenessMs: number | null, { maxStalenessMs }: Re
 
 export function tooStale(stalenessMs: number | null, { maxStalenessMs }: RequestOptions): MeridianError {
   const known =
-    stalenessMs === null ? 'How stale the answer would be is not known' : `The answer could be ${stalenessMs} ms stale`;
+    stalenessMs === null ? 'The staleness of the replica is unknown' : `The result could be ${stalenessMs} ms stale`;
   return new MeridianError(
     'TOO_STALE',
     `${known}, and at most ${maxStalenessMs} ms are allowed. A replica is only as fresh as its last report from every other one, which comes about each second while all can be reached. Try again later, or allow more.`,
@@ -25,7 +25,7 @@ export function refuseBoundOnMajority({ level, maxStalenessMs }: RequestOptions)
   if (maxStalenessMs === undefined || level === 'eventual' || level === 'session') return;
   throw new MeridianError(
     'INVALID_PARAMETER',
-    `In an eventual namespace, "max-staleness" goes with the levels eventual and session, not with ${level}.`,
+    `In an eventual namespace, "max-staleness" works only with the levels eventual and session, not with ${level}.`,
     { parameter: 'max-staleness' },
   );
 }

@@ -9,8 +9,8 @@ it('never reports that a failed request has reached as many replicas as it needs
 
 it.each([
   [true, true, /^Nothing/],
-  [false, true, /^The store of this node does not count.* Nothing/],
-  [true, false, /^The database of this node does not answer. Nothing/],
+  [false, true, /^The store of this node is bootstrapping.* Nothing/],
+  [true, false, /^The database of this node does not respond. Nothing/],
 ])('says if its own store is the missing one (bootstrapped: %s, answering: %s)', (isDone, isAnswering, text) => {
   const bootstrap = { isBootstrapped: () => isDone };
   const status = statusWith(() => (isAnswering ? {} : { store: 'unreachable' }));

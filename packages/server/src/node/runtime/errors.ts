@@ -30,8 +30,8 @@ export function whyMissing(
   outcome: string,
 ): string {
   if (!bootstrap.isBootstrapped())
-    return `The store of this node does not count until it has received what the others hold. ${outcome}`;
-  return status.isStoreReachable ? outcome : `The database of this node does not answer. ${outcome}`;
+    return `The store of this node is bootstrapping, and does not count towards a quorum yet. ${outcome}`;
+  return status.isStoreReachable ? outcome : `The database of this node does not respond. ${outcome}`;
 }
 
 /**
@@ -86,11 +86,11 @@ export function notReadyToWrite(): MeridianError {
 }
 
 export function noneInTime(): MeridianError {
-  return new MeridianError('REPLICA_UNAVAILABLE', 'No replica answered in time. Try again later.');
+  return new MeridianError('REPLICA_UNAVAILABLE', 'No replica responded in time. Try again later.');
 }
 
 export function storeTooSlow(): MeridianError {
-  return new MeridianError('REPLICA_UNAVAILABLE', 'The store of this node did not answer in time. Try again later.');
+  return new MeridianError('REPLICA_UNAVAILABLE', 'The store of this node did not respond in time. Try again later.');
 }
 
 export function storeUnreadable(): MeridianError {
@@ -104,7 +104,7 @@ export function storeUnreadable(): MeridianError {
 export function storeAway(): MeridianError {
   return new MeridianError(
     'STORE_UNAVAILABLE',
-    'The database of this node does not answer. Nothing was done. Try again later.',
+    'The database of this node does not respond. Nothing was done. Try again later.',
   );
 }
 
@@ -112,6 +112,6 @@ export function storeAway(): MeridianError {
 export function givenUp(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
-    'The write was forwarded to another node, and was held up for too long. Nothing was written. Try again.',
+    'The write was forwarded to another node, and was delayed for too long. Nothing was written. Try again.',
   );
 }

@@ -94,7 +94,7 @@ export class KeyLocks {
 export function tooManyWaiting(): MeridianError {
   return new MeridianError(
     'RATE_LIMITED',
-    'Too many commands wait to change this key. Nothing was done. Try again later.',
+    'Too many commands are waiting to change this key. Nothing was done. Try again later.',
   );
 }
 

@@ -1,8 +1,8 @@
 import { MeridianError } from '@meridian/core/base/errors';
 
 const REASONS: Readonly<Record<string, string>> = {
-  BackupTargetError: 'the backup target has refused or failed',
-  CallFailed: 'another node did not answer',
+  BackupTargetError: 'the backup target rejected the request or failed',
+  CallFailed: 'another node did not respond',
   StoreFailedError: 'the store has failed',
   StoreFullError: 'the disk is full',
 };

@@ -102,7 +102,7 @@ export class NotAtomic extends MeridianError {
 }
 
 export function stepTooLarge(): NotAtomic {
-  return new NotAtomic('size', `One step may read at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
+  return new NotAtomic('size', `One atomic operation may read at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
 }
 
 /** @throws NotAtomic if a step has read more than it may */

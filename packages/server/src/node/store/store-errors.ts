@@ -10,7 +10,7 @@ export function reasonOf(error: Error): string {
 export function storeFull(): MeridianError {
   return new MeridianError(
     'STORE_FULL',
-    'The disk of this store is full. Nothing was written. Make room on it, or write in another region.',
+    'The disk of this store is full. Nothing was written. Free some disk space, or write in another region.',
   );
 }
 
@@ -33,21 +33,21 @@ export function asMeridianError(error: unknown): never {
 export function otherLayout(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
-    'The layout has changed, and this store does not take writes of this key any more. Nothing was written. Try again.',
+    'The layout has changed, and this store no longer accepts writes to this key. Nothing was written. Try again.',
   );
 }
 
 export function lostWithDamage(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
-    'A disk has damaged files of this store, and what they held may be lost here. Nothing was done. Try again when other replicas can be reached. If there are none, the operator has to restore a backup or accept the loss.',
+    'This store has corrupt files, and may have lost the data in them. Nothing was done. Try again when other replicas can be reached. If there are none, the operator has to restore a backup or accept the loss.',
   );
 }
 
 export function damagedRecord(key: RecordKey): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
-    'A disk has damaged the record of a key. Nothing was done. It is replaced once all other replicas can be reached. If there are none, write the key again or delete it.',
+    'The record of a key is corrupt on disk. Nothing was done. It is replaced once all other replicas can be reached. If there are none, write the key again or delete it.',
     { key: plainKeyOf(key) },
   );
 }

@@ -148,7 +148,7 @@ export class Watches implements WatchService {
     if (asked.reachAbove !== undefined && this.#reachIn(namespace) <= asked.reachAbove)
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
-        "This node reaches no more replicas than the watcher's present one.",
+        "This node cannot reach more replicas than the watcher's current node.",
       );
     this.#ensureRunning();
     const anew = cursor === 'now' ? 'now' : cursor ? 'cursor' : 'start';

@@ -45,7 +45,7 @@ export function watchedBy(topic: Topic, selected: number): WatchedKeys {
     return { database, scope: { text: isPrefix ? utf8StartOf(rest) : keyOf(rest), isPrefix } };
   }
   if (!EVENTS.some((event) => (topic.kind === 'pattern' ? event.startsWith(rest) : event === rest)))
-    throw unsupported('key events', 'Meridian tells only of the events set, del and expired. Every change is a set.');
+    throw unsupported('key events', 'Meridian publishes only the events set, del and expired. Every change is a set.');
   return { database, scope: { text: '', isPrefix: true } };
 }
 
@@ -54,7 +54,7 @@ export function checkKeyEventFlags(flags: string): void {
   if (/^[AKEg$xe]*$/.test(flags)) return;
   throw unsupported(
     'key events',
-    `Meridian tells only of the events set, del and expired (${KEY_EVENT_FLAGS}), and these are always on.`,
+    `Meridian publishes only the events set, del and expired (${KEY_EVENT_FLAGS}), and these are always on.`,
   );
 }
 

@@ -51,7 +51,7 @@ async function counted(space: Keyspace, key: string, by: number): Promise<bigint
   if (wasInteger && fits64Bits(sum)) return sum;
   // The node counts with more digits than Redis, so the step is taken back.
   await space.edit(key, { kind: 'increment', by: -by }).catch(() => {
-    throw refusal('OUTCOME_UNKNOWN', 'The number does not fit 64 bits, and the step could not be taken back.');
+    throw refusal('OUTCOME_UNKNOWN', 'The number does not fit 64 bits, and the increment could not be undone.');
   });
   throw new RedisError(
     wasInteger ? 'ERR increment or decrement would overflow' : 'ERR value is not an integer or out of range',

@@ -92,5 +92,5 @@ async function refuseBetweenStores(client: Client, { keys, needsOneStore, hasScr
 }
 
 const NAMES_NO_KEYS = new RedisError(
-  'EXECABORT Transaction discarded: a command such as KEYS or FLUSHDB, which does not name its keys, cannot be in one step with others. Send it by itself.',
+  'EXECABORT Transaction discarded: a command such as KEYS or FLUSHDB, which does not name its keys, cannot run atomically with others. Send it by itself.',
 );

@@ -156,7 +156,7 @@ function* respOf(reply: Reply, protocol: Protocol, bytesMax: number): Coroutine<
   if (reply instanceof Refusal) throw reply;
   const output = new ReplyOutput();
   const count = (bytes: number): void => {
-    if (output.bytes + bytes > bytesMax) throw tooLarge('An answer to a script', bytesMax);
+    if (output.bytes + bytes > bytesMax) throw tooLarge('A reply to a script', bytesMax);
   };
   if (isList(reply)) yield* encodeList(reply, protocol, output, count);
   else encodeReply(reply, protocol, output);
@@ -210,7 +210,7 @@ function stopped(limit: ScriptLimit, { frontEnd: { limits } }: Client): Refusal 
     return refusal('RATE_LIMITED', 'Too many long scripts are running. Nothing was written. Try again later.');
   const what = {
     time: `ran longer than ${limits.scriptMsMax} ms`,
-    memory: 'took too much memory, for its own values or for its answer',
+    memory: 'took too much memory, for its own values or for its reply',
     stack: 'recursed too deeply',
     reply: `returned more than ${limits.scriptAnswerBytesMax} bytes`,
   }[limit];

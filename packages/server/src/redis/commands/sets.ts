@@ -85,7 +85,7 @@ function withRepeats(
   random: Draws,
 ): Coroutine<readonly string[]> {
   if (count > limits.listedKeysMax)
-    throw refusal('VALUE_TOO_LARGE', `SRANDMEMBER answers with at most ${limits.listedKeysMax} members.`);
+    throw refusal('VALUE_TOO_LARGE', `SRANDMEMBER returns at most ${limits.listedKeysMax} members.`);
   const places = members.length === 0 ? [] : new Array<string>(count).fill('');
   return mapWithPauses(places, () => members[random.uint32() % members.length] as string);
 }

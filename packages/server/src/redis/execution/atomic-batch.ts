@@ -223,5 +223,5 @@ function* writesOf({ byKey }: WorkingCopies, nowMs: number, reserve: Reserve): C
 }
 
 function writesTooMuch(): NotAtomic {
-  return new NotAtomic('size', `One step may write at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
+  return new NotAtomic('size', `One atomic operation may write at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
 }

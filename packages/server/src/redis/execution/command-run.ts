@@ -22,17 +22,17 @@ export type CommandRunOutcome =
 
 /** How often a run is tried while other writes keep coming between its read and its commit, before it takes a safer way. */
 const ATTEMPTS_MAX = 3;
-const CONTENDED = new RedisError('ERR Others change these keys all the time.');
+const CONTENDED = new RedisError('ERR There is too much contention on these keys.');
 const UNREAD = refusal(
   'REPLICA_UNAVAILABLE',
-  'The writes that were sent with this read got no answer. Nothing was read.',
+  'The writes that were sent with this read got no reply. Nothing was read.',
 );
 
 class MustCut extends RedisError {
   readonly before: readonly number[];
 
   constructor(before: readonly number[]) {
-    super('ERR These commands cannot share a step.');
+    super('ERR These commands cannot run together atomically.');
     this.before = before;
   }
 }

@@ -24,7 +24,7 @@ export class AnswerGathering {
     if (this.#bytes + bytes > answerBytesMax)
       this.#refusal ??= refusal(
         'VALUE_TOO_LARGE',
-        `An answer may have at most ${answerBytesMax} bytes. Ask for fewer values at once.`,
+        `A reply may have at most ${answerBytesMax} bytes. Ask for fewer values at once.`,
       );
     if (this.#refusal) throw this.#refusal;
     this.#bytes += bytes;

@@ -103,7 +103,10 @@ export function runOn(work: CommandWork, copies: WorkingCopies): ReturnType<OnCo
 }
 
 const COUNTED_AS = { read: 'read', write: 'mset', delete: 'del' } as const;
-const TOO_MANY_KEYS = new NotAtomic('size', `One step may use at most ${STEP_KEYS_MAX} keys. Nothing was done.`);
+const TOO_MANY_KEYS = new NotAtomic(
+  'size',
+  `One atomic operation may use at most ${STEP_KEYS_MAX} keys. Nothing was done.`,
+);
 
 /** A command that does the same to each of several keys, and decides nothing by what it reads. */
 export interface ForEachKey {

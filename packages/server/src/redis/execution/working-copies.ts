@@ -75,7 +75,7 @@ export class WorkingCopies {
     try {
       if (growth > 0) this.#onGrowth(this.#madeBytes);
     } catch (cause) {
-      throw new EndOfAttempt('The step has no room for its values.', { cause });
+      throw new EndOfAttempt('There is not enough memory for the values of this operation.', { cause });
     }
   }
 

@@ -141,7 +141,7 @@ export class WorkingCopy {
     }
     if (this.#fields) return this.#fields;
     if (this.#read?.fields !== 'too-large')
-      throw new RedisError('WRONGTYPE The value has the content type of a hash or a set, but is none');
+      throw new RedisError('WRONGTYPE The value has the content type of a hash or a set, but is not a valid one');
     throw refusal(
       'VALUE_TOO_LARGE',
       `The value has too many entries to be read as a hash or a set: at most ${FIELD_ENTRIES_MAX} are read. It can still be replaced or deleted.`,

@@ -95,7 +95,7 @@ describe('the parser of commands', () => {
     ['x'.repeat(201), 'too big inline request'],
     ['set "a\r\n', 'unbalanced quotes'],
     ['POST / HTTP/1.1\r\nflushall\r\n', 'not HTTP'],
-    ['\x16\x03\x01', 'no TLS'],
+    ['\x16\x03\x01', 'does not accept TLS'],
   ])('ends at %j', (input, cause) => {
     expect(parsed(input).found).toEqual([expect.stringContaining(cause)]);
   });

@@ -173,7 +173,7 @@ export class CommandParser {
 
   /** A command in one line. An empty line has no arguments. */
   #typedCommand(): readonly string[] | undefined {
-    if (unitAt(this.#text, this.#at) === TLS_HANDSHAKE) throw new ProtocolError('this port takes no TLS');
+    if (unitAt(this.#text, this.#at) === TLS_HANDSHAKE) throw new ProtocolError('this port does not accept TLS');
     const { lineBytesMax } = this.#limits;
     let end = this.#text.indexOf('\n', this.#at);
     if (end < 0 && this.#has(Math.min(this.unreadBytes, lineBytesMax + 1))) end = this.#text.indexOf('\n', this.#at);

@@ -19,7 +19,7 @@ export function problemsOfNewStores(
   const known = new Set(before.flatMap(({ stores }) => stores.map(({ name }) => name)));
   const stores = after.flatMap((region) => region.stores);
   if (!stores.some(({ name }) => known.has(name)))
-    return ['The new layout keeps none of the present stores. Replace them in two steps.'];
+    return ['The new layout keeps none of the current stores. Replace them in two steps.'];
   const next = nextVersion([...before, ...after]);
   return stores
     .filter(({ name }) => !known.has(name))

@@ -26,7 +26,7 @@ export function problemOfRegions(regions: readonly PlacedRegion[]): string | und
       if (stay.left <= stay.joined) return `The store ${stay.name} must leave in a later version than it joined.`;
       const overlapping = byName.get(stay.name)?.filter(({ joined, left }) => stay.joined < left && joined < stay.left);
       if (overlapping && overlapping.length > 1)
-        return `${at.name} has the store ${stay.name} twice in one version. Its "joined" must say when it came again.`;
+        return `${at.name} has the store ${stay.name} twice in one version. Its "joined" must say when it rejoined.`;
     }
   }
   return undefined;

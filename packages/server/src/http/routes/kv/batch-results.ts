@@ -43,7 +43,7 @@ export function noRoom(http: HttpContext, key: string, options: RequestOptions):
   const bytesMax = batchAnswerBytesMax(http.limits.valueBytesMax);
   const error = new MeridianError(
     'VALUE_TOO_LARGE',
-    `The values in the answer to a batch may take ${bytesMax} bytes together. Read this one in another batch, or on its own.`,
+    `The values in a batch response may total at most ${bytesMax} bytes. Read this one in another batch, or on its own.`,
     { key, bytesMax },
   );
   return {

@@ -163,9 +163,9 @@ describe('the front end', () => {
     ['{"increment":{"tea":null}}', '"increment.tea" must be a number, not null.'],
     ['{"increment":{"tea":[1]}}', '"increment.tea" must be a number, not an array.'],
     ['{"increment":{"tea":1,"tea":2}}', '"increment" has the name "tea" twice'],
-    ['{"increment":{"tea":1},"min":0}', '"min" and "max" bound a key that is a number, not fields.'],
+    ['{"increment":{"tea":1},"min":0}', '"min" and "max" apply only to a key whose value is a number, not to fields.'],
     ['{"increment":1,"create":false}', 'An "increment" always creates a key'],
-    ['{"ttl":60,"create":true}', '"create" belongs to a "merge".'],
+    ['{"ttl":60,"create":true}', '"create" can only be used with a "merge".'],
     ['{"merge":{},"create":"yes"}', '"create" must be boolean'],
   ])('refuses %s, and says why', async (body, detail) => {
     expect((await patch('/kv/a', body)).json()).toMatchObject({

@@ -96,7 +96,7 @@ describe('PATCH /kv/{key}', () => {
     ['{}', 'The body must have an "increment", a "ttl" or a "merge".'],
     [undefined, 'The body is empty'],
     ['{"increment":1,"merge":{}}', '"increment" and "merge" are two changes.'],
-    ['{"merge":{},"min":1}', '"min" and "max" belong to an "increment".'],
+    ['{"merge":{},"min":1}', '"min" and "max" can only be used with an "increment".'],
     ['{"increment":1,"min":2,"max":1}', '"min" must not be above "max".'],
     ['{"merge":[1]}', 'must be'],
     ['{"items":4}', 'If it is a field of the value, send it in a merge: {"merge": {...}}'],

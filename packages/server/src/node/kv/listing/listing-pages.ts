@@ -180,7 +180,7 @@ export class ListingPages {
     if (level === 'quorum' && !page.isCounted)
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
-        'A store that is being filled does not count in a quorum. Try again later.',
+        'A store that is bootstrapping does not count towards a quorum. Try again later.',
         { store },
       );
     return page;
@@ -245,7 +245,7 @@ export class ListingPages {
     } catch (error) {
       if (error instanceof MeridianError) throw error;
       const { storeName: store } = peer;
-      throw new MeridianError('REPLICA_UNAVAILABLE', `The store ${store} did not answer. Try again later.`, { store });
+      throw new MeridianError('REPLICA_UNAVAILABLE', `The store ${store} did not respond. Try again later.`, { store });
     }
   }
 }

@@ -4,7 +4,7 @@ import { isOverloaded, type LoadShedding, LoadWindow } from '../../runtime/load-
 
 /** A listing takes one place in the window for every `ofPlace` keys of its limit. Keys beyond `max` do not count. */
 const KEYS = { ofPlace: 50, max: 1_000 };
-const TOO_MANY = 'Too many listings wait at this node. Nothing was done. Try again later.';
+const TOO_MANY = 'Too many listings are queued at this node. Nothing was done. Try again later.';
 
 interface Waiting {
   readonly deadline: Deadline;

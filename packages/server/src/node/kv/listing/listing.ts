@@ -238,7 +238,7 @@ export class Listing implements ListingService {
     if (!payload)
       throw new MeridianError(
         'INVALID_CURSOR',
-        'This cluster did not issue the cursor for this listing. Use the cursor of the page before, with the same range.',
+        'This cluster did not issue the cursor for this listing. Use the cursor of the previous page, with the same range.',
       );
     return recordKey(namespace.id, textOfUtf8(payload));
   }

@@ -97,7 +97,7 @@ describe('a store that gains keys', () => {
     onStore(async (alone) => {
       const { copy, merge, eu } = gaining(alone);
       merge.mockImplementationOnce(() => eu.bootstrappingReports++);
-      await expect(copy()).rejects.toThrow('filled again');
+      await expect(copy()).rejects.toThrow('restarted its bootstrap');
       await copy();
       expect(merge).toHaveBeenCalledTimes(2);
     }));

@@ -138,7 +138,10 @@ export class Arrivals {
       // Start over if a source store began to bootstrap again during the copy. `StreamReceiver` skips the gained keys in the stream of such
       // a store, so this store may have missed some of their writes.
       if (reports() !== before)
-        throw new MeridianError('REPLICA_UNAVAILABLE', 'A store was filled again while keys were copied from it.');
+        throw new MeridianError(
+          'REPLICA_UNAVAILABLE',
+          'A store restarted its bootstrap while keys were being copied from it.',
+        );
       // Take over the peers' summaries of the keys that they have garbage-collected. The version vectors in these summaries are capped at
       // this store's claims, so the claims must be lowered first, as done above.
       const mayLack = (stores: readonly StoreName[]) => !sources.some(({ storeName }) => stores.includes(storeName));

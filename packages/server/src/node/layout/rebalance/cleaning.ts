@@ -74,7 +74,7 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
   if (!rows.every(({ key }) => peers.some(({ storeName }) => catalog.isHeldBy(storeName, key))))
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
-      'All stores that are to take over some keys were retired, so this store keeps them until one is back.',
+      'All stores that should receive some keys were retired, so this store keeps them until one is back.',
     );
   const near = peers.filter(({ region }) => region === self.region);
   // Where a store of this region confirms its copy, the claims of distant replicas are proof enough, and save a round trip for each page.

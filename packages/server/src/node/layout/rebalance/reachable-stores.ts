@@ -14,7 +14,7 @@ export function reachable({ peers, self, catalog }: Dependencies, stores: Iterab
   return wanted.map((name) => {
     const peer = peers.ofStore(name);
     if (!peer || !peers.isLive(peer) || !peer.isBootstrapped)
-      throw new MeridianError('REPLICA_UNAVAILABLE', `The store ${name} cannot be reached, or is being filled.`);
+      throw new MeridianError('REPLICA_UNAVAILABLE', `The store ${name} cannot be reached, or is bootstrapping.`);
     return peer;
   });
 }

@@ -301,7 +301,7 @@ export class Bootstrap {
     const note = this.#parts.store.note(BOOTSTRAPPED_NOTE);
     // Another node of this shared store began to reset the positions, and may have stopped halfway.
     if (note === FORGETTING)
-      return this.begin('another node of this store did not finish the fill', undefined, this.currentUpTo);
+      return this.begin('another node of this store did not finish the bootstrap', undefined, this.currentUpTo);
     // There is nothing to finish: the bootstrap is complete, or another node that shares this store has completed it under another
     // layout.
     if (note !== undefined && !note.startsWith(BOOTSTRAPPING_AGAIN)) return;

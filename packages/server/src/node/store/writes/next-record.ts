@@ -249,7 +249,7 @@ function encodedWithinLimits(
     const siblings = record.siblings.length - 1;
     throw new MeridianError(
       'VALUE_TOO_LARGE',
-      `This key already has ${siblings} concurrent values, and the context of this write includes none of them. Nothing was written. Read the key, merge its values, and write the result with the context of that answer.`,
+      `This key already has ${siblings} concurrent values, and the context of this write includes none of them. Nothing was written. Read the key, merge its values, and write the result with the context of that read.`,
       { siblings, siblingsMax: SIBLINGS_MAX },
     );
   }
@@ -257,7 +257,7 @@ function encodedWithinLimits(
   if (Math.max(bytes.length, plainBytesIn(record)) > RECORD_BYTES_MAX) {
     throw new MeridianError(
       'VALUE_TOO_LARGE',
-      'The concurrent values of this key are too large together. Read them all, and write what you need of them as one value, with the context of the answer.',
+      'The concurrent values of this key are too large together. Read them all, merge them into one value, and write it with the context of that read.',
       { recordBytesMax: RECORD_BYTES_MAX, siblings: record.siblings.length },
     );
   }
@@ -289,7 +289,7 @@ function needsWholeWrite(key: RecordKey): MeridianError {
 function countedSinceRead(key: RecordKey): MeridianError {
   return new MeridianError(
     'CONDITION_FAILED',
-    'This object has too many counters to tell which increments were read. Nothing was written. Read it again, or change it in place: a merge sets single fields, and an increment can subtract what you have read.',
+    'This object has too many counters to tell which increments were read. Nothing was written. Read it again, or use a partial update: a merge sets single fields, and an increment can subtract what you have read.',
     { key: plainKeyOf(key) },
   );
 }

@@ -207,7 +207,7 @@ describe('a compressed value that is damaged', () => {
         await damage(cluster, 'eu-1', key);
       }
       for (const call of [cluster.get('eu-1', 'gone'), listed(cluster, 'default'), changeFeed.after(0, 99, 'default')])
-        await expect(call).rejects.toMatchObject({ code: 'REPLICA_UNAVAILABLE', message: /damaged/ });
+        await expect(call).rejects.toMatchObject({ code: 'REPLICA_UNAVAILABLE', message: /corrupt/ });
       expect(await codeOf(changeFeed.after(0, 99, 'other'))).toBe('no error');
       await cluster.put('eu-1', 'key', 'again');
       await keyValues.delete('default', 'gone', undefined, optionsOf());
@@ -254,7 +254,7 @@ describe('a compressed value that is damaged', () => {
       return forwardedWrite([REQUEST, 1, 'test', 1_000, call], call).write.mutation;
     };
     expect(receive(body)).toMatchObject({ value: { body, contentType } });
-    expect(() => receive(body.subarray(0, -1))).toThrow('a packed value is damaged');
+    expect(() => receive(body.subarray(0, -1))).toThrow('a compressed value is corrupt');
   });
 
   it('in a register leaves the other replicas to answer', () =>

@@ -364,7 +364,7 @@ export class Proposer {
     for (const [at, other] of others.entries()) {
       const answer = answers.then((all) => all[at + 1] as ChangeAnswer);
       const late = () =>
-        outcomeUnknown('It was sent together with other changes of this key, and no answer came in time.', {});
+        outcomeUnknown('It was sent together with other changes of this key, and no response arrived in time.', {});
       other.settle(other.deadline.race(answer, late));
     }
     return answers.then(firstOf);

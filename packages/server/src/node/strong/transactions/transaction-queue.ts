@@ -21,7 +21,7 @@ import { type NamespaceCall, placesFor } from './parts.ts';
 /** How many transactions may wait for their keys at one node. */
 export const TRANSACTIONS_WAITING_MAX = 2_000;
 const TOGETHER_MAX = 128;
-const TOO_MANY = 'Too many transactions wait at this node. Nothing was written. Try again later.';
+const TOO_MANY = 'Too many transactions are queued at this node. Nothing was written. Try again later.';
 
 export interface Queued {
   readonly transaction: Transaction;

@@ -69,7 +69,7 @@ describe('a transaction', () => {
         /^The values that the transaction writes have more than 4194304/,
       );
       await transact(cluster, 'us-1', [large('a')]);
-      await refusalOf(['a', 'b', 'c', 'd'].map(large)).toThrow(/^The present values/);
+      await refusalOf(['a', 'b', 'c', 'd'].map(large)).toThrow(/^The current values/);
       await refusalOf(Array(5).fill({ key: 'a', action: 'get' })).toThrow(/^The values that the transaction reads/);
     }));
 

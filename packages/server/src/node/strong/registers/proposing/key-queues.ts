@@ -77,12 +77,12 @@ export class KeyQueues {
     const isTooMuch = bytes > SMALL_BYTES && this.#pendingBytes + bytes > CHANGE_BYTES_PENDING_MAX;
     if (this.#pending >= WRITES_PENDING_MAX || isTooMuch) {
       const figures = { changesPending: this.#pending, bytesPending: this.#pendingBytes };
-      return refused('Too many changes wait at this node.', figures);
+      return refused('Too many changes are queued at this node.', figures);
     }
     const waiting = this.#waiting.get(key);
     if (waiting && waiting.length >= WAITING_MAX) {
       const figures = { waiting: waiting.length };
-      return refused('Too many changes of this key wait at this node.', figures);
+      return refused('Too many changes of this key are queued at this node.', figures);
     }
     this.#pending += 1;
     this.#pendingBytes += bytes;
@@ -187,7 +187,7 @@ export class KeyQueues {
     } catch (error) {
       return error;
     }
-    const detail = `The changes of this key that came before took longer than ${timeoutMs} ms. Nothing was written. Try again later.`;
+    const detail = `Earlier changes of this key took longer than ${timeoutMs} ms. Nothing was written. Try again later.`;
     return new MeridianError('RATE_LIMITED', detail, { timeoutMs });
   }
 

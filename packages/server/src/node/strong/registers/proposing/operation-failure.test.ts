@@ -28,7 +28,7 @@ it('a failed operation blames replicas that are away, too little time, or other 
     'QUORUM_UNAVAILABLE: The request needs 2 replicas but reached 1. Missing: eu, ap. Nothing was read. Try again later.',
   );
   expect(failure([], ['us'])).toBe(
-    'QUORUM_UNAVAILABLE: Enough replicas can be reached, but only 1 of 2 answered in the time of this request. Nothing was read. Try again later, or allow more time.',
+    'QUORUM_UNAVAILABLE: Enough replicas can be reached, but only 1 of 2 responded before the request timed out. Nothing was read. Try again later, or allow more time.',
   );
-  expect(failure(['ap'], ['us', 'eu'])).toMatch(/^RATE_LIMITED: Other changes of this key came first/);
+  expect(failure(['ap'], ['us', 'eu'])).toMatch(/^RATE_LIMITED: The request timed out because of contention/);
 });

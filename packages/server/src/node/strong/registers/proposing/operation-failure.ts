@@ -28,15 +28,15 @@ export function operationFailure(operation: FailedOperation): MeridianError {
   const missing = haveAnswered ? unreachable : replicas.missing((store) => answered.includes(store));
   const reached = Math.min(replicas.size - missing.length, answered.length);
   const figures = { required: quorum.required, reached, missingRegions: regionsOf(missing) };
-  if (isDoubtful) return outcomeUnknown('The replicas that answered did not decide the change.', figures);
+  if (isDoubtful) return outcomeUnknown('The replicas that responded did not reach consensus on the change.', figures);
   const outcome = isRead ? 'Nothing was read.' : 'Nothing was written.';
   if (haveAnswered && isReachable) {
-    const detail = `Other changes of this key came first until the time of this request was over. ${outcome} Try again later.`;
+    const detail = `The request timed out because of contention on this key. ${outcome} Try again later.`;
     return new MeridianError('RATE_LIMITED', detail, figures);
   }
-  const own = isRead || isWritableHere ? '' : 'The store of this node takes no writes. ';
+  const own = isRead || isWritableHere ? '' : 'The store of this node rejects writes. ';
   if (isReachable && own === '') {
-    const detail = `Enough replicas can be reached, but only ${reached} of ${quorum.required} answered in the time of this request. ${outcome} Try again later, or allow more time.`;
+    const detail = `Enough replicas can be reached, but only ${reached} of ${quorum.required} responded before the request timed out. ${outcome} Try again later, or allow more time.`;
     return new MeridianError('QUORUM_UNAVAILABLE', detail, figures);
   }
   return quorumUnavailable(quorum, reached, missing, own + outcome);
