@@ -17,13 +17,13 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.node }} takes no writes: its disk is full, fails or stalls, or its database does not answer"
+          summary: "{{ $labels.node }} rejects writes: its disk is full, failing or stalled, or its database does not respond"
       - alert: MeridianStoreDamaged
         expr: meridian_store_damaged == 1
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.node }} refuses requests, because damaged files held data that no other store has"
+          summary: "{{ $labels.node }} rejects requests, because corrupt files held data that no other store has"
       - alert: MeridianStoreIncomplete
         expr: meridian_store_incomplete == 1
         for: 1m
@@ -61,14 +61,14 @@ groups:
         for: 15m
         labels: { severity: page }
         annotations:
-          summary: "the disk of {{ $labels.node }} is full soon"
+          summary: "the disk of {{ $labels.node }} will soon be full"
       - alert: MeridianBackupTooOld
         # Those made by hand have URLs. Only the cluster file gives names.
         expr: time() - min by (target) (meridian_backup_covered_until_seconds{target!~".*[:/].*"}) > 6 * 3600
         for: 1h
         labels: { severity: page }
         annotations:
-          summary: "the backup {{ $labels.target }} has had nothing of a store for six hours"
+          summary: "the backup {{ $labels.target }} has received nothing from a store for six hours"
       - alert: MeridianNotMonitored
         # The Prometheus operator puts the namespace of a PodMonitor before the name of its job.
         expr: absent(meridian_store_writable) or up{job=~"(.+/)?meridian"} == 0
@@ -107,13 +107,13 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.node }} answers late: its processor is too busy, or its network is unsteady"
+          summary: "{{ $labels.node }} responds slowly: its CPU is overloaded, or its network is unstable"
       - alert: MeridianLinkUnsteady
         expr: max by (peer) (meridian_link_unsteady) == 1
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "a link to {{ $labels.peer }} loses packets, or comes and goes"
+          summary: "a link to {{ $labels.peer }} loses packets, or keeps disconnecting"
       - alert: MeridianClockOff
         expr: meridian_clock_ahead_ms != 0
         for: 10m
@@ -148,7 +148,7 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "no backup gets {{ $labels.namespace }}"
+          summary: "no backup includes {{ $labels.namespace }}"
       - alert: MeridianRemovalHeldUp
         expr: time() - min by (store) (meridian_removal_waiting_since_seconds) > 6 * 3600
         for: 5m
@@ -172,7 +172,7 @@ groups:
         for: 2h
         labels: { severity: ticket }
         annotations:
-          summary: "the store of {{ $labels.node }} lacks data, and counts in no quorum"
+          summary: "the store of {{ $labels.node }} lacks data, and does not count towards quorums"
       - alert: MeridianDiskDamagesData
         expr: increase(meridian_records_damaged_total[1h]) > 0 or meridian_store_damaged_files > 0
         labels: { severity: ticket }
@@ -183,9 +183,9 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.node }} refuses connections with a wrong secret"
+          summary: "{{ $labels.node }} rejects connections with a wrong secret"
       - alert: MeridianBug
         expr: sum by (region, node) (increase(meridian_operations_total{outcome="INTERNAL"}[15m])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.node }} has failed to answer a request: its log says why"
+          summary: "{{ $labels.node }} failed to serve a request: its log says why"

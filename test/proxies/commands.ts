@@ -53,7 +53,7 @@ export function commandSteps(name: string, backups: string): readonly Step[] {
     ['token revoke 0000000000000000', 3, /TOKEN_NOT_FOUND/],
     ['erase --yes', 0, /(-1 +erased.*){3}/s],
     ['status', 0, /eu-central/],
-    ['doctor', 0, /all 3 answer/],
+    ['doctor', 0, /all 3 respond/],
     ['bench --duration 1s --warm-up 0s --records 100 --connections 2 --mode strong', 0, /read/],
     ['layout show', 0, /eu-1/],
     ['layout plan', 0, /No data has to move/],

@@ -30,7 +30,7 @@ it('a full disk raises an alert, and room ends it', async () => {
   const disk = new SmallDisk(cluster.process('us-1').pid, folder);
   disk.fill(RESERVE_BYTES / 2);
   await expect(cluster.client('us-1').put('key', 1)).rejects.toThrow();
-  const text = 'us-1 takes no writes: its disk is full, fails or stalls, or its database does not answer';
+  const text = 'us-1 rejects writes: its disk is full, failing or stalled, or its database does not respond';
   const isTold = (line: string) => async () => receivers.messages.some((message) => message.split('\n').includes(line));
   await eventually(isTold(`test: ${text}`), { what: 'the alert' });
   disk.empty();

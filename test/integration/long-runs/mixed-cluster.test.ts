@@ -208,7 +208,7 @@ describe('a cluster with an embedded region, one with two nodes on PostgreSQL an
     expect(output).toMatch(/eu-central .* 2\/2 /);
     expect(output).toMatch(/eu-1 .*\n.*eu-2 .*here/);
     expect(output).toMatch(/ap-northeast .* 1\/1 /);
-    expect(output).toContain('all 3 regions answer');
+    expect(output).toContain('all 3 regions respond');
   });
 
   it("reports each store's engine and the cache's hit rate", async () => {

@@ -77,6 +77,6 @@ it('goes from init to three secure regions with backups, checks them, and adds a
   await meridian('token', 'create', 'cart', '--role', 'admin', '--expires', '2d');
   await nodes.get('ap-1')?.kill();
   const { code, stdout } = await meridian('doctor');
-  expect(stdout.join('\n')).toMatch(/ap-1 was not checked.*the token cart ends in/s);
+  expect(stdout.join('\n')).toMatch(/ap-1 was not checked.*the token cart expires in/s);
   expect(code).toBe(1);
 });

@@ -66,7 +66,7 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
     await done(install(node, '--restart'));
   }
   await eventually(() => done(meridian('upgrade', 'finish')), { what: 'the end of the upgrade' });
-  expect(await untilWell()).toContain('all nodes agree with this folder');
+  expect(await untilWell()).toContain('all nodes agree with this directory');
 
   // A slip in the cluster file.
   const sound = read('cluster.yaml');
@@ -79,7 +79,9 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
   const old = await newNodeCertificate(authority, 'eu-1', ['127.0.0.1', 'localhost'], 5, read('nodes/eu-1/node.key'));
   writeFileSync(join(folder, 'nodes/eu-1/node.pem'), old.certificate);
   await done(install('eu-1'));
-  await eventually(async () => (await meridian('doctor')).text.includes('eu-1 ends in 4 days'), { what: 'a warning' });
+  await eventually(async () => (await meridian('doctor')).text.includes('eu-1 expires in 4 days'), {
+    what: 'a warning',
+  });
   expect(await done(meridian('render'))).toContain('Wrote into nodes/eu-1: node.pem\n');
   expect(await done(install('eu-1'))).toContain('not restarted');
   await untilWell();

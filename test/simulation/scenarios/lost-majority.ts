@@ -169,7 +169,7 @@ export function lostDiskTurnsUpAfterAcceptance(): Promise<void> {
       deepStrictEqual(await clients.get(node, 'lock'), undefined);
       deepStrictEqual(await cluster.get(node, 'cart'), []);
     }
-    await rejects(clients.get('us-1', 'lock'), { code: 'REPLICA_UNAVAILABLE', message: /given up as lost/ });
+    await rejects(clients.get('us-1', 'lock'), { code: 'REPLICA_UNAVAILABLE', message: /declared lost/ });
     await startEmpty(cluster, ['us-1']);
     await clients.create('us-1', 'lock', 'new');
     await expectHealth(cluster, 'ok');

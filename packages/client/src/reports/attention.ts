@@ -126,7 +126,7 @@ function upgradeConcerns({ upgrade, version }: Health): Concern[] {
   const text =
     upgrade.waitingFor.length > 0
       ? `upgrade to ${version}: ${upgrade.waitingFor.join(', ')} cannot be reached or runs an earlier version`
-      : `all nodes run ${version}; finish the upgrade with "meridian upgrade finish", or go back`;
+      : `all nodes run ${version}; finish the upgrade with "meridian upgrade finish", or roll back`;
   return [concern('warning', text)];
 }
 
@@ -184,8 +184,8 @@ function precautionConcerns({ node, hasUnencryptedLinks, endingTokens = [] }: He
 }
 
 export function accessLines({ access }: Health, style: Style): string[] {
-  if (access === 'open') return [style('yellow', 'no access control: whoever reaches a node may do everything')];
-  if (access === 'log') return [style('yellow', 'access control only logs what it would refuse')];
+  if (access === 'open') return [style('yellow', 'no access control: anyone who can reach a node has full access')];
+  if (access === 'log') return [style('yellow', 'access control only logs what it would reject')];
   return [];
 }
 
@@ -209,5 +209,5 @@ export function isWell(node: NodeStatus): boolean {
 /** Nodes before 0.3.0 report only that their store does not answer. */
 export function problemsOf(node: NodeStatus): readonly string[] {
   if (node.problems?.length) return node.problems;
-  return isWithoutStore(node) ? ['its store does not answer'] : [];
+  return isWithoutStore(node) ? ['its store does not respond'] : [];
 }

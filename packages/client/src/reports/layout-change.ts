@@ -5,7 +5,7 @@ import { bytesText, countText, namesText } from './figures.ts';
 const PHASE_TEXTS: Readonly<Record<string, string>> = {
   announced: 'connecting the new nodes',
   copying: 'copying data to its new stores',
-  both: 'old and new stores answer together',
+  both: 'old and new stores serve requests together',
   rewriting: 'confirming strong values at the new stores',
   switched: 'the new stores take over',
   cleaning: 'deleting what has moved',

@@ -95,7 +95,7 @@ const RULES = {
     isReady: false,
     subject: 'node',
     reason:
-      'it has a disk that was given up as lost; keep that disk, and restart with its replacement or a new one; if the cluster has no other store, you can go back to it: meridian layout accept-loss',
+      'it has a disk that was declared lost; keep that disk, and restart with its replacement or a new one; if the cluster has no other store, you can go back to it: meridian layout accept-loss',
   },
   // It must vote, because that is how nodes agree on a changed file. Only nodes with the same file ask it.
   disputed: {
@@ -117,7 +117,7 @@ const RULES = {
     forbids: ['read', 'write'],
     isReady: false,
     subject: 'node',
-    reason: 'it has no data yet, and another node refuses it',
+    reason: 'it has no data yet, and another node rejects it',
   },
   'empty-alone': {
     when: (facts) => facts.isEmptyAndAlone,
@@ -125,7 +125,7 @@ const RULES = {
     isReady: false,
     subject: 'node',
     reason:
-      'it has an empty store and has met no node with data; connect it to the others, or if the cluster is new: meridian layout start-alone',
+      'it has an empty store and has not reached any node with data; connect it to the others, or if the cluster is new: meridian layout start-alone',
   },
   stopping: {
     when: (facts) => facts.isDraining,
@@ -140,14 +140,14 @@ const RULES = {
     forbids: [],
     isReady: false,
     subject: 'store',
-    reason: 'files of its store are damaged{}, so it answers nothing',
+    reason: 'files of its store are damaged{}, so it serves no requests',
   },
   'no-database': {
     when: (facts) => facts.store === 'unreachable',
     forbids: [],
     isReady: (facts) => !facts.hasStandIn,
     subject: 'store',
-    reason: 'its database does not answer',
+    reason: 'its database does not respond',
   },
   stalled: {
     when: (facts) => facts.store === 'stalled',
@@ -162,14 +162,14 @@ const RULES = {
     forbids: [],
     isReady: true,
     subject: 'store',
-    reason: 'its disk is full, so it takes no writes',
+    reason: 'its disk is full, so it rejects writes',
   },
   'store-failing': {
     when: (facts) => facts.lastWrite === 'failed',
     forbids: [],
     isReady: true,
     subject: 'store',
-    reason: 'its store takes no writes, and its log says why',
+    reason: 'its store rejects writes, and its log says why',
   },
   // These two concern only some keys. The node neither answers for those nor votes on them.
   'keys-lost': {
@@ -187,7 +187,7 @@ const RULES = {
     isReady: true,
     subject: 'cluster',
     reason:
-      'acknowledged writes may be lost with most or all of their replicas{}, and such strong keys are refused; to go on: meridian layout accept-loss',
+      'acknowledged writes may be lost with most or all of their replicas{}, and requests for those strong keys are rejected; to continue: meridian layout accept-loss',
   },
   // It goes on voting, or one store with a wrong finding could take the majority away.
   incomplete: {
@@ -202,7 +202,7 @@ const RULES = {
     forbids: [],
     isReady: false,
     subject: 'node',
-    reason: 'it is not ready, because other nodes refuse it',
+    reason: 'it is not ready, because other nodes reject it',
   },
   'cut-off': {
     when: (facts) => facts.isCutOff,
@@ -225,7 +225,7 @@ const RULES = {
     // The short wait lets the first clients of a new cluster use every consistency level.
     isReady: (facts) => facts.isBootstrapLate,
     subject: 'node',
-    reason: 'its store is being filled, and counts in no quorum until then',
+    reason: 'its store is bootstrapping, and does not count towards quorums until that is complete',
   },
   // The disk may be an older copy. It would then have forgotten promises, and would use the sequences of lost writes again.
   verifying: {

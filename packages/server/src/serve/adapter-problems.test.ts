@@ -26,7 +26,7 @@ it('names certificates that expire soon, keys that cannot be loaded, and request
   expect(problems()).toEqual([
     'its changed certificate files cannot be used, and its log says why',
     'it cannot load the keys of the token issuer https://login.example',
-    'it refuses requests, because it gets more than it can answer',
+    'it rejects requests, because it is overloaded',
   ]);
   failing.pop();
   certificates.isUpToDate = true;

@@ -38,9 +38,7 @@ export function adapterProblems({
         : []),
       ...(jwtVerifier?.unavailable().map((issuer) => `it cannot load the keys of the token issuer ${issuer}`) ?? []),
       ...(alerts?.problems() ?? []),
-      ...(nowMs - refusedAtMs < REFUSALS_SHOWN_MS
-        ? ['it refuses requests, because it gets more than it can answer']
-        : []),
+      ...(nowMs - refusedAtMs < REFUSALS_SHOWN_MS ? ['it rejects requests, because it is overloaded'] : []),
     ];
   };
 }

@@ -62,9 +62,9 @@ describe('meridian doctor', () => {
     answerAt('/admin/machine', { status: 200, body: { clockMs: Date.now(), files } });
     const said = async (cluster: string, secret = SECRET) =>
       (await node.run('doctor', { folder: folderWith({ 'cluster.yaml': cluster, 'cluster.secret': secret }) })).out;
-    expect(await said(text)).toContain('all nodes agree with this folder');
+    expect(await said(text)).toContain('all nodes agree with this directory');
     expect(await said(text, `sign-with: ${SECRET}\naccept: ${SECRET}2`)).toContain('the secret in use');
-    expect(await said(text.replace('9001', '9002'))).toContain('the cluster has another layout');
+    expect(await said(text.replace('9001', '9002'))).toContain("the cluster's layout differs");
     expect(await said('cluster: shop')).toMatch(/○ files .*is missing/);
     expect(await said(clusterFileOf(await silentNode()))).not.toMatch(/^. files/m);
   });

@@ -118,7 +118,11 @@ async function examineNode(name: string, client: MeridianClient): Promise<Examin
 async function testAlert(client: MeridianClient): Promise<Finding> {
   const problem = await client.sendTestAlert();
   if (problem === undefined)
-    return { check: 'alerts', verdict: 'ok', text: 'the webhook has taken the alert MeridianTest, and its end' };
+    return {
+      check: 'alerts',
+      verdict: 'ok',
+      text: 'the webhook received the test alert MeridianTest and its resolution',
+    };
   return {
     check: 'alerts',
     verdict: 'wrong',

@@ -24,18 +24,18 @@ const POSTGRES_STATEMENTS = [
 export function* notesAfter(ends: readonly ErasureStatus[], dropped: readonly string[]): Generator<string> {
   const unerased = ends.flatMap((end) => end.unerased ?? []);
   if (unerased.some(({ keyCount }) => keyCount > 0)) {
-    yield 'Some keys may have values that lost a conflict, expired or were replaced, or removed members of a set. To be rid of those, delete the key, erase, and write it again.';
+    yield 'Some keys may have values that lost a conflict, expired or were replaced, or removed members of a set. To remove those, delete the key, erase, and write it again.';
     yield* new Set(
       unerased.flatMap(({ keys }) => keys.map(({ namespace, key }) => `  ${JSON.stringify(key)} in ${namespace}`)),
     );
     if (unerased.some(({ keyCount, keys }) => keyCount > keys.length))
       yield 'There are more. Each node names only its first ones, and only those that you may read.';
   }
-  yield 'Out of reach are backups and exports, logs, disks of nodes that have left, and free blocks of the file system.';
-  yield 'Keys that are alive can have the names of removed fields, short hashes of replaced ones, and earlier sums of counters.';
+  yield 'This does not erase backups and exports, logs, disks of nodes that have left, and free blocks of the file system.';
+  yield 'Live keys can still contain the names of removed fields, short hashes of replaced fields, and earlier counter totals.';
   const answersUntilMs = Math.max(0, ...ends.map((end) => end.answersUntilMs ?? 0));
   if (answersUntilMs > 0)
-    yield `Strong namespaces keep answers to recent transactions and idempotent writes, which can have deleted values. Run it again after ${new Date(answersUntilMs).toISOString()}.`;
+    yield `Strong namespaces keep the results of recent transactions and idempotent writes, which can contain deleted values. Run it again after ${new Date(answersUntilMs).toISOString()}.`;
   if (ends.some(({ hasOwnFiles }) => !hasOwnFiles)) {
     yield "PostgreSQL keeps removed rows in its tables, statistics and write-ahead log. Run this in each store's database as a superuser, with the store's schema in the first line, while no long transaction is open. It locks the store while it is rewritten.";
     yield* POSTGRES_STATEMENTS.map((statement) => `  ${statement}`);

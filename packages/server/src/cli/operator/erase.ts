@@ -25,7 +25,7 @@ const PROGRESS_MS = 10_000;
 /** A node that rewrites its files may be slow to answer. */
 const SILENCE_MS_MAX = 30_000;
 const QUESTION =
-  'Erase all deleted and expired keys, with their ledger entries? Each node rewrites its store, and watchers that are away have to start again.';
+  'Erase all deleted and expired keys, with their ledger entries? Each node rewrites its store, and disconnected watchers have to start over.';
 
 /** Has every node drop the bytes of deleted and expired keys. Fails unless all have done so. */
 export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dependencies): Promise<void> {
@@ -88,14 +88,13 @@ function progressOf({ phase, keysLeft }: ErasureStatus): string {
 
 function outcomeOf({ hasOwnFiles, unerased }: ErasureStatus): string {
   const done = hasOwnFiles ? 'erased' : 'removed from the database, but not from its files';
-  if (!unerased) return `${done}; its release does not check replaced values, purged namespaces or damaged files`;
+  if (!unerased) return `${done}; its release does not check replaced values, purged namespaces or corrupt files`;
   return unerased.keyCount === 0 ? done : `${done}; old values may stay in ${plural(unerased.keyCount, 'key')}`;
 }
 
 function failureIn(end: ErasureStatus | string): string | undefined {
   if (typeof end === 'string') return end;
   if (end.keysLeft === 0) return end.problem ?? undefined;
-  const cause =
-    end.waitingFor.length > 0 ? end.waitingFor.join(', ') : 'a backup, a bootstrap or a change of the layout';
+  const cause = end.waitingFor.length > 0 ? end.waitingFor.join(', ') : 'a backup, a bootstrap or a layout change';
   return end.problem ?? `it keeps ${plural(end.keysLeft, 'key')}, waiting for ${cause}`;
 }

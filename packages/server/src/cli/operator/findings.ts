@@ -93,7 +93,7 @@ function nodeFindings(seen: Examination): readonly Found[] {
       ...(old.length > 0 ? [advice(`${namesOf(old)} cannot measure its machine`, 'Upgrade it.')] : []),
       ...noted,
     ],
-    nodes.length === 1 ? 'the node answers' : `all ${nodes.length} answer`,
+    nodes.length === 1 ? 'the node responds' : `all ${nodes.length} respond`,
   );
 }
 
@@ -121,7 +121,7 @@ function linkFindings({ nodes }: Examination): readonly Found[] {
   const well =
     nodes.length === 1
       ? 'there are none'
-      : `${answering.size === nodes.length ? 'all' : 'those between the nodes that answer'} are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
+      : `${answering.size === nodes.length ? 'all' : 'those between the nodes that respond'} are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
   return orElse([...broken, ...(plain.length > 0 ? [unencrypted] : [])], well);
 }
 
@@ -145,10 +145,12 @@ function diskFindings({ nodes }: Examination): readonly Found[] {
       ...slow.map(({ name, value }) =>
         advice(
           `a sync takes ${durationText(value)} at ${name}`,
-          'Every write waits for one. Put the store on an SSD of its own.',
+          'Every write waits for a disk sync. Put the store on an SSD of its own.',
         ),
       ),
-      ...full.map(({ name, value }) => wrong(`${name} has ${bytesText(value)} free`, 'Make room, or add a store.')),
+      ...full.map(({ name, value }) =>
+        wrong(`${name} has ${bytesText(value)} free`, 'Free some disk space, or add a store.'),
+      ),
     ],
     `a sync takes up to ${durationText(Math.max(...syncs.map(({ value }) => value)))}`,
   );
@@ -163,7 +165,7 @@ function cpuFindings({ nodes, agreed }: Examination): readonly Found[] {
   if (shares.length === 0 || typeof agreed === 'string') return [];
   return orElse(
     adviceOnIdleCores(agreed.layout.regions, nodes).map(({ text, remedy }) => advice(text, remedy)),
-    `the busiest node has worked ${Math.round(100 * Math.max(...shares))}% of the last minute`,
+    `the busiest node was busy for ${Math.round(100 * Math.max(...shares))}% of the last minute`,
   );
 }
 
@@ -195,8 +197,8 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
     .filter(({ value }) => value < CERTIFICATE_DAYS.advice)
     .map(({ name, value }) =>
       (value < CERTIFICATE_DAYS.wrong ? wrong : advice)(
-        `one of ${name} ends in ${value} days`,
-        'Run "meridian render" and install its folder, or overwrite the file. The node needs no restart.',
+        `one of ${name} expires in ${value} days`,
+        'Run "meridian render" and install the node\'s directory, or overwrite the file. The node needs no restart.',
       ),
     );
   const plain = isClientTrafficPlain
@@ -206,7 +208,7 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
     [...plain, ...ending],
     days.length === 0
       ? 'none are in use'
-      : `all last another ${Math.min(...days.map(({ value }) => value))} days or more`,
+      : `all are valid for another ${Math.min(...days.map(({ value }) => value))} days or more`,
   );
 }
 
@@ -214,15 +216,15 @@ function accessFindings({ health: { access, endingTokens = [] }, nowMs }: Examin
   if (access === 'open')
     return [
       advice(
-        'whoever reaches a node may do everything',
+        'anyone who can reach a node has full access',
         'Run "meridian secret --token", and add what it prints to the cluster file.',
       ),
     ];
   if (access === 'log')
-    return [advice('access control only logs what it would refuse', 'Remove "mode: log" from the cluster file.')];
+    return [advice('access control only logs what it would reject', 'Remove "mode: log" from the cluster file.')];
   const ending = endingTokens.map(({ name, expiresAtMs }) =>
     advice(
-      `the token ${name} ends in ${durationText(Math.max(0, expiresAtMs - nowMs))}`,
+      `the token ${name} expires in ${durationText(Math.max(0, expiresAtMs - nowMs))}`,
       'Give its application a new one: meridian token create',
     ),
   );
@@ -251,13 +253,13 @@ function backupFindings({ nodes }: Examination): readonly Found[] {
 function fileFindings({ nodes, folder }: Examination): readonly Found[] {
   const known = nodes.flatMap(({ name, machine }) => (machine?.files ? { name, ...machine.files } : []));
   if (!folder || known.length === 0) return [];
-  const install = 'Run "meridian render", copy the folders, and run install.sh';
+  const install = 'Run "meridian render", copy the directories, and run install.sh';
   const differing = (part: 'settings' | 'secret' | 'layout', find: (names: string) => Found): readonly Found[] => {
     const some = known.filter((node) => folder[part] !== undefined && node[part] !== folder[part]);
     return some.length === 0 ? [] : [find(namesOf(some))];
   };
   const notApplied = advice(
-    'the cluster has another layout than cluster.yaml',
+    "the cluster's layout differs from cluster.yaml",
     'Run "meridian layout apply cluster.yaml".',
   );
   return orElse(
@@ -273,7 +275,7 @@ function fileFindings({ nodes, folder }: Examination): readonly Found[] {
       ),
       ...(folder.isApplied ? [] : [notApplied]),
     ],
-    `${known.length === nodes.length ? 'all nodes' : namesOf(known)} agree with this folder`,
+    `${known.length === nodes.length ? 'all nodes' : namesOf(known)} agree with this directory`,
   );
 }
 
@@ -308,7 +310,7 @@ function survivalFindings({ agreed }: Examination): readonly Found[] {
     return [
       wrong(
         `the layout cannot be read: ${agreed}`,
-        'Fix the nodes and links, until more than half of the stores meet.',
+        'Fix the nodes and links, until more than half of the stores can reach each other.',
       ),
     ];
   const {
@@ -345,7 +347,7 @@ function atomicityFindings({ nodes, agreed }: Examination): readonly Found[] {
     const commands = [...new Set(some.map(({ command }) => command))].join(', ');
     return advice(
       `${plural(total, 'Redis command')} in ${name} could not be atomic (${commands})`,
-      `The logs say why. To refuse them: meridian namespace create ${name} --update --atomic-only`,
+      `The logs say why. To reject them: meridian namespace create ${name} --update --atomic-only`,
     );
   });
 }
@@ -365,9 +367,12 @@ function emptyNodeFindings({ nodes, health, agreed }: Examination): readonly Fou
 
 function alertFindings({ nodes }: Examination): readonly Found[] {
   if (nodes.some(({ machine }) => machine?.hasAlertWebhook))
-    return [ok('a webhook gets them; try it with --test-alert')];
+    return [ok('they are sent to a webhook; test it with --test-alert')];
   return [
-    advice('no webhook gets them', 'Add alerts.webhook to the cluster file, unless Prometheus watches the cluster.'),
+    advice(
+      'no webhook is configured',
+      'Add alerts.webhook to the cluster file, unless Prometheus watches the cluster.',
+    ),
   ];
 }
 

@@ -109,7 +109,7 @@ describe('upgrade finish', () => {
     const { code, out } = await meridian('upgrade', 'finish');
     expect([code, out]).toEqual([
       0,
-      'Finished the upgrade to simulated. Nodes can no longer go back to the previous release.\n',
+      'Finished the upgrade to simulated. Nodes can no longer be rolled back to the previous release.\n',
     ]);
     expect(JSON.parse((await meridian('upgrade', 'finish', '--json')).out)).toMatchObject({ isFinished: true });
   });
@@ -118,7 +118,7 @@ describe('upgrade finish', () => {
     const env = { MERIDIAN_ENDPOINT: us.endpoint };
     const finish = (stdin: string, ...flags: readonly string[]) =>
       runCommand(['upgrade', 'finish', ...flags], { env, stdin, isInteractive: true });
-    expect(await finish('n\n')).toMatchObject({ code: 1, err: expect.stringContaining('No node can go back') });
+    expect(await finish('n\n')).toMatchObject({ code: 1, err: expect.stringContaining('This prevents rollback') });
     expect(us.requests).toEqual([]);
     expect([(await finish('y\n')).code, (await finish('', '--yes')).code]).toEqual([0, 0]);
   });
@@ -139,7 +139,7 @@ describe('status', () => {
     expect(lines[3]).toMatch(/^● us-east +Washington DC +1\/1 +here +– +0 +4\.0 KiB$/);
     expect(lines[4]).toMatch(/^● eu-central +Frankfurt +1\/1 +91 ms +46 ms +138,398 +70 MiB$/);
     expect(lines[5]).toMatch(/^○ mars +33\.0°S 151\.0°E +0\/1 +down +23 h 53 min +– +–$/);
-    expect(out).toContain('2 of 3 regions answer');
+    expect(out).toContain('2 of 3 regions respond');
     expect(out).not.toContain('\u001b');
   });
 
@@ -151,7 +151,7 @@ describe('status', () => {
     expect(lines[3]).toMatch(/^● us-east /);
     expect(lines[5]).toMatch(/^◐ eu-central .* no store +–$/);
     expect(lines[6]).toMatch(/^ +◐ eu-central-1 .* no store +–$/);
-    expect(out).toContain('\neu-central-1: its store does not answer\nall 2 regions answer · ');
+    expect(out).toContain('\neu-central-1: its store does not respond\nall 2 regions respond · ');
   });
 
   it('says what is wrong with a node that answers, also if it is in no region', async () => {
@@ -201,8 +201,8 @@ describe('status', () => {
   });
 
   it.each([
-    ['open', 'no access control: whoever reaches a node may do everything'],
-    ['log', 'access control only logs what it would refuse'],
+    ['open', 'no access control: anyone who can reach a node has full access'],
+    ['log', 'access control only logs what it would reject'],
   ] as const)('says that the access is "%s"', async (access, line) => {
     await us.reportHealth({ access: 'enforce' });
     expect((await meridian('status')).out).not.toContain('access');

@@ -49,7 +49,7 @@ export function statusLines(
     ...(backups ? worstBackupLines(backups, nowMs, style) : backupLines(health, style)),
     ...leaseLines(health, style),
     ...(health.canPack === false
-      ? [style('dim', `${health.node} stores large values unpacked: it needs Node 22.15 or newer`)]
+      ? [style('dim', `${health.node} stores large values uncompressed: it needs Node 22.15 or newer`)]
       : []),
     ...accessLines(health, style),
     ...namespaceLines(health, style),
@@ -124,8 +124,8 @@ function backupLines({ backups, node }: Health, style: Style): string[] {
 
 function regionsText(regions: readonly RegionStatus[], style: Style): string {
   const up = regions.filter((region) => region.reachable).length;
-  if (up < regions.length) return style('yellow', `${up} of ${regions.length} regions answer`);
-  return style('green', regions.length === 1 ? 'the region answers' : `all ${up} regions answer`);
+  if (up < regions.length) return style('yellow', `${up} of ${regions.length} regions respond`);
+  return style('green', regions.length === 1 ? 'the region responds' : `all ${up} regions respond`);
 }
 
 const NAMESPACES_SHOWN = 3;

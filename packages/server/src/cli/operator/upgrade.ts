@@ -4,12 +4,12 @@ import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import { printOutcome } from '../output/answers.ts';
 
 export async function finish(flags: ClientFlags & ConfirmFlags, dependencies: Dependencies): Promise<void> {
-  await confirm('Finish the upgrade? No node can go back to the previous release then.', flags, dependencies, {
+  await confirm('Finish the upgrade? This prevents rollback to the previous release.', flags, dependencies, {
     loss: 'named',
   });
   await withClient(flags, dependencies, async (client) => {
     const upgrade = await client.finishUpgrade();
-    const line = `Finished the upgrade to ${upgrade.version}. Nodes can no longer go back to the previous release.`;
+    const line = `Finished the upgrade to ${upgrade.version}. Nodes can no longer be rolled back to the previous release.`;
     await printOutcome(line, upgrade, flags, dependencies);
   });
 }

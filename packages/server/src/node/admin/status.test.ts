@@ -148,7 +148,7 @@ describe('regions', () => {
       await cluster.start('eu-1');
       await cluster.settle();
       expect(await problems()).toEqual([
-        'us-1: its disk is full, so it takes no writes',
+        'us-1: its disk is full, so it rejects writes',
         "eu-1: its clock is 10 min behind the cluster's",
       ]);
       expect((await cluster.node('us-1').service.status.health()).problems).toHaveLength(1);
@@ -158,7 +158,9 @@ describe('regions', () => {
       cluster.member('eu-1').clockOffsetMs = 0;
       await cluster.start('eu-1');
       await cluster.settle();
-      expect(await problems()).toEqual(['eu-1: its store is being filled, and counts in no quorum until then']);
+      expect(await problems()).toEqual([
+        'eu-1: its store is bootstrapping, and does not count towards quorums until that is complete',
+      ]);
     }));
 
   it('show the state that each node has in its own health, which asking does not change', () =>

@@ -319,7 +319,7 @@ export class Status implements StatusService {
       state: isSelf ? this.#context.status.state : (reachable && peer?.state) || null,
       problems:
         held === 'late' && problems.length === 0
-          ? [`it did not answer ${self.node} in time: a link may be full`]
+          ? [`it did not respond to ${self.node} in time: a link may be saturated`]
           : problems,
       warnings: isSelf ? warningsOf(this.#context) : (reachable && peer?.warnings) || [],
       unreachable: isSelf ? peers.unreachableStores() : (peer?.layout?.unreachable ?? null),
@@ -398,7 +398,7 @@ function bytesOfData({ bytesUsed, bytesPreallocated = 0 }: StoreMetrics): number
 }
 
 function tooSlow(): Error {
-  return new Error('The store does not answer.');
+  return new Error('The store does not respond.');
 }
 
 /** Keeps one node of each store, so that the keys and bytes of a shared store are counted once. */

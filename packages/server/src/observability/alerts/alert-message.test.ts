@@ -30,7 +30,7 @@ it('is resolved only once no alert is active', () => {
       { status: 'resolved', endsAt: '1970-01-01T00:00:00.001Z' },
       { status: 'firing', endsAt: '0001-01-01T00:00:00Z' },
     ],
-    text: expect.stringContaining('\nshop: still: us-1 refuses requests'),
+    text: expect.stringContaining('\nshop: still: us-1 rejects requests'),
   });
 });
 

@@ -43,7 +43,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'page',
     forMs: MINUTE,
     label: 'node',
-    summary: '{} takes no writes: its disk is full, fails or stalls, or its database does not answer',
+    summary: '{} rejects writes: its disk is full, failing or stalled, or its database does not respond',
     find: ofNode(({ node }) => !node.isWritable),
   },
   {
@@ -51,7 +51,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'page',
     forMs: MINUTE,
     label: 'node',
-    summary: '{} refuses requests, because damaged files held data that no other store has',
+    summary: '{} rejects requests, because corrupt files held data that no other store has',
     find: ofNode(({ node }) => node.isDamaged),
   },
   {
@@ -92,7 +92,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'page',
     forMs: 15 * MINUTE,
     label: 'node',
-    summary: 'the disk of {} is full soon',
+    summary: 'the disk of {} will soon be full',
     find: ofNode(({ isDiskFullSoon }) => isDiskFullSoon),
   },
   {
@@ -100,7 +100,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'page',
     forMs: HOUR,
     label: 'target',
-    summary: 'the backup {} has had nothing of a store for six hours',
+    summary: 'the backup {} has received nothing from a store for six hours',
     // Backups made by hand have URLs. Only the cluster file gives names.
     find: ({ node: { backups } }) =>
       backups
@@ -114,7 +114,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'page',
     forMs: 5 * MINUTE,
     label: 'node',
-    summary: '{} does not answer the other nodes',
+    summary: '{} does not respond to the other nodes',
     seenBy: 'all',
     // If the whole region is away, one alert says so.
     find: (now) =>
@@ -160,7 +160,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 5 * MINUTE,
     label: 'node',
-    summary: '{} answers late: its processor is too busy, or its network is unsteady',
+    summary: '{} responds slowly: its CPU is overloaded, or its network is unstable',
     find: ofNode(({ node }) => node.slow.node),
   },
   {
@@ -168,7 +168,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 5 * MINUTE,
     label: 'peer',
-    summary: 'a link to {} loses packets, or comes and goes',
+    summary: 'a link to {} loses packets, or keeps disconnecting',
     find: ({ node }) => node.slow.links,
   },
   {
@@ -219,7 +219,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 15 * MINUTE,
     label: 'namespace',
-    summary: 'no backup gets {}',
+    summary: 'no backup includes {}',
     find: ({ node }) => node.namespacesWithoutBackup,
   },
   {
@@ -252,7 +252,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 2 * HOUR,
     label: 'node',
-    summary: 'the store of {} lacks data, and counts in no quorum',
+    summary: 'the store of {} lacks data, and does not count towards quorums',
     find: ofNode(({ node }) => !node.isFilled),
   },
   {
@@ -268,7 +268,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 5 * MINUTE,
     label: 'node',
-    summary: '{} refuses connections with a wrong secret',
+    summary: '{} rejects connections with a wrong secret',
     find: ofNode(({ hasRisen }) => hasRisen('secretsRefused', 15 * MINUTE)),
   },
   {
@@ -276,7 +276,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 0,
     label: 'node',
-    summary: '{} has failed to answer a request: its log says why',
+    summary: '{} failed to serve a request: its log says why',
     find: ofNode(({ hasRisen }) => hasRisen('internalErrors', 15 * MINUTE)),
   },
 ];

@@ -101,14 +101,14 @@ describe('the alerts of a cluster', () => {
       cluster.crash('eu-2');
       for (let seconds = 0; seconds < 420 && receivers.texts.length === 0; seconds++) await cluster.time.sleep(1_000);
       await cluster.time.sleep(2_000);
-      expect(receivers.texts).toEqual(['shop: eu-2 does not answer the other nodes']);
+      expect(receivers.texts).toEqual(['shop: eu-2 does not respond to the other nodes']);
       const sender = receivers.called.findLast(({ message }) => message)?.by ?? '';
       cluster.crash(sender);
       await cluster.time.sleep(7 * MINUTE);
       // The others know what it has sent.
       const [, ...later] = receivers.texts;
       expect(later).toHaveLength(1);
-      expect(later[0]).toMatch(/still: eu-2 does not answer the other nodes$/);
+      expect(later[0]).toMatch(/still: eu-2 does not respond to the other nodes$/);
       expect(receivers.called.at(-1)?.by).not.toBe(sender);
     }));
 
@@ -136,7 +136,7 @@ describe('the alerts of a cluster', () => {
       cluster.disk('us-1').isFull = true;
       await cluster.put('us-1', 'key', 'value').catch(ignore);
       await cluster.time.sleep(2 * MINUTE);
-      const text = 'shop: us-1 takes no writes: its disk is full, fails or stalls, or its database does not answer';
+      const text = 'shop: us-1 rejects writes: its disk is full, failing or stalled, or its database does not respond';
       expect(receivers.texts).toContain(text);
       const before = receivers.texts.length;
       cluster.crash('us-1');

@@ -54,6 +54,6 @@ it('remembers the first error for a while', async () => {
 it.each([
   [4, true],
   [5, false],
-])('needs no trend to say whether a disk with %i of 100 bytes free is full soon', async (bytesFree, isFull) => {
+])('needs no trend to say whether a disk with %i of 100 bytes free will soon be full', async (bytesFree, isFull) => {
   expect((await after(0, () => ({ bytesFree, bytesUsed: 100 - bytesFree }))).isDiskFullSoon).toBe(isFull);
 });

@@ -27,7 +27,7 @@ it.each([
   [{ isFailing: true }, ['does not cross its link to eu-1']],
   [{ isDiskSlow: true, isLinkSlow: true }, ['its disk is much slower', 'link to eu-1 is unsteady']],
   [{ isDiskSlow: true, isStoreWorking: false }, []],
-  [{ isDiskSlow: true, isLinkSlow: true, isStarved: true }, ['processor is too busy']],
+  [{ isDiskSlow: true, isLinkSlow: true, isStarved: true }, ['CPU is overloaded']],
 ])('a node with %j reports %j', (changes, phrases) => {
   const facts = { ...HEALTHY, ...changes };
   const { damagedFiles, isStarved } = facts;

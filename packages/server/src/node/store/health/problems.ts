@@ -102,7 +102,7 @@ function slowProblems(context: ProblemSources): readonly string[] {
   const part = context.store.shared ? 'database' : 'disk';
   return [
     ...(disk && context.status.isStoreWorking ? [`its ${part} is much slower than those of the other stores`] : []),
-    ...(node ? ['it answers late or comes and goes: its processor is too busy, or its network is unsteady'] : []),
-    ...links.map((peer) => `its link to ${peer} is unsteady: it loses packets, or comes and goes`),
+    ...(node ? ['it responds slowly or intermittently: its CPU is overloaded, or its network is unstable'] : []),
+    ...links.map((peer) => `its link to ${peer} is unsteady: it loses packets, or keeps disconnecting`),
   ];
 }

@@ -64,7 +64,7 @@ describe('a store that takes no writes', () => {
       await cluster.node('us-1').service.namespaces.put('exact', { mode: 'strong' }, optionsOf());
       cluster.disk('us-1').isFull = true;
       await expect(cluster.put('us-1', 'key', 'value', { in: 'exact', timeoutMs: 1_000 })).rejects.toThrow(
-        'The store of this node takes no writes. Nothing was written.',
+        'The store of this node rejects writes. Nothing was written.',
       );
       cluster.disk('us-1').isFull = false;
     }));

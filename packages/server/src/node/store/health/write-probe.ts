@@ -38,7 +38,7 @@ export class WriteProbe {
   async #probe(): Promise<PassEnd> {
     const { localStore, status } = this.#context;
     await localStore.tryWriting();
-    return status.isStoreWritable ? {} : { problem: 'the store takes no writes' };
+    return status.isStoreWritable ? {} : { problem: 'the store rejects writes' };
   }
 
   #report(nowMs: number): void {
@@ -55,7 +55,7 @@ export class WriteProbe {
     if (this.#brokenAtMs === undefined) {
       this.#brokenAtMs = nowMs;
       const stalled = `the ${this.#context.store.shared ? 'database' : 'disk'} is stalled`;
-      const reason = localStore.failure ?? (status.isStoreReachable ? stalled : 'the database does not answer');
+      const reason = localStore.failure ?? (status.isStoreReachable ? stalled : 'the database does not respond');
       log.warn({ event: 'store.unwritable', reason }, 'the store cannot accept writes; check its disk or database');
     }
   }
