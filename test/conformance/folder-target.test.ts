@@ -41,7 +41,7 @@ describe('a folder for backups', () => {
     expect(existsSync(join(folder, 'new/a'))).toBe(true);
     await expect(openBackupTarget(join(folder, 'disk/backups'))).rejects.toMatchObject({
       problem: 'UNREACHABLE',
-      message: `Cannot use the backup folder ${join(folder, 'disk/backups')}: it is missing, probably because its disk is not mounted.`,
+      message: `Cannot use the backup directory ${join(folder, 'disk/backups')}: it is missing, probably because its disk is not mounted.`,
     });
     expect(existsSync(join(folder, 'disk'))).toBe(false);
   });
@@ -82,7 +82,7 @@ describe('a folder for backups', () => {
   it('says that a file is in the way', async () => {
     const file = join(folder, 'file');
     writeFileSync(file, '');
-    const message = `Cannot use the backup folder ${file}: there is a file where a folder should be.`;
+    const message = `Cannot use the backup directory ${file}: there is a file where a directory should be.`;
     await expect(openBackupTarget(file)).rejects.toMatchObject({ problem: 'INVALID', message });
     const target = await openBackupTarget(folder);
     await expect(target.write('file/a', bytes)).rejects.toMatchObject({ problem: 'INVALID' });

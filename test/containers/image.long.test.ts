@@ -84,7 +84,7 @@ describe('one node on an embedded store', () => {
     await untilHealthy();
     const check = (variable: string, probe = 'live') =>
       engine.run(`docker exec -e ${variable} us-1 node /opt/meridian/deploy/health-check.mjs ${probe}`);
-    await expect(check('MERIDIAN_NODE=us-1', 'gone')).rejects.toThrow('answered with status 404');
+    await expect(check('MERIDIAN_NODE=us-1', 'gone')).rejects.toThrow('responded with status 404');
     await expect(check('MERIDIAN_NODE=us-2')).rejects.toThrow("has no node 'us-2'");
     await expect(check('MERIDIAN_HTTP_LISTEN=127.0.0.1:8002')).rejects.toThrow('ECONNREFUSED');
   });

@@ -42,7 +42,7 @@ it('leaves nothing behind on a full disk, and works again with room', async () =
     console.log(readdirSync(folder + '/.partial').length);
     console.log(await write('a', 1_000));`;
   expect(await run(script, onSmallDisk(folder, SMALL_DISK_BYTES - 1024 * 1024))).toEqual([
-    `BackupTargetError: Cannot use the backup folder ${folder}: its disk is full.`,
+    `BackupTargetError: Cannot use the backup directory ${folder}: its disk is full.`,
     '0',
     'written',
   ]);
@@ -52,7 +52,7 @@ it('says that rights are missing', async () => {
   mkdirSync(folder, { mode: 0o555 });
   // Rights do not bind root with these capabilities.
   const asUser = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search'] : ['env'];
-  const message = `BackupTargetError: Cannot use the backup folder ${folder}: this user lacks the rights.`;
+  const message = `BackupTargetError: Cannot use the backup directory ${folder}: this user lacks permission.`;
   expect(await run(`console.log(await write('a', 1_000));`, asUser)).toEqual([message]);
 });
 

@@ -136,7 +136,7 @@ describe('meridian redis-check', () => {
     const client = new RespClient(redis.port);
     const check = () => runCommand(['redis-check', `127.0.0.1:${redis.port}`]);
     await client.pipeline('CONFIG RESETSTAT', 'PING');
-    expect(await check()).toMatchObject({ code: 1, out: expect.stringContaining('no command of an application') });
+    expect(await check()).toMatchObject({ code: 1, out: expect.stringContaining('no application commands') });
     await client.send('SET a 1');
     expect(await check()).toMatchObject({ code: 0, out: expect.stringMatching(/SET +1 +works/) });
     await client.pipeline('LPUSH list 1', ['EVAL', 'return redis.call("lpush", "list", 2)', '0']);

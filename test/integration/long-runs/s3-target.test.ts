@@ -41,7 +41,7 @@ describe('a bucket for backups', () => {
     const wrong = { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY: 'wrong-secret' };
     await expect(open('s3://backups/a', wrong)).rejects.toMatchObject({
       problem: 'DENIED',
-      message: `s3://backups/a/ at ${server.endpoint} refuses the credentials, or they lack the rights (403 SignatureDoesNotMatch).`,
+      message: `s3://backups/a/ at ${server.endpoint} rejects the credentials, or they lack permission (403 SignatureDoesNotMatch).`,
     });
     const reader = await open('s3://backups/a', server.readerEnvironment);
     await expect(reader.write('a', new Uint8Array(1))).rejects.toMatchObject({ problem: 'DENIED' });

@@ -28,7 +28,7 @@ it('mixes no two histories after all disks were put back, written past their cop
   await operator.settle();
   operator.stop(cluster.members.slice(-1));
   await operator.backUp(0);
-  await expect(judge.check({ kind: 'all' }, true)).rejects.toThrow('had been put back from an older copy');
+  await expect(judge.check({ kind: 'all' }, true)).rejects.toThrow('was rolled back to a snapshot');
   await operator.settle();
   await operator.backUp(0);
   expect(await judge.check({ kind: 'all' }, true)).toContain('default');

@@ -134,9 +134,9 @@ describe('the section "access" of a cluster file', () => {
       '[raeder]',
       "anonymous[0]: there is no role 'raeder', did you mean 'reader'?",
     ],
-    ['a built-in role', '    shop:', '    writer:', 'access.roles.writer: every cluster has this role already'],
+    ['a built-in role', '    shop:', '    writer:', 'access.roles.writer: this is a built-in role'],
     ['a role with a strange name', '    shop:', '    My Role:', "access.roles: 'My Role' is not a name"],
-    ['a token twice', 'cd'.repeat(32), SHA256, "access.tokens[1].sha256: this is the token 'first' again"],
+    ['a token twice', 'cd'.repeat(32), SHA256, "access.tokens[1].sha256: this is the same token as 'first'"],
     [
       'an algorithm without a public key',
       '[EdDSA]',
@@ -171,7 +171,7 @@ describe('the section "access" of a cluster file', () => {
       'cart',
       "certificates[0].subject: 'cart' is not the name of a certificate",
     ],
-    ['a subject twice', '"URI:spiffe://shop/stock"', 'CN=cart', "certificates[1].subject: 'CN=cart' is there already"],
+    ['a subject twice', '"URI:spiffe://shop/stock"', 'CN=cart', "certificates[1].subject: 'CN=cart' is already listed"],
     ['a name twice', 'name: second', 'name: first', "access.tokens[1].name: another token is already called 'first'"],
   ])('names %s', (_what, from, to, expected) => {
     expect(CLOSED).toContain(from);

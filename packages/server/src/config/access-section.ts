@@ -19,7 +19,7 @@ export function accessRulesOf(
     if (!new RegExp(NAME_PATTERN).test(name))
       throw complain('access.roles', `'${name}' is not a name of 1 to 63 characters a-z, 0-9 and -`);
     if (BUILT_IN_ROLES.has(name))
-      throw complain(`access.roles.${name}`, 'every cluster has this role already: choose another name');
+      throw complain(`access.roles.${name}`, 'this is a built-in role: choose another name');
   }
   const known = [...BUILT_IN_ROLES.keys(), ...Object.keys(roles)];
   checkRoles(anonymous, 'access.anonymous', known, complain);
@@ -31,14 +31,14 @@ export function accessRulesOf(
     if (before.some((other) => other.name === name))
       throw complain(`access.tokens[${at}].name`, `another token is already called '${name}'`);
     const same = before.find((other) => sha256 !== undefined && other.sha256 === sha256);
-    if (same) throw complain(`access.tokens[${at}].sha256`, `this is the token '${same.name}' again`);
+    if (same) throw complain(`access.tokens[${at}].sha256`, `this is the same token as '${same.name}'`);
   });
   certificates?.forEach(({ subject, roles: its }, at) => {
     checkRoles(its, `access.certificates[${at}].roles`, known, complain);
     if (certificates.findIndex((other) => other.subject === subject) !== at)
       throw complain(
         `access.certificates[${at}].subject`,
-        `'${subject}' is there already: give it all its roles at once`,
+        `'${subject}' is already listed: give it all its roles in one entry`,
       );
   });
   issuers?.forEach((issuer, at) => {

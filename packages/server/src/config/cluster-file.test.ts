@@ -247,7 +247,11 @@ describe('a cluster file', () => {
       ['./data/us-1', '"postgres://me@db/x"', '/data/ma-1', '"postgres://me:secret@db:5432/x"'],
       'regions[1].nodes[0].store: regions[0].nodes[0] uses this database in another region',
     ],
-    ['another engine', ['./data/us-1', '"mysql://me:secret@db/x"'], 'store: is neither a folder nor a postgres:// URL'],
+    [
+      'another engine',
+      ['./data/us-1', '"mysql://me:secret@db/x"'],
+      'store: is neither a directory nor a postgres:// URL',
+    ],
     [
       'a link of an unknown region',
       ['us-east|mars', 'us-est|mars'],
@@ -286,8 +290,8 @@ describe('a cluster file', () => {
   });
 
   it.each([
-    ['a password with an @', SHOP.replace('./data/us-1', '"postgress://me:a@HUSH@db/x"'), 'is neither a folder'],
-    ['a password with a /', SHOP.replace('./data/us-1', '"postgress://me:a/HUSH@db/x"'), 'is neither a folder'],
+    ['a password with an @', SHOP.replace('./data/us-1', '"postgress://me:a@HUSH@db/x"'), 'is neither a directory'],
+    ['a password with a /', SHOP.replace('./data/us-1', '"postgress://me:a/HUSH@db/x"'), 'is neither a directory'],
     [
       'a secret key in place of the public one',
       `${SHOP}backup: { targets: [{ name: a, url: /a, publicKey: AGE-SECRET-KEY-1HUSH }] }`,
@@ -311,7 +315,7 @@ describe('a cluster file', () => {
   ])('takes %s for a folder only after ./', (store) => {
     const withStore = (text: string) => parse(SHOP.replace('./data/us-1', JSON.stringify(text)));
     const { message } = failureOf(() => withStore(store));
-    expect(message).toContain('is neither a folder');
+    expect(message).toContain('is neither a directory');
     expect(message).not.toContain('HUSH');
     expect(withStore(`./${store}`).regions[0]?.nodes[0]?.store).toMatch(/^\/etc\/shop\//);
   });

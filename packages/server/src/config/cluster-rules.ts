@@ -43,7 +43,7 @@ function checkEngine(node: NodeAt, complain: Complain): void {
   if (!place)
     throw complain(
       `${node.at}.store`,
-      'is neither a folder nor a postgres:// URL: write only the URL itself, or begin a folder with ./',
+      'is neither a directory nor a postgres:// URL: write only the URL itself, or begin a directory with ./',
     );
   const problem = place.kind === 'postgres' ? problemOf(() => parsePostgresUrl(node.store)) : undefined;
   if (problem !== undefined) throw complain(`${node.at}.store`, problem);

@@ -14,7 +14,10 @@ export function readNamedFile(path: string, missing: string): Buffer {
 /** Says why a file cannot be read. Both usual causes come from mounting it into a container. */
 export function unreadable(code: string | undefined): string {
   const problem = `cannot be read (${code})`;
-  if (code === 'EISDIR') return `${problem}: it is a folder. Docker makes one if the source of a mount does not exist`;
+  if (code === 'EISDIR')
+    return `${problem}: it is a directory. Docker creates one if the source of a mount does not exist`;
   const user = process.getuid?.();
-  return code === 'EACCES' && user !== undefined ? `${problem}: allow user ${user} to read it and its folder` : problem;
+  return code === 'EACCES' && user !== undefined
+    ? `${problem}: allow user ${user} to read it and its directory`
+    : problem;
 }

@@ -57,7 +57,7 @@ function wrongValue(failure: Failure, found: string): string {
 
 const PATTERN_TEXTS: Readonly<Record<string, string>> = {
   [NAME_PATTERN]: 'a name of 1 to 63 characters a-z, 0-9 and -, not beginning with -',
-  [NAMESPACE_PATTERN]: "the name of a namespace, or the beginning of names with '*' at its end",
+  [NAMESPACE_PATTERN]: "the name of a namespace, or a name prefix followed by '*'",
   [DURATION_PATTERN]: 'a time such as 10s or 35d',
   [SUBJECT_PATTERN]: 'the name of a certificate, such as CN=shop, DNS:shop.example or URI:spiffe://example/shop',
 };

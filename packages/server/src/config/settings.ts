@@ -321,7 +321,7 @@ export const SETTINGS = {
   },
   dataDir: {
     scope: 'demo',
-    kind: text('the path of a folder'),
+    kind: text('the path of a directory'),
     placeholder: 'FOLDER',
     fallback: '.meridian/demo',
     description: 'The directory for the data, cluster file and logs of the demo',

@@ -47,6 +47,6 @@ describe('the token files of a cluster file', () => {
   it('must exist, and have tokens that differ from all others', () => {
     expect(() => withTokensOfFiles(parse())).toThrow('filed.token: there is no such token file');
     writeFileSync(join(folder, 'filed.token'), KNOWN);
-    expect(() => withTokensOfFiles(parse())).toThrow("filed.token: this is the token 'known' again");
+    expect(() => withTokensOfFiles(parse())).toThrow("filed.token: this is the same token as 'known'");
   });
 });

@@ -17,7 +17,7 @@ export function withTokensOfFiles(file: ClusterFile): {
   for (const { path, name, roles, token } of read) {
     const sha256 = hashOfToken(token);
     const same = tokens.find((other) => other.sha256 === sha256);
-    if (same) throw new SettingError(path, `this is the token '${same.name}' again`);
+    if (same) throw new SettingError(path, `this is the same token as '${same.name}'`);
     tokens.push({ name, sha256, roles });
   }
   return {

@@ -18,7 +18,7 @@ import { ensureAllowed } from '../adapters/backup/open-target.ts';
 import { parseClusterFile } from '../config/cluster-file.ts';
 import { backupTargetsOf, openBackup } from './open-backup-target.ts';
 
-const NOT_LISTED = 'The cluster file does not allow backups in this place.';
+const NOT_LISTED = 'The cluster file does not allow backups in this location.';
 
 let folder: string;
 let formerUmask: number;
@@ -46,9 +46,9 @@ describe('the folder of a store', () => {
     symlinkSync(join(folder, 'store'), join(folder, 'link'));
     for (const path of ['store', 'store/copy', 'link/copy', 'backups/../store/copy'])
       for (const scheme of ['', 'file://'])
-        await expect(open(`${scheme}${folder}/${path}`), path).rejects.toThrow('in the folder of a store');
+        await expect(open(`${scheme}${folder}/${path}`), path).rejects.toThrow('in the directory of a store');
     const targets = [{ name: 'nightly', url: `${folder}/store/copy` }];
-    await expect(open('nightly', { targets })).rejects.toThrow('in the folder of a store');
+    await expect(open('nightly', { targets })).rejects.toThrow('in the directory of a store');
     expect(readdirSync(join(folder, 'store'))).toEqual([]);
   });
 
@@ -117,7 +117,7 @@ describe('the files of a backup', () => {
 describe('a place to restore from', () => {
   it.each([
     ['no backup', 'photo.jpg', '', 'There is no backup in'],
-    ['a damaged marker', BACKUP_MARKER, '{"format":', 'is damaged'],
+    ['a damaged marker', BACKUP_MARKER, '{"format":', 'is corrupt'],
     ['a later format', BACKUP_MARKER, `{"format":${BACKUP_FORMAT + 1}}`, 'written by a newer version'],
   ])('is refused with %s', async (_what, name, text, problem) => {
     const url = join(folder, 'backups');

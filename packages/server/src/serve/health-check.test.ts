@@ -34,7 +34,7 @@ describe('the health check of a container', () => {
   it('asks its own node, and fails unless that answers 200', async () => {
     writeCluster(0, await portOf(http.createServer(liveButNotReady)));
     await check({ MERIDIAN_NODE: 'us-2' });
-    await expect(check({ MERIDIAN_NODE: 'us-2' }, 'ready')).rejects.toThrow('/health/ready answered with status 503');
+    await expect(check({ MERIDIAN_NODE: 'us-2' }, 'ready')).rejects.toThrow('/health/ready responded with status 503');
     await expect(check({ MERIDIAN_NODE: 'us-3' })).rejects.toThrow("has no node 'us-3'");
     await expect(check({})).rejects.toThrow('Set MERIDIAN_NODE');
   });

@@ -21,7 +21,7 @@ export async function checkHealth(probe: string, sources: Omit<SettingSources, '
   const scheme = (tlsSettings(settings)?.http ?? 'off') === 'off' ? 'http' : 'https';
   const url = `${scheme}://${listening ?? written}/health/${probe}`;
   const status = await statusOf(url, scheme);
-  if (status !== 200) throw new Error(`${url} answered with status ${status}.`);
+  if (status !== 200) throw new Error(`${url} responded with status ${status}.`);
 }
 
 /** The node has checked the file. To check it again with `readClusterFile` would cost more than all the rest. */

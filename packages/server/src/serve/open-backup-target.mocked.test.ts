@@ -72,7 +72,7 @@ it('refuses a place that another cluster takes at the same time', async () => {
 
 describe('tells clusters of the same name apart', () => {
   const other = of('shop', 'us.2', 'eu.2');
-  const refusal = 'has backups of another cluster that is also called "shop". Use another place.';
+  const refusal = 'has backups of another cluster that is also called "shop". Use another location.';
   const copied = (store: string) => objects.set(`stores/${store}/${SEGMENT}`, Buffer.from(''));
 
   it('from the first moment on', async () => {
@@ -151,14 +151,14 @@ it('marks its own backup again if the marker is gone, and no other', async () =>
 });
 
 it('refuses a folder that this node does not share with the one that began the backup', async () => {
-  await expect(open({ target: TARGET }, false)).rejects.toThrow('All nodes must share this place.');
+  await expect(open({ target: TARGET }, false)).rejects.toThrow('All nodes must share this location.');
   await open({ target: TARGET });
   await open({ target: TARGET }, false);
 });
 
 it('refuses a place with other files, and names none of them', async () => {
   objects.set('photo.jpg', Buffer.from(''));
-  await expect(open({ target: TARGET })).rejects.toThrow(/^s3:\S+ has other files\. Use an empty place\.$/);
+  await expect(open({ target: TARGET })).rejects.toThrow(/^s3:\S+ has other files\. Use an empty location\.$/);
 });
 
 it('does not write to an encrypted backup without a key', async () => {

@@ -111,7 +111,7 @@ async function addName(
 
 function unknownName(target: string, known: readonly { readonly name: string }[]): BackupTargetError {
   const names = known.length === 0 ? '' : ` It has ${known.map(({ name }) => name).join(', ')}.`;
-  const advice = 'For another place, write file:///backups or s3://bucket/prefix.';
+  const advice = 'For another location, write file:///backups or s3://bucket/prefix.';
   return new BackupTargetError('INVALID', `The cluster file has no backup "${target}".${names} ${advice}`);
 }
 
@@ -140,7 +140,7 @@ async function claim(place: BackupTarget, target: string, wanted: Marker, writer
   if (!found && !writer.mayBegin)
     throw new BackupTargetError(
       'INVALID',
-      `This node does not find the backup that another one has just begun in ${target}. All nodes must share this place.`,
+      `This node cannot find the backup that another node has just started in ${target}. All nodes must share this location.`,
     );
   const marker = found ?? (await mark(place, target, wanted));
   if (!(await hasName(place, marker, wanted.cluster))) throw otherName(target, marker, wanted);
@@ -157,14 +157,14 @@ function ensureEncrypted(target: string, found: Marker | undefined, wanted: Mark
 }
 
 function otherName(target: string, found: Marker, wanted: Marker): BackupTargetError {
-  const text = `${target} has backups of the cluster "${found.cluster}". Use another place for "${wanted.cluster}".`;
+  const text = `${target} has backups of the cluster "${found.cluster}". Use another location for "${wanted.cluster}".`;
   return new BackupTargetError('INVALID', text);
 }
 
 function usedByAnother(target: string, cluster: string): BackupTargetError {
   return new BackupTargetError(
     'INVALID',
-    `${target} has backups of another cluster that is also called "${cluster}". Use another place. If this cluster replaces that one, finish "meridian backup restore --all" first. A target of the cluster file then resumes by itself, and any other with "meridian backup create --take-over".`,
+    `${target} has backups of another cluster that is also called "${cluster}". Use another location. If this cluster replaces that one, finish "meridian backup restore --all" first. A target of the cluster file then resumes by itself, and any other with "meridian backup create --take-over".`,
   );
 }
 
@@ -192,7 +192,7 @@ async function mark(place: BackupTarget, target: string, marker: Marker): Promis
     // Another node has marked the target since, or the marker was lost.
     if (name === BACKUP_MARKER || (name.startsWith('stores/') && (await hasSegments(place)))) break;
     // The client may name any folder of this machine, so it must not learn what is in there.
-    throw new BackupTargetError('INVALID', `${target} has other files. Use an empty place.`);
+    throw new BackupTargetError('INVALID', `${target} has other files. Use an empty location.`);
   }
   await place.write(BACKUP_MARKER, Buffer.from(`${JSON.stringify(marker)}\n`));
   return (await markerOf(place, target)) ?? marker;
@@ -205,7 +205,7 @@ async function markerOf(place: BackupTarget, target: string): Promise<Marker | u
   } catch (error) {
     if (error instanceof BackupTargetError && error.problem === 'NOT_FOUND') return undefined;
     if (error instanceof BackupTargetError) throw error;
-    throw new BackupTargetError('DAMAGED', `The file ${BACKUP_MARKER} in ${target} is damaged.`, { cause: error });
+    throw new BackupTargetError('DAMAGED', `The file ${BACKUP_MARKER} in ${target} is corrupt.`, { cause: error });
   }
   if (marker.format > BACKUP_FORMAT)
     throw new BackupTargetError('INVALID', `${target} was written by a newer version of Meridian. Upgrade this one.`);

@@ -62,9 +62,9 @@ it('takes a percent sign in a password that begins no escape for itself', async 
 });
 
 it.each([
-  [404, 'the answer has the status 404'],
+  [404, 'the response has the status 404'],
   // `fetch` would follow it with a GET, which has no message.
-  [301, 'the answer has the status 301'],
+  [301, 'the response has the status 301'],
 ])('fails if the answer has the status %i', async (status, expected) => {
   const host = await listen((_request, response) => void response.writeHead(status, { location: '/' }).end());
   expect(await failureOf(receiverAt(`http://${host}/secret`)(never, {}))).toBe(expected);
@@ -72,7 +72,7 @@ it.each([
 
 it('names neither the URL nor the host if there is no answer', async () => {
   const host = await listen(() => {});
-  expect(await failureOf(receiverAt(`http://${host}/secret`, 50)(never, {}))).toBe('no answer in time');
+  expect(await failureOf(receiverAt(`http://${host}/secret`, 50)(never, {}))).toBe('no response in time');
   stop();
   expect(await failureOf(receiverAt(`http://${host}/secret`)(never, {}))).toBe('ECONNREFUSED');
 });

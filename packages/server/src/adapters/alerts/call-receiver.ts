@@ -15,7 +15,7 @@ export function receiverAt(url: string, answerMsMax = ANSWER_MS_MAX): CallReceiv
       redirect: 'manual',
     };
     const status = await withTimeout(answerMsMax, stop, (signal) => statusOf(href, { ...request, signal }));
-    if (status < 200 || status > 299) throw new Error(`the answer has the status ${status}`);
+    if (status < 200 || status > 299) throw new Error(`the response has the status ${status}`);
   };
 }
 
@@ -32,7 +32,7 @@ async function statusOf(url: string, request: RequestInit): Promise<number> {
   } catch (error) {
     // Messages of `fetch` can contain the URL or its host.
     const { name, cause } = error as Error & { readonly cause?: { readonly code?: string } };
-    const reason = name === 'TimeoutError' ? 'no answer in time' : (cause?.code ?? 'it cannot be reached');
+    const reason = name === 'TimeoutError' ? 'no response in time' : (cause?.code ?? 'it cannot be reached');
     throw new Error(reason, { cause: undefined });
   }
 }

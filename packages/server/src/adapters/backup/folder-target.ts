@@ -20,12 +20,12 @@ const SETGID = 0o2000;
 const PROBLEMS: Readonly<Record<string, readonly [BackupTargetProblem, string]>> = {
   ENOSPC: ['FULL', 'its disk is full'],
   EDQUOT: ['FULL', 'its quota is used up'],
-  EACCES: ['DENIED', 'this user lacks the rights'],
-  EPERM: ['DENIED', 'this user lacks the rights'],
+  EACCES: ['DENIED', 'this user lacks permission'],
+  EPERM: ['DENIED', 'this user lacks permission'],
   EROFS: ['DENIED', 'its disk is read-only'],
-  ENOTDIR: ['INVALID', 'there is a file where a folder should be'],
-  EEXIST: ['INVALID', 'there is a file where a folder should be'],
-  EISDIR: ['INVALID', 'there is a folder where a file should be'],
+  ENOTDIR: ['INVALID', 'there is a file where a directory should be'],
+  EEXIST: ['INVALID', 'there is a file where a directory should be'],
+  EISDIR: ['INVALID', 'there is a directory where a file should be'],
   ENOENT: ['UNREACHABLE', 'it is missing, probably because its disk is not mounted'],
 };
 
@@ -59,7 +59,7 @@ export async function openFolderTarget(root: string, mustExist = false): Promise
   try {
     await run(() => readdir(root)).catch(async (error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') throw error;
-      if (mustExist) throw new BackupTargetError('NOT_FOUND', `There is no folder ${root}.`);
+      if (mustExist) throw new BackupTargetError('NOT_FOUND', `There is no directory ${root}.`);
       // Another node may create it at the same time.
       await mkdir(root, 0o700).catch(unless('EEXIST'));
       await syncDirectories(root, root);
@@ -106,7 +106,7 @@ class FolderTarget implements BackupTarget {
       const bytes = await readFile(path).catch(unless('ENOENT'));
       if (bytes) return bytes;
       await access(this.#root);
-      throw new BackupTargetError('NOT_FOUND', `The backup folder ${this.#root} has no object ${name}.`);
+      throw new BackupTargetError('NOT_FOUND', `The backup directory ${this.#root} has no object ${name}.`);
     });
   }
 
@@ -202,5 +202,7 @@ function failure(root: string, error: unknown): BackupTargetError {
   const { code = 'unknown error', path } = error as NodeJS.ErrnoException;
   const [problem, reason] = PROBLEMS[code] ?? ['UNREACHABLE', `its disk fails (${code})`];
   const where = problem === 'INVALID' && path !== undefined && path !== root ? ` (${path})` : '';
-  return new BackupTargetError(problem, `Cannot use the backup folder ${root}: ${reason}${where}.`, { cause: error });
+  return new BackupTargetError(problem, `Cannot use the backup directory ${root}: ${reason}${where}.`, {
+    cause: error,
+  });
 }

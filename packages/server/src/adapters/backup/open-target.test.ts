@@ -13,7 +13,7 @@ const refused = (url: string, endpoint?: string): Promise<Error> =>
   );
 
 it('shows an example for what is no target', async () => {
-  const message = 'Backups need a folder or a bucket. Examples: file:///backups, s3://bucket/prefix.';
+  const message = 'Backups need a directory or a bucket. Examples: file:///backups, s3://bucket/prefix.';
   const urls = [
     '',
     'backups',
@@ -47,7 +47,7 @@ it('refuses an endpoint that is no URL', async () => {
   for (const endpoint of ['127.0.0.1:9000', 'localhost:9000', 'ftp://127.0.0.1'])
     expect(await refused('s3://bucket', endpoint), endpoint).toMatchObject({
       problem: 'INVALID',
-      message: 'The endpoint of the storage is no URL. Example: https://minio.example.com.',
+      message: 'The storage endpoint is not a URL. Example: https://minio.example.com.',
     });
 });
 

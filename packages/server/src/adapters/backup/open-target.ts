@@ -27,10 +27,11 @@ export interface PlaceRules {
 type Place = { readonly folder: string } | { readonly bucket: string; readonly prefix: string };
 
 const NOT_LISTED =
-  'The cluster file does not allow backups in this place. Use one of its backup.targets, or a place in backup.places.';
-const IN_STORE = 'A backup must not be in the folder of a store: it would be lost with the store. Use another place.';
-const NO_TARGET = 'Backups need a folder or a bucket. Examples: file:///backups, s3://bucket/prefix.';
-const NO_ENDPOINT = 'The endpoint of the storage is no URL. Example: https://minio.example.com.';
+  'The cluster file does not allow backups in this location. Use one of its backup.targets, or a location in backup.places.';
+const IN_STORE =
+  'A backup must not be in the directory of a store: it would be lost with the store. Use another location.';
+const NO_TARGET = 'Backups need a directory or a bucket. Examples: file:///backups, s3://bucket/prefix.';
+const NO_ENDPOINT = 'The storage endpoint is not a URL. Example: https://minio.example.com.';
 
 /**
  * Opens the target of a URL, or of an absolute path, and checks that it can be read.
@@ -42,7 +43,8 @@ export async function openBackupTarget(url: string, options: BackupTargetOptions
   const { environment = process.env } = options;
   const endpoint = options.endpoint ?? (environment.AWS_ENDPOINT_URL_S3 || environment.AWS_ENDPOINT_URL);
   const region = environment.AWS_REGION || environment.AWS_DEFAULT_REGION || 'us-east-1';
-  if (!REGION.test(region)) throw new BackupTargetError('INVALID', 'AWS_REGION is no region. Example: eu-west-1.');
+  if (!REGION.test(region))
+    throw new BackupTargetError('INVALID', 'AWS_REGION is not a valid region. Example: eu-west-1.');
   const bucket = new S3Target({
     ...place,
     region,

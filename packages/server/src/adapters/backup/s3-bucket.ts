@@ -82,7 +82,7 @@ export class S3Bucket {
 
   /** The error for an answer that S3 would not give. */
   noS3(): BackupTargetError {
-    return new BackupTargetError('INVALID', `${this.#label} does not answer like S3. Check the endpoint.`);
+    return new BackupTargetError('INVALID', `${this.#label} does not respond like S3. Check the endpoint.`);
   }
 
   async #try({ method, name, query = {}, headers = {}, body }: S3Request, region: string): Promise<Answer> {
@@ -121,7 +121,7 @@ export class S3Bucket {
       }
       return { status: answer!.statusCode!, headers: answer!.headers, bytes: Buffer.concat(pieces) };
     } catch (error) {
-      throw isLate ? new Error('no answer in time') : error;
+      throw isLate ? new Error('no response in time') : error;
     } finally {
       clearTimeout(timer);
       if (!request.writableFinished) request.destroy();
@@ -170,10 +170,10 @@ function meaningOf(answer: Answer, name: string | undefined): readonly [BackupTa
   // Only with this code: another server would also answer 404.
   if (code === 'NoSuchKey') return ['NOT_FOUND', `has no object ${name}`];
   if (status === 507 || /Quota|StorageFull/.test(code)) return ['FULL', 'is full'];
-  if (code === 'RequestTimeTooSkewed') return ['DENIED', 'refuses requests because the clock of this machine is wrong'];
+  if (code === 'RequestTimeTooSkewed') return ['DENIED', 'rejects requests because the clock of this machine is wrong'];
   if (status === 401 || status === 403 || /Token/.test(code))
-    return ['DENIED', 'refuses the credentials, or they lack the rights'];
-  return isPassing(answer) ? ['UNREACHABLE', 'fails'] : ['INVALID', 'refuses the request'];
+    return ['DENIED', 'rejects the credentials, or they lack permission'];
+  return isPassing(answer) ? ['UNREACHABLE', 'fails'] : ['INVALID', 'rejects the request'];
 }
 
 const isPassing = (outcome: Answer | Error): boolean =>

@@ -65,8 +65,8 @@ it('gives up after five tries, also with a server that is silent or stops in an 
   });
   const expected = {
     slow: 'fails (503 SlowDown).',
-    silent: '(no answer in time).',
-    stopping: '(no answer in time).',
+    silent: '(no response in time).',
+    stopping: '(no response in time).',
   };
   const withShortTimeout = connect({ answerMsMax: 100 });
   await Promise.all(
@@ -132,7 +132,7 @@ it('takes no other page for an empty list', async () => {
   for (let time = 0; time < 2; time++)
     await expect(listed(target)).rejects.toMatchObject({
       problem: 'INVALID',
-      message: expect.stringContaining('does not answer like S3. Check the endpoint.'),
+      message: expect.stringContaining('does not respond like S3. Check the endpoint.'),
     });
 });
 

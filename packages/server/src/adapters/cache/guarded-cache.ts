@@ -51,7 +51,7 @@ export class GuardedCache {
    * From the latest read of a batch. It also holds for the earlier ones, which would read the store after this moment.
    */
   #reached = NO_SEQUENCE;
-  #lastReason = 'no answer in time';
+  #lastReason = 'no response in time';
 
   constructor({ cache, clock, log, counters, timeoutMs }: GuardedCacheOptions) {
     this.#cache = cache;
@@ -173,7 +173,7 @@ export class GuardedCache {
         if (answer === undefined) this.#counters.errors += 1;
         if (isTimeout) {
           this.#counters.timeouts += 1;
-          this.#lastReason = 'no answer in time';
+          this.#lastReason = 'no response in time';
         }
         onSettled(answer !== undefined);
         resolve(answer);

@@ -26,7 +26,7 @@ async function download(url: string, signal: AbortSignal): Promise<string> {
     });
     if (response.status !== 200) {
       await response.body?.cancel();
-      throw new Error(`the answer has the status ${response.status}`);
+      throw new Error(`the response has the status ${response.status}`);
     }
     return await textOf(response);
   } catch (error) {
@@ -41,7 +41,7 @@ async function textOf({ body }: Response): Promise<string> {
   let text = '';
   for await (const part of body ?? []) {
     text += decoder.decode(part, { stream: true });
-    if (text.length > KEY_SET_BYTES_MAX) throw new Error('the answer is too long for a key set');
+    if (text.length > KEY_SET_BYTES_MAX) throw new Error('the response is too long for a key set');
   }
   return text;
 }

@@ -18,7 +18,7 @@ export function ensureTestedVersions(from = import.meta.url): void {
       throw new StoreOpenError(
         'UNREADABLE',
         `the embedded store needs ${name} ${tested}, but ${file} has version ${version}, with which it could lose writes. ` +
-          `Install Meridian in a folder of its own, or add "overrides": { "${name}": "${tested}" } to your package.json and install again`,
+          `Install Meridian in its own directory, or add "overrides": { "${name}": "${tested}" } to your package.json and install again`,
       );
     }
     load = createRequire(file);

@@ -76,7 +76,7 @@ describe('a store that an earlier release has kept in LMDB', () => {
     await withStore(path, (store) => store.requireVersion(PROTOCOL_VERSION));
     expect(readdirSync(path).sort()).toEqual(['data.mdb', 'leveldb', 'owner.lock']);
     rmSync(join(path, 'leveldb'), { recursive: true });
-    await expect(withStore(path, allChanges)).rejects.toThrow('its folder leveldb is gone or empty');
+    await expect(withStore(path, allChanges)).rejects.toThrow('its leveldb directory is missing or empty');
   });
 
   it('may be cut short after it was taken over, unless that release has written since', async () => {

@@ -185,7 +185,7 @@ function headOf(root: Root, path: string): Head | undefined {
   if (head.format === FORMAT_ELSEWHERE)
     throw new StoreOpenError(
       'UNREADABLE',
-      `the store at ${path} cannot be opened: its folder leveldb is gone or empty`,
+      `the store at ${path} cannot be opened: its leveldb directory is missing or empty`,
     );
   throw new StoreOpenError(
     'UNKNOWN_FORMAT',

@@ -150,7 +150,7 @@ export class RedisCache implements Cache {
       if (!(error instanceof CacheFailedError) || error.message !== 'NOSCRIPT') throw error;
       answer = await this.#connection.send(places[0], ['EVAL', script.source, ...rest]);
     }
-    if (!Array.isArray(answer) || answer.length !== places.length) throw new CacheFailedError('an unexpected answer');
+    if (!Array.isArray(answer) || answer.length !== places.length) throw new CacheFailedError('an unexpected reply');
     return answer;
   }
 

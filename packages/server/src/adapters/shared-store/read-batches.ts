@@ -5,7 +5,7 @@ import { Batcher } from '../batcher.ts';
 import type { SharedDatabase, SharedRows } from './shared-database.ts';
 
 export const LOST_TRANSACTIONS = 'the database has lost transactions that this node has already seen';
-const OTHER_ID = 'the id of the store has just changed, so the answer of the database was not used';
+const OTHER_ID = "the id of the store has just changed, so the database's response was not used";
 
 /** Keys of one statement. */
 const KEYS_MAX = 256;

@@ -466,7 +466,7 @@ describe('the size of a transaction', () => {
     for (let transaction = 0; transaction < 2; transaction++) {
       put(FULL_TRANSACTION);
       await clock.pass(TIMEOUT_MS);
-      await database.fail(new StoreFailedError('no answer in time'));
+      await database.fail(new StoreFailedError('no response in time'));
     }
     expect(await nextSize()).toBeLessThanOrEqual(FULL_TRANSACTION / 2);
   });

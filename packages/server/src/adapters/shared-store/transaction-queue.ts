@@ -131,7 +131,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
         return;
       }
       if (keys.length > 0 && this.#waiting >= WAITING_MAX) {
-        reject(new StoreFailedError('too many writes wait for the database; nothing was written'));
+        reject(new StoreFailedError('too many writes are queued for the database; nothing was written'));
         return;
       }
       const request = {

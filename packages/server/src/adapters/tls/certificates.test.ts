@@ -44,7 +44,9 @@ describe('certificate files', () => {
     const parts = [leaf.certificate, middle.rootCertificate].map((path) => readFileSync(path));
     const { key } = contents(leaf);
     expect(check({ certificate: Buffer.concat(parts), key, ca }, true).expiries).toHaveLength(3);
-    expect(() => check({ certificate: parts[0] as Buffer, key, ca }, true)).toThrow('no certificate of the CA file');
+    expect(() => check({ certificate: parts[0] as Buffer, key, ca }, true)).toThrow(
+      'not signed by any certificate in the CA file',
+    );
     expect(() => check({ certificate: Buffer.concat(parts.toReversed()), key, ca })).toThrow(
       "the key does not belong to the certificate of CN=middle. In a file with several certificates, the node's own must be the first",
     );
@@ -97,7 +99,7 @@ describe('certificate files', () => {
     expect(() => check(contents(own, { certificate: readFileSync(own.key) }))).toThrow('it contains no certificate');
     expect(() => check(contents(own, { ca: Buffer.alloc(0) }))).toThrow('it contains no certificate');
     const damaged = Buffer.from(ca.toString().replace(/\n[\w+/]{20}/, '\n'));
-    expect(() => check(contents(own, { ca: damaged }))).toThrow('a certificate in it is damaged');
+    expect(() => check(contents(own, { ca: damaged }))).toThrow('a certificate in it is corrupt');
   });
 
   it('may have an expired root beside a valid one, but not alone', () => {

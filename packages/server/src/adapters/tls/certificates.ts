@@ -69,7 +69,7 @@ export function checkCertificates(contents: FileContents, isForPeers: boolean, n
   if (isForPeers && !isSignedBy(roots, valid))
     throw new UnusableFile(
       'certificate',
-      `no certificate of the CA file has signed it, so other nodes would refuse this node. Its issuer is ${inOneLine(own.issuer)}`,
+      `it is not signed by any certificate in the CA file, so other nodes would reject this node. Its issuer is ${inOneLine(own.issuer)}`,
     );
   return { ...contextOf(contents), expiries: [...expiriesOf('certificate', valid), ...expiriesOf('ca', roots)] };
 }
@@ -80,7 +80,7 @@ function contextOf({ certificate, key, ca }: FileContents): Pick<Certificates, '
     return { options, context: createSecureContext(options) };
   } catch (error) {
     // For example a key that is too short for OpenSSL's security level.
-    throw new UnusableFile('certificate', `OpenSSL refuses it (${(error as NodeJS.ErrnoException).code})`);
+    throw new UnusableFile('certificate', `OpenSSL rejects it (${(error as NodeJS.ErrnoException).code})`);
   }
 }
 
@@ -90,7 +90,7 @@ function parseAll(file: CertificateFile, pem: Buffer): readonly X509Certificate[
   try {
     return texts.map((text) => new X509Certificate(text));
   } catch {
-    throw new UnusableFile(file, 'a certificate in it is damaged');
+    throw new UnusableFile(file, 'a certificate in it is corrupt');
   }
 }
 
@@ -133,7 +133,7 @@ function checkUsage({ keyUsage: usages }: X509Certificate, isForPeers: boolean):
   // Without this extension, a certificate is good for everything.
   if (usages === undefined) return;
   if (!usages.includes(SERVER_AUTH))
-    throw new UnusableFile('certificate', 'its extended key usage lacks "serverAuth", so clients would refuse it');
+    throw new UnusableFile('certificate', 'its extended key usage lacks "serverAuth", so clients would reject it');
   if (isForPeers && !usages.includes(CLIENT_AUTH))
     throw new UnusableFile('certificate', 'its extended key usage lacks "clientAuth", which --peer-tls needs');
 }

@@ -69,6 +69,6 @@ export async function list(flags: ClientFlags, dependencies: Dependencies): Prom
 
 export async function revoke(id: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   await clientOf(flags, dependencies).revokeToken(id);
-  const line = `Revoked the token ${id}. Every region that can be reached refuses it within 5 seconds.`;
+  const line = `Revoked the token ${id}. Every region that can be reached rejects it within 5 seconds.`;
   await printOutcome(line, { id }, flags, dependencies);
 }

@@ -66,7 +66,7 @@ describe('meridian backup', () => {
     expect((await backup('list', './backups')).out).toMatch(
       /us\.abc +2026-01-02 03:04:06 UTC +2026-01-02 03:04:06 UTC +1 /,
     );
-    expect((await backup('verify', './backups')).out).toMatch(/^The backup is whole: 2 objects with 3 records/);
+    expect((await backup('verify', './backups')).out).toMatch(/^The backup is intact: 2 objects with 3 records/);
     expect(await backup('get', './backups', 'b')).toMatchObject({ code: 0, out: 'value b' });
     expect(await backup('get', './backups', 'b', '--at', '2026-01-02 03:04:06 UTC')).toMatchObject({ code: 0 });
     expect(await backup('get', './backups', 'b', '--at', '2026-01-02T03:04:05Z')).toMatchObject({ code: 3 });
@@ -263,7 +263,7 @@ describe('meridian backup', () => {
     bytes[at] = bytes[at] === 0x41 ? 0x42 : 0x41;
     writeFileSync(first, bytes);
     const outcome = await backup('get', './backups', 'c', '--key-file', 'right.key', '--allow-missing');
-    expect(outcome).toMatchObject({ out: 'value c', err: expect.stringContaining('missing or damaged') });
+    expect(outcome).toMatchObject({ out: 'value c', err: expect.stringContaining('missing or corrupt') });
   });
 
   it('gives what is left of a damaged backup to those who allow it', async () => {
@@ -283,7 +283,7 @@ describe('meridian backup', () => {
     expect(await runCommand(['backup', 'restore', './backups', '--all', '--plan'], { folder, env })).toMatchObject({
       code: 0,
       out: expect.stringContaining('default: 3 keys'),
-      err: expect.stringContaining('No cluster answers'),
+      err: expect.stringContaining('No cluster responds'),
     });
   });
 
@@ -327,7 +327,7 @@ describe('a restore changes nothing and says what is wrong', () => {
     writeFileSync(join(folder, 'backups', 'holiday.jpg'), 'x');
     await refused(restore('--all'), 3, /There is no backup in /);
     writeFileSync(join(folder, 'backups', BACKUP_MARKER), '{');
-    await refused(restore('--all'), 1, /damaged/);
+    await refused(restore('--all'), 1, /corrupt/);
     writeFileSync(join(folder, 'backups', BACKUP_MARKER), JSON.stringify(MARKER));
     await refused(restore('--all'), 3, /no complete backup/);
     await writeBackup({ marker: { format: BACKUP_FORMAT + 1, cluster: 'test' } });

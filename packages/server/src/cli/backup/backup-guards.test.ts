@@ -103,8 +103,8 @@ describe('meridian backup restore', () => {
   });
 
   it.each([
-    ['--namespace default', 'What it has now is dropped'],
-    ['--prefix a --replace', 'Present values are replaced'],
+    ['--namespace default', 'Its current data is dropped'],
+    ['--prefix a --replace', 'Existing values are replaced'],
   ])('%s asks before it replaces a value', async (flags, question) => {
     await node.put('a', 'new', 'text/plain');
     expect(await backup(`restore ${flags}`, 'n\n')).toMatchObject(said(1, question));
@@ -185,7 +185,7 @@ describe('meridian backup restore', () => {
       contested: record([value('eu.abc'), value('us.abc')]),
     };
     await writeSegment(target, { atMs: AT_MS + 1 }, records, [namespaceRow('default', { conflict: 'lww' })]);
-    expect((await backup('restore --all --plan')).out).toMatch(/1 key whose TTL has ended.*the ledger of 1 key/s);
+    expect((await backup('restore --all --plan')).out).toMatch(/1 key whose TTL has expired.*the ledger of 1 key/s);
   });
 
   it('warns before it takes data out of its regions', async () => {
@@ -260,14 +260,16 @@ describe('reading a backup', () => {
     expect((await backup('verify')).err).toMatch(/us from 2026-01-02 00:00:10 UTC on.*meridian backup create/);
     await writeSegment(target, { atMs: AT_MS + 60_000 });
     const { code, err } = await backup('verify');
-    expect(err).toMatch(/us from 2026-01-02 00:00:10 UTC until 2026-01-02 00:01:00 UTC.*Later times are whole/);
+    expect(err).toMatch(
+      /us from 2026-01-02 00:00:10 UTC until 2026-01-02 00:01:00 UTC.*Later restore points are intact/,
+    );
     expect([code, err.includes('backup create')]).toEqual([1, false]);
   });
 
   it('reports damage also to somebody who may not write', async () => {
     target.damaged.add(await writeSegment(target, { atMs: AT_MS }));
     target.onWrite = () => Promise.reject(new BackupTargetError('DENIED', 'It refuses.'));
-    expect(await backup('verify')).toMatchObject(said(1, 'with the right to write'));
+    expect(await backup('verify')).toMatchObject(said(1, 'with permission to write'));
   });
 
   it.each(['verify', 'get a --allow-missing'])(
@@ -276,7 +278,7 @@ describe('reading a backup', () => {
       await writeSegment(target, { atMs: AT_MS }, { a: textRecord('a') }, [
         { ...keyRow('default', 'a'), record: Uint8Array.of(255) },
       ]);
-      expect(await backup(line)).toMatchObject(said(0, 'A disk had damaged 1 record'));
+      expect(await backup(line)).toMatchObject(said(0, 'Disk corruption affected 1 record'));
     },
   );
 });
@@ -409,7 +411,7 @@ describe('meridian backup drill', () => {
   );
 
   it('fails with --compare if the running cluster differs', async () => {
-    expect(await drill('--compare')).toMatchObject(said(1, 'whether the backup is right about 1 key'));
+    expect(await drill('--compare')).toMatchObject(said(1, 'whether the backup is correct for 1 key'));
   });
 });
 

@@ -29,7 +29,7 @@ it('names every doubt, with a few keys', () => {
   ofLost.add(id, 'damaged-records', [], 'e');
   doubts.takeOver(ofLost, id);
   expect(refusing({ kind: 'in-doubt', namespace: 'shop', doubts: doubts.about(id) })).toThrow(
-    /4 keys \("a", "b", "c", \.{3}\).*part of a transaction.*1 key \("e"\)/,
+    /4 keys \("a", "b", "c", \.{3}\).*a partial transaction.*1 key \("e"\)/,
   );
 });
 

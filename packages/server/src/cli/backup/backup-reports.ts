@@ -11,7 +11,7 @@ import { asFailure, secondText } from './backup-target.ts';
 
 /* The sentences in which the commands tell what `backup/` reports: its warnings and its errors. */
 
-const REPLACED = 'That drops the present keys, which can be put back like a dropped namespace.';
+const REPLACED = 'That drops the current keys, which can be restored like a dropped namespace.';
 const MOMENTS = {
   earlier: 'that earlier moment, without the writes since',
   later: 'that later moment',
@@ -43,17 +43,17 @@ export function warningObserver(flags: ReportFlags, dependencies: Dependencies):
 export function warningText(warning: Warning): string {
   switch (warning.kind) {
     case 'store-absent':
-      return `The backup has no copy of the store ${warning.store} from the day before ${secondText(warning.atMs)}. If this store was in the cluster then, what only it had is missing.`;
+      return `The backup has no copy of the store ${warning.store} from the day before ${secondText(warning.atMs)}. If this store was in the cluster then, any data that only it held is missing.`;
     case 'store-behind':
       return `The store ${warning.store} was last copied ${durationText(warning.behindMs)} before the others. Later writes and deletes that only it had are missing.`;
     case 'records-damaged':
-      return `A disk had damaged ${plural(warning.records, 'record')} before the backup was made. Such a key is restored from another copy of it, which may be older. Without one, it is missing.`;
+      return `Disk corruption affected ${plural(warning.records, 'record')} before the backup was made. Such a key is restored from another copy of it, which may be older. Without one, it is missing.`;
     case 'no-cut':
-      return `The namespace ${warning.namespace} has had transactions, but the backup has no moment near this one at which enough of its stores were copied together. A transaction may be restored in part. A later or earlier moment may be whole.`;
+      return `The namespace ${warning.namespace} has had transactions, but the backup has no consistent snapshot of its stores near this time. A transaction may be partially restored. An earlier or later restore point may be consistent.`;
     case 'cut-behind':
-      return `The namespace ${warning.namespace} is restored as it was at ${new Date(warning.atMs).toISOString()}, so that each transaction is whole. Its stores were not copied together after that, and later writes are left out.`;
+      return `The namespace ${warning.namespace} is restored as it was at ${new Date(warning.atMs).toISOString()}, so that no transaction is partial. There is no later consistent snapshot of its stores, so later writes are omitted.`;
     case 'store-broken':
-      return `A part of the store ${warning.store} is missing or damaged, and the rest of it is used. Writes that no other store had yet may be missing. --without-store ${warning.store} leaves it out.`;
+      return `A part of the store ${warning.store} is missing or corrupt, and the rest of it is used. Writes that no other store had yet may be missing. --without-store ${warning.store} leaves it out.`;
     case 'store-incomplete':
       return `The store ${warning.store} has lost rows at some point. Keys missing from its copy do not count as deleted, and are restored from the other stores.`;
     case 'rows-lost':
@@ -61,7 +61,7 @@ export function warningText(warning: Warning): string {
     case 'store-retired':
       return `The store ${warning.store} had been retired, so it is left out: it could bring deleted keys back. --with-retired reads it.`;
     case 'store-undone':
-      return `The store ${warning.store} was last copied before most disks were put back from older copies, so it is left out. An earlier --at gives what the cluster had before that.`;
+      return `The store ${warning.store} was last copied before most disks were rolled back to snapshots, so it is left out. An earlier --at gives what the cluster had before that.`;
     case 'disks-lost':
       return `The cluster lost writes with ${warning.stores.join(', ')}. They are taken from the last copy of each such disk, unless the key was written since. --without-store with its id leaves a disk out.`;
     case 'disk-locked':
@@ -71,7 +71,7 @@ export function warningText(warning: Warning): string {
     case 'writers-excluded':
       return `The data of ${warning.writers.join(', ')} is omitted, because of an earlier "meridian backup exclude".`;
     case 'went-on':
-      return `The cluster once lost disks of ${warning.namespace}, and this is restored from what was left. A transaction that the loss has cut is there in part, as the cluster had it.`;
+      return `The cluster once lost disks of ${warning.namespace}, and this is restored from what was left. A transaction that was partly lost stays partial, as it was in the cluster.`;
     case 'left-out': {
       const advice = warning.ways?.length
         ? ` If you want them, run the command again${warning.ways.map(wayText).join(', or')}.`
@@ -82,10 +82,10 @@ export function warningText(warning: Warning): string {
     }
     case 'may-split':
       return warning.isOnlyLater
-        ? `If ${warning.namespace} has had transactions since that moment, --prefix may undo one in part.`
-        : `The namespace ${warning.namespace} has had transactions. With --prefix, one may be restored in part.`;
+        ? `If ${warning.namespace} has had transactions since that time, --prefix may partially undo one.`
+        : `The namespace ${warning.namespace} has had transactions. With --prefix, one may be partially restored.`;
     case 'searching':
-      return 'The backup is not sure of this moment. It is read again to find what works.';
+      return 'This restore point may be incomplete or inconsistent. Reading the backup again to find alternatives.';
     case 'in-doubt':
       return doubtsText(warning.namespace, warning.doubts);
     case 'dated-ahead':
@@ -93,11 +93,11 @@ export function warningText(warning: Warning): string {
     case 'no-match':
       return `Nothing matches: the backup of ${warning.namespace} has no key that begins with ${JSON.stringify(warning.prefix)}. Check --prefix and --namespace. For deleted keys, choose an earlier time with --at.`;
     case 'one-of-several':
-      return `Several clusters have written to this place, and number ${warning.number} is read. "meridian backup list" shows them, and --cluster-number chooses another.`;
+      return `Several clusters have written to this location, and number ${warning.number} is read. "meridian backup list" shows them, and --cluster-number chooses another.`;
     case 'away': {
       const [away, namespaces] = [warning.away.join(', '), warning.namespaces.join(', ')];
       return warning.isReplaced
-        ? `${away} cannot be reached, and will not learn of the restore until it is back. Clients there go on reading the former data of ${namespaces}. What they write meanwhile is acknowledged, but is dropped with that data. Stop those clients first, or wait until it is back.`
+        ? `${away} cannot be reached, and will not learn of the restore until it is back. Clients there keep reading the old data of ${namespaces}. What they write meanwhile is acknowledged, but is dropped with that data. Stop those clients first, or wait until it is back.`
         : `${away} cannot be reached. Clients there do not see the restored keys of ${namespaces} until it is back. Their writes then merge with the restored values, and their increments are added to them.`;
     }
     case 'locks':
@@ -105,7 +105,7 @@ export function warningText(warning: Warning): string {
         ? `Keys with a TTL in ${warning.namespaces.join(', ')} are replaced. If they are locks, another client can take them before their holders notice. Stop the holders first, unless they use fencing tokens.`
         : `Keys with a TTL come back in ${warning.namespaces.join(', ')}. If they are locks, they block others until their TTL ends.`;
     case 'earlier-nodes':
-      return `An earlier release runs on ${warning.nodes.join(', ')}, so only values are restored. A request that is repeated with its idempotency key may be applied again, and increments of a region that is away may count twice. Upgrade all nodes first to avoid that.`;
+      return `An earlier release runs on ${warning.nodes.join(', ')}, so only values are restored. A request that is repeated with its idempotency key may be applied again, and increments of an unreachable region may count twice. Upgrade all nodes first to avoid that.`;
     case 'not-continued':
       return `The data is restored, but a backup of the cluster file has not resumed: ${warning.problem}`;
   }
@@ -122,11 +122,11 @@ function keysText({ keys, examples }: Doubt): string {
 function leftOutText(doubt: Doubt): string {
   const [stores, keys] = [[...doubt.stores].join(', '), keysText(doubt)];
   if (doubt.reason === 'written-since-loss')
-    return `The cluster lost the last writes of ${keys} with ${stores}, and clients went on without them.`;
+    return `The cluster lost the last writes of ${keys} with ${stores}, and clients continued without them.`;
   if (doubt.reason === 'no-cut-before-loss')
     return `The cluster lost the last writes of ${keys} with ${stores}, and the backup has them in no snapshot of transactions.`;
   if (doubt.cutAtMs === undefined) return doubtText(doubt);
-  return `So that each transaction is whole, it is restored as it was at ${new Date(doubt.cutAtMs).toISOString()}, before the loss of ${stores}.${doubt.keys > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
+  return `To avoid partial transactions, it is restored as it was at ${new Date(doubt.cutAtMs).toISOString()}, before the loss of ${stores}.${doubt.keys > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
 }
 
 function doubtText(doubt: Doubt): string {
@@ -139,23 +139,23 @@ function doubtText(doubt: Doubt): string {
     case 'replaced-disk':
       return `Only the backup of ${stores} has writes of ${keys}: the disk was replaced before it had replicated them.`;
     case 'lost-disk-damaged':
-      return `The cluster lost writes with ${stores}, whose last copy is damaged.`;
+      return `The cluster lost writes with ${stores}, whose last copy is corrupt.`;
     case 'written-since-loss':
       return `The cluster lost the last writes of ${keys}, and clients have written other keys since. Together they may give a state that never existed.`;
     case 'overwritten-since-loss':
       return `Clients have written ${keys} again since the loss of ${stores}, and no other disk shows the last writes before it.`;
     case 'lost-since-cut':
-      return `The last transactions before the loss of ${stores} may be there in part, in ${keys}.`;
+      return `The last transactions before the loss of ${stores} may be incomplete, in ${keys}.`;
     case 'no-cut-before-loss':
-      return `The last transactions before the loss of ${stores} may be there in part.`;
+      return `The last transactions before the loss of ${stores} may be incomplete.`;
     case 'disks-put-back':
-      return `${stores} had been put back from an older copy, and other stores were last copied before that. Their writes may not belong together. A new backup of all stores ends that.`;
+      return `${stores} was rolled back to a snapshot, and other stores were last copied before that. Their writes may be inconsistent. A new backup of all stores resolves this.`;
     case 'copied-before':
       return `It was restored or created after the last copy of ${stores}, and the other stores may have only a part of its keys.`;
     case 'damaged-records':
-      return `A disk had damaged ${keys}, of which no other store has a copy.`;
+      return `Disk corruption affected ${keys}, of which no other store has a copy.`;
     case 'no-cut':
-      return 'It may have a part of a transaction.';
+      return 'It may contain a partial transaction.';
     case 'cut-behind':
       return `${keys} had changed since its stores were last copied together.`;
   }
@@ -203,7 +203,7 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
     case 'keys-missing':
       return new CommandFailure(
         EXIT.failed,
-        `The backup is damaged: a part of the store ${refusal.store} is missing, and the other stores do not have every key of ${refusal.namespace}. ${adviceText(waysOut, 'takes what is left')}`,
+        `The backup is damaged: a part of the store ${refusal.store} is missing, and the other stores do not have every key of ${refusal.namespace}. ${adviceText(waysOut, 'restores the remaining data')}`,
       );
     case 'not-copied': {
       const { stores, namespace } = refusal;
@@ -213,13 +213,13 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
           : 'they had moved to a store that was not copied since';
       return new CommandFailure(
         EXIT.failed,
-        `The backup may lack keys of ${namespace}, because ${why}. ${adviceText(waysOut, 'takes what is there')}`,
+        `The backup may lack keys of ${namespace}, because ${why}. ${adviceText(waysOut, 'restores the available data')}`,
       );
     }
     case 'in-doubt':
       return new CommandFailure(
         EXIT.failed,
-        `${doubtsText(refusal.namespace, refusal.doubts)} ${adviceText(waysOut, 'takes it as it is')}`,
+        `${doubtsText(refusal.namespace, refusal.doubts)} ${adviceText(waysOut, 'restores it anyway')}`,
       );
     case 'access-in-doubt':
       return new CommandFailure(
@@ -285,7 +285,7 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
     case 'cluster-open':
       return new CommandFailure(
         EXIT.conflict,
-        'This cluster has no access control, so it takes no roles or tokens. Add the section "access" to the cluster file, or leave out --access.',
+        'This cluster has no access control, so roles and tokens cannot be restored. Add the section "access" to the cluster file, or leave out --access.',
       );
     case 'no-such-role':
       return new CommandFailure(
@@ -300,7 +300,7 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
     case 'no-live-namespace':
       return new CommandFailure(
         EXIT.notFound,
-        `There is no namespace "${refusal.namespace}" to restore keys into. Leave out --prefix to restore it whole.`,
+        `There is no namespace "${refusal.namespace}" to restore keys into. Leave out --prefix to restore the whole namespace.`,
       );
     case 'cluster-not-empty': {
       const { namespaces, written } = refusal;
@@ -321,13 +321,13 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
           : '';
       return new CommandFailure(
         EXIT.conflict,
-        `The keys in ${refusal.namespaces.join(', ')} were not restored from this moment of the backup, or clients have changed them since. Nothing was changed. To get the keys of the backup, stop what writes there, and add --replace. ${REPLACED}${others}`,
+        `The keys in ${refusal.namespaces.join(', ')} were not restored from this restore point, or clients have changed them since. Nothing was changed. To get the keys of the backup, stop what writes there, and add --replace. ${REPLACED}${others}`,
       );
     }
     case 'moment-needed':
       return new CommandFailure(
         EXIT.conflict,
-        `--resume cannot tell which moment the interrupted restore was of: the one that was read is only a copy of the present namespace ${refusal.namespace}. Nothing was changed. Run the command that the interrupted restore has printed, or give its moment as a time with --at.`,
+        `--resume cannot tell which restore point the interrupted restore used: the one that was read is only a copy of the current namespace ${refusal.namespace}. Nothing was changed. Run the command that the interrupted restore has printed, or pass its restore point as a time with --at.`,
       );
     case 'needs-upgrade':
       return new CommandFailure(

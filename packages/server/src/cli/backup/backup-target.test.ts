@@ -31,7 +31,7 @@ describe('the target of a backup', () => {
   });
 
   it('is not taken for a folder if the name is unknown', () =>
-    expect(addressOf('weekly')).rejects.toThrow("has no backup 'weekly'; for a folder, write ./weekly"));
+    expect(addressOf('weekly')).rejects.toThrow("has no backup 'weekly'; for a directory, write ./weekly"));
 
   it.each([
     ['nightly', 'nightly'],

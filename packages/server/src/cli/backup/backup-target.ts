@@ -37,7 +37,7 @@ function addressOf(target: string, flags: ReadingFlags, dependencies: Dependenci
   const { cluster } = settingsFor(['cluster'], flags, dependencies);
   const { path, backupTargets } = readClusterFile(resolve(dependencies.folder, cluster));
   const found = backupTargets.find(({ name }) => name === target);
-  if (!found) throw new SettingError('TARGET', `${path} has no backup '${target}'; for a folder, write ./${target}`);
+  if (!found) throw new SettingError('TARGET', `${path} has no backup '${target}'; for a directory, write ./${target}`);
   return found;
 }
 
@@ -97,10 +97,7 @@ function momentOf(at: string, nowMs: number): number {
   if (secondsAgo) return nowMs - 1_000 * secondsAgo;
   const timeMs = WITH_ZONE.test(at) ? Date.parse(at) : Number.NaN;
   if (Number.isNaN(timeMs))
-    throw new SettingError(
-      'at',
-      'expected a time with its zone, such as 2026-12-24T18:30:00Z, or so long ago, such as 15m',
-    );
+    throw new SettingError('at', 'expected a time with its zone, such as 2026-12-24T18:30:00Z, or an age, such as 15m');
   if (timeMs > nowMs + AHEAD_MS_MAX)
     throw new SettingError('at', `${secondText(timeMs)} is in the future; leave out --at for the latest backup`);
   return timeMs;

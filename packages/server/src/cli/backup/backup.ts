@@ -67,14 +67,14 @@ async function backUp(
   if (missing.length > 0)
     await printNote(
       dependencies.stderr,
-      `Not included, because they cannot be reached: ${missing.join(', ')}. What only they have is missing.`,
+      `Not included, because they cannot be reached: ${missing.join(', ')}. Any data that only they hold is missing.`,
       flags,
     );
   const uncut = stores.find(({ problem }) => problem !== null);
   if (uncut)
     await printNote(
       dependencies.stderr,
-      `The store ${uncut.store} reports that ${uncut.problem}. A namespace with transactions may be restored as of an earlier backup, or with a transaction in part. Run this again when all stores can be reached.`,
+      `The store ${uncut.store} reports that ${uncut.problem}. A namespace with transactions may be restored as of an earlier backup, or with a partial transaction. Run this again when all stores can be reached.`,
       flags,
     );
   return { stores, missing };
@@ -109,7 +109,7 @@ export async function verify(given: string, flags: ReadingFlags, dependencies: D
   const observer = printingObserver(flags, dependencies);
   const { damage, ...read } = await verifyBackup(backup, observer).catch(explained(given, flags));
   if (damage.length > 0) throw new CommandFailure(EXIT.failed, damageText(damage));
-  const text = `The backup is whole: ${plural(read.objects, 'object')} with ${plural(read.records, 'record')}, ${bytesText(read.bytes)}.`;
+  const text = `The backup is intact: ${plural(read.objects, 'object')} with ${plural(read.records, 'record')}, ${bytesText(read.bytes)}.`;
   await printOutcome(text, read, flags, dependencies);
 }
 
@@ -125,10 +125,10 @@ function damageText(damage: readonly DamagedCopy[]): string {
 function damageAdvice(damage: readonly DamagedCopy[]): string {
   const current = damage.filter(({ untilMs }) => untilMs === undefined);
   if (current.length === 0)
-    return 'Later times are whole, and a further copy would not repair these. This command fails until they are pruned.';
+    return 'Later restore points are intact, and a new backup would not repair the earlier ones. This command fails until they are pruned.';
   return current.every(({ isReported }) => isReported)
-    ? 'A node that still adds to such a copy soon begins a new one, or at once with "meridian backup create".'
-    : 'To ask the nodes for a new copy, run this again with the right to write to the backup.';
+    ? 'A node that still appends to a corrupt copy will soon start a new one. To start it now, run "meridian backup create".'
+    : 'To ask the nodes for a new copy, run this again with permission to write to the backup.';
 }
 
 export async function prune(
@@ -187,7 +187,7 @@ export async function makeKey(
     const reason = code === 'EEXIST' ? 'it exists, and may be the key of other backups' : `${code}`;
     throw new CommandFailure(EXIT.failed, `Cannot write ${file}: ${reason}.`);
   }
-  const advice = `The secret key is in ${file}. Keep a copy where the cluster is not: without it, nobody can read the backups.`;
+  const advice = `The secret key is in ${file}. Keep a copy outside the cluster: without it, nobody can read the backups.`;
   await printNote(dependencies.stderr, advice, flags);
   await printOutcome(publicKey, { publicKey, file }, flags, dependencies);
 }

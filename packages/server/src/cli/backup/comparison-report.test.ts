@@ -9,7 +9,7 @@ it('advises a restore only if a namespace that differs has lost writes', () => {
   ];
   const advice = (recovered: string) => comparisonReport({ namespaces, notCompared: [] }, [recovered]).failure?.message;
   expect(advice('orders')).toMatch(/writes to orders that the cluster lost.*backup restore/);
-  expect(advice('carts')).toContain('an empty place');
+  expect(advice('carts')).toContain('an empty location');
 });
 
 it('passes beside a dropped namespace, and does not vouch for the restore of a former cluster', () => {

@@ -62,10 +62,10 @@ function linesOf({ namespace, counts, examples }: ComparedNamespace): readonly s
 
 function problemOf(wrong: number, undecided: number, hasCompared: boolean): string | undefined {
   if (wrong > 0)
-    return `The backup differs from the cluster in ${plural(wrong, 'key')} that no client has changed since. Keep it, back up to an empty place, and compare that.`;
+    return `The backup differs from the cluster in ${plural(wrong, 'key')} that no client has changed since. Keep it, back up to an empty location, and compare that.`;
   if (undecided > 0)
-    return `It is not known whether the backup is right about ${plural(undecided, 'key')}. A node does not answer at its own address, or stores were replaced or moved since. If the cluster was rebuilt, restore it first. Otherwise run "meridian backup create" when all nodes are up, and compare again.`;
+    return `It is not known whether the backup is correct for ${plural(undecided, 'key')}. A node does not respond at its own address, or stores were replaced or moved since. If the cluster was rebuilt, restore it first. Otherwise run "meridian backup create" when all nodes are up, and compare again.`;
   return hasCompared
     ? undefined
-    : 'Nothing was compared, because the cluster has no key of the backup unchanged. Its namespaces were dropped or replaced since, or it is another cluster.';
+    : 'Nothing was compared, because no key of the backup is unchanged in the cluster. Its namespaces were dropped or replaced since, or it is another cluster.';
 }

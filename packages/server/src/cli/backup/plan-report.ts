@@ -12,7 +12,7 @@ import { secondText } from './backup-target.ts';
 /* The sentences in which a restore says what it writes, what else it changes, and what it leaves out. */
 
 const SKIPPED: Readonly<Record<Skipped['reason'], string>> = {
-  restored: 'skipped, because it has all keys of this moment already. Its settings stay as they are.',
+  restored: 'skipped, because it has all keys of this restore point already. Its settings stay as they are.',
   'never-held': 'left out, because this target never got it. Restore it from a target in its region.',
   'not-in-backup': 'not in the backup, so it stays as it is.',
 };
@@ -43,7 +43,7 @@ function* linesOf({ atMs, namespaces, skipped, access, withAccess, rows, liveKey
   yield `  ${accessText(access.roles.length, access.tokens.length)}`;
   if (access.tokens.length > 0)
     yield `    The tokens are ${access.tokens.map(({ name }) => name).join(', ')}. Any that was revoked after that time will work again.`;
-  if (access.roles.length > 0) yield '    Roles that exist keep their rights.';
+  if (access.roles.length > 0) yield '    Roles that exist keep their permissions.';
 }
 
 function keyChangesText(changes: KeyChanges): string {
@@ -57,11 +57,11 @@ function* remarksOn(planned: PlannedNamespace): Generator<string> {
   const before = from.definition.placement;
   if (planned.replacesKeys) yield 'It replaces the keys that the namespace has now.';
   if (!hasEveryKey) yield 'Keys may be missing or old, or may have been deleted.';
-  if (expired > 0) yield `Left out: ${plural(expired, 'key')} whose TTL has ended since.`;
+  if (expired > 0) yield `Left out: ${plural(expired, 'key')} whose TTL has expired since.`;
   if (withLedger > 0) yield ledgerText(withLedger);
   if (!isSamePlacement(before, placement))
     yield keepsPlacement
-      ? `It keeps the present placement ${placementText(placement)}. The backup has ${placementText(before)}, and --placement chooses another.`
+      ? `It keeps the current placement ${placementText(placement)}. The backup has ${placementText(before)}, and --placement chooses another.`
       : `Its placement was ${placementText(before)}, and will be ${placementText(placement)}. --placement chooses another.`;
   if (newRegions.length > 0) yield `Its data leaves its regions, and goes to ${newRegions.join(', ')}.`;
   if (changes.length > 0) yield `Its settings change: ${changesText(changes)}.`;

@@ -90,7 +90,7 @@ async function counted(
 /** Keys that are the same at two moments cannot tell which of them the interrupted restore was of. */
 async function showAssumedMoment(plan: RestorePlan, flags: RestoreFlags, { stderr }: Dependencies): Promise<void> {
   if (!flags.resume || isFixedTime(flags.at)) return;
-  const note = `This continues a restore of ${secondText(plan.rows.atMs)}. If the interrupted one was of another moment, give that time with --at.`;
+  const note = `This continues a restore of ${secondText(plan.rows.atMs)}. If the interrupted one used another restore point, give that time with --at.`;
   await printNote(stderr, note, flags);
 }
 
@@ -127,7 +127,7 @@ async function isReachable(cluster: RestoreCluster, flags: RestoreFlags, { stder
     return true;
   } catch (error) {
     if (!(error instanceof MeridianUnreachableError)) throw error;
-    await printNote(stderr, 'No cluster answers, so the plan cannot say whether this fits into it.', flags);
+    await printNote(stderr, 'No cluster responds, so the plan cannot be checked against it.', flags);
     return false;
   }
 }
@@ -197,11 +197,11 @@ async function showPlan(plan: CountedPlan, flags: RestoreFlags, { stdout, stderr
 
 function questionOf(wanted: WantedRestore): string {
   if (wanted.kind === 'keys')
-    return `Write these keys to ${wanted.namespace}? ${wanted.replace ? 'Present values are replaced.' : 'Keys that have a value keep it.'}`;
+    return `Write these keys to ${wanted.namespace}? ${wanted.replace ? 'Existing values are replaced.' : 'Keys that have a value keep it.'}`;
   if (wanted.kind === 'namespace')
-    return `Put this in the place of ${wanted.namespace}? What it has now is dropped, and can be put back like any dropped namespace.`;
+    return `Replace ${wanted.namespace} with this? Its current data is dropped, and can be restored like any dropped namespace.`;
   return wanted.kind === 'all' && wanted.replaces
-    ? 'Restore this? What these namespaces have now is dropped, and can be put back like any dropped namespace.'
+    ? 'Restore this? The current data of these namespaces is dropped, and can be restored like any dropped namespace.'
     : 'Restore this?';
 }
 

@@ -9,7 +9,7 @@ import { beforeSignalEnds } from '../input/stop-signals.ts';
 const TMPFS = 0x01021994;
 /** What the system, LevelDB and a store say of a full disk. They have no error code in common. */
 const NO_ROOM = /no space left on device|quota exceeded|ENOSPC|EDQUOT|too little room|is full/i;
-const ADVICE = 'Set TMPDIR to a folder on a disk with enough room.';
+const ADVICE = 'Set TMPDIR to a directory with enough free space.';
 
 /**
  * Works in a new folder, of which nothing stays on this machine, also if a signal ends the command. It is made in the first of `places`

@@ -77,7 +77,7 @@ export class UnfinishedRestore {
       const { namespace, cause } = error;
       if (!isUnavailable(cause)) return cause;
       const live = await findNamespace(clientOf(this.#flags, this.#dependencies), namespace).catch(() => undefined);
-      return this.#failure(`The present keys of ${namespace} cannot be read`, cause, live?.placement, NOT_BEGUN);
+      return this.#failure(`The current keys of ${namespace} cannot be read`, cause, live?.placement, NOT_BEGUN);
     }
     const [current] = this.#left;
     const failed = `The restore${current ? ` of ${current.into}` : ''} has failed`;

@@ -71,7 +71,7 @@ export class Connections {
       const request = this.#request({ agent: this.#agent, hostname, port, method, path: `${base}${path}`, headers });
       request.on('error', onError);
       request.on('timeout', () => {
-        resolve({ code: 'NO_ANSWER', detail: 'no answer came in time' });
+        resolve({ code: 'NO_ANSWER', detail: 'no response arrived in time' });
         request.destroy();
       });
       request.on('response', (answer) => {

@@ -70,7 +70,7 @@ export class OwnNamespace {
   explained(error: unknown): unknown {
     if (!(error instanceof MeridianRequestError) || error.code !== 'FORBIDDEN') return error;
     if (error.figures.namespace !== this.name) return error;
-    const lack = `You lack the right ${JSON.stringify(error.figures.verb)} in ${this.name}, the namespace of this run (${error.code}).`;
+    const lack = `You lack the permission ${JSON.stringify(error.figures.verb)} in ${this.name}, the namespace of this run (${error.code}).`;
     const advice = `Use a token with the role admin, or with one like this: meridian role set bench --grant 'admin,read,write,list:${PREFIX}*'`;
     return new CommandFailure(EXIT.failed, `${lack} ${advice}`, { code: error.code });
   }

@@ -23,7 +23,7 @@ describe('in the folder of a cluster whose first node is down', () => {
   it.each(['namespace list', 'layout show', 'put k 1', 'export'])('%s goes to another, and says so', async (line) => {
     expect(await runAmong([await silentNode(), node.address], line)).toMatchObject({
       code: 0,
-      err: expect.stringContaining('us-east-1 does not answer, so this command goes to us-east-2.\n'),
+      err: expect.stringContaining('us-east-1 does not respond, so this command goes to us-east-2.\n'),
     });
   });
 
@@ -31,7 +31,7 @@ describe('in the folder of a cluster whose first node is down', () => {
     const silent = await silentNode();
     const out = expect.stringContaining(node.endpoint);
     expect(await runAmong([silent, node.address], 'status')).toEqual({ code: 0, out, err: '' });
-    const err = expect.stringMatching(/No node answers. us-east-1: .*; us-east-2: /);
+    const err = expect.stringMatching(/No node responds. us-east-1: .*; us-east-2: /);
     expect(await runAmong([silent, await silentNode()], 'status')).toMatchObject({ code: 5, err });
   });
 

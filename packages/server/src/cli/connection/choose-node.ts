@@ -33,11 +33,11 @@ export async function chooseNode(command: Command, dependencies: Dependencies): 
   const chosen = answering[areReady.indexOf(true)] ?? answering[0];
   if (chosen) {
     command.setOptionValue('endpoint', chosen.client.endpoint);
-    const note = `${usual.name} does not answer, so this command goes to ${chosen.name}.`;
+    const note = `${usual.name} does not respond, so this command goes to ${chosen.name}.`;
     if (!reportsNodes) await printNote(dependencies.stderr, note, flags);
   } else if (reportsNodes) {
     const reasons = [first, ...asked].map(({ name, silence }) => `${name}: ${silence}`);
-    throw new CommandFailure(EXIT.unreachable, `No node answers. ${reasons.join('; ')}`);
+    throw new CommandFailure(EXIT.unreachable, `No node responds. ${reasons.join('; ')}`);
   }
 }
 

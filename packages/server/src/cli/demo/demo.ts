@@ -192,7 +192,7 @@ function welcome(
   // Many nodes would not fit on a line. Each has its process id in a file of the data folder.
   const ids =
     nodes.length > file.regions.length
-      ? 'are in the .pid files of the data folder'
+      ? 'are in the .pid files of the data directory'
       : nodes.map(({ name }) => `${name} ${processes.pidOf(name)}`).join(', ');
   stdout.write(`${out('dim', `processes ${ids}`)}\n${out('dim', 'Press Ctrl-C to stop.')}\n`);
   stdout.write('ready\n');

@@ -21,7 +21,7 @@ export async function waitUntilReady(
     if (performance.now() > deadlineMs) {
       throw new CommandFailure(
         EXIT.failed,
-        `${region.node} is not ready after ${READY_MS_MAX / 1_000} s. Its log in the data folder says why.`,
+        `${region.node} is not ready after ${READY_MS_MAX / 1_000} s. Its log in the data directory says why.`,
       );
     }
     await region.readyOrEnded(READY_POLL_MS);

@@ -174,7 +174,7 @@ function secureSteps(
     ['', `export MERIDIAN_CA_FILE=${ca} MERIDIAN_TOKEN_FILE=${adminFile}`],
     [`write in ${file.regions.at(0)?.name}, read in ${file.regions.at(-1)?.name}`, `${command} put hello world`],
     ['', `${command} get hello --endpoint ${lastUrl}`],
-    ['see a refusal, because the reader may not write', `${command} put hello moon --token-file ${readerFile}`],
+    ['see a rejection, because the reader may not write', `${command} put hello moon --token-file ${readerFile}`],
     ['read with curl', `curl --cacert ${ca} -H "Authorization: Bearer $(cat ${readerFile})" ${firstUrl}/kv/hello`],
   ];
 }

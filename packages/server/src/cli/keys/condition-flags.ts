@@ -15,7 +15,7 @@ export function conditionsOf({ context, ifMatch, idempotencyKey }: ConditionFlag
   if (ifMatch?.trim() === '') throw new SettingError('--if-match', 'expected an entity tag, found an empty text');
   if (idempotencyKey === '') throw new SettingError('--idempotency-key', 'expected a text, found an empty one');
   if (context !== undefined && !/^[\w-]+$/.test(context))
-    throw new SettingError('--context', `expected the "context" field of an answer, found ${JSON.stringify(context)}`);
+    throw new SettingError('--context', `expected the "context" field of a response, found ${JSON.stringify(context)}`);
   return {
     ...(context === undefined ? {} : { context }),
     ...(ifMatch === undefined ? {} : { ifMatch: ifMatch.trim() }),

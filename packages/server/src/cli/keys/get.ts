@@ -89,7 +89,7 @@ async function printReadable(entry: ReadEntry, dependencies: Dependencies): Prom
     await printLine(stdout, `${out(at === 0 ? 'green' : 'yellow', at === 0 ? '●' : '○')} ${origin}`);
     await printLine(stdout, readableValue(sibling).replaceAll(/^/gm, '  '));
   }
-  if (entry.conflicts) await printLine(stdout, out('dim', 'To decide a field, set it again with meridian merge.'));
+  if (entry.conflicts) await printLine(stdout, out('dim', 'To resolve a field, set it again with meridian merge.'));
   await printLine(
     stdout,
     out('dim', 'To replace all of them, write with --context and the "context" that get --json prints.'),

@@ -195,7 +195,7 @@ describe('put and get', () => {
     const atQuorum = (args: readonly string[]) => meridian([...args, '--consistency', 'quorum']);
     // A delete has two rounds, because it reads first.
     const timeline =
-      /round 1 {2}eu-central-1 {2}eu-central +━+ +7\d ms\n(?:1 round|round 2 .*\n2 rounds) · 2 of 3 replicas answered · \d+ ms in total\n/;
+      /round 1 {2}eu-central-1 {2}eu-central +━+ +7\d ms\n(?:1 round|round 2 .*\n2 rounds) · 2 of 3 replicas responded · \d+ ms in total\n/;
     for (const args of [
       ['put', 'k', '1'],
       ['get', 'k'],
@@ -331,7 +331,7 @@ describe('exit codes', () => {
     expect((await meridian(['put', 'k', '2', '--create'])).code).toBe(4);
     expect((await meridian(['delete', 'k'])).code).toBe(0);
     expect((await meridian(['get', '..'])).err).toBe(
-      'meridian: ".." cannot be a key, because URLs use it for folders. (INVALID_KEY)\n',
+      'meridian: ".." cannot be a key, because URLs treat it as a relative path. (INVALID_KEY)\n',
     );
     node.intercept = () => ({
       status: 503,

@@ -57,7 +57,7 @@ async function write(
   if (flags.create && flags.ifMatch !== undefined)
     throw new CommandFailure(
       EXIT.usage,
-      '--create and --if-match exclude each other: the first needs a key without a value, the second one with a value.',
+      '--create and --if-match are mutually exclusive: the first needs a key without a value, the second one with a value.',
     );
   const options = { ...ttlOf(flags), ...conditionsOf(flags) };
   const value = storedForm(bytes, flags, argument);

@@ -39,7 +39,7 @@ describe('the timeline of a receipt', () => {
       'round 1  eu-central-1    eu-central    ━━━━━━━━━━━━━               100 ms',
       '         ap-northeast-1  ap-northeast  ━━━━━━━━━━━━━━━━━━━━━━      170 ms',
       'round 2  eu-central-1    eu-central                 ━━━━━━━━━━━━━  100 ms',
-      '2 rounds · 3 of 3 replicas answered · 200 ms in total',
+      '2 rounds · 3 of 3 replicas responded · 200 ms in total',
     ]);
   });
 
@@ -55,7 +55,7 @@ describe('the timeline of a receipt', () => {
       'round 1  eu-centr…  eu-central  ━━━━      100 ms',
       '         ap-north…  ap-northe…  ━━━━━━━   170 ms',
       'round 2  eu-centr…  eu-central      ━━━━  100 ms',
-      '2 rounds · 3 of 3 replicas answered',
+      '2 rounds · 3 of 3 replicas responded',
       '200 ms in total',
     ]);
   });
@@ -86,14 +86,14 @@ describe('the timeline of a receipt', () => {
     const alone = receipt({ level: 'eventual', rounds: 0, replicasAsked: 1, replicasAnswered: 1, stalenessMs: 366 });
     expect(timelineLines(alone, 80, plain).slice(1)).toEqual([
       'no other node was waited for',
-      '0 rounds · 1 of 1 replica answered · 200 ms in total · at most 366 ms stale',
+      '0 rounds · 1 of 1 replica responded · 200 ms in total · at most 366 ms stale',
     ]);
   });
 
   it('counts the rounds of another node if the request was forwarded', () => {
     const forwarded = receipt({ rounds: 3, hops: [hop('us-east', 1, 0, 190)] });
     expect(timelineLines(forwarded, 80, plain).at(-1)).toBe(
-      '3 rounds, 2 of them at us-east-1 · 3 of 3 replicas answered · 200 ms in total',
+      '3 rounds, 2 of them at us-east-1 · 3 of 3 replicas responded · 200 ms in total',
     );
   });
 

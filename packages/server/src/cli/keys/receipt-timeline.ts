@@ -87,7 +87,7 @@ function summaryOf(receipt: Receipt): readonly string[] {
   const isStale = stalenessMs !== null && stalenessMs > 0;
   return [
     plural(rounds, 'round') + (receipt.isByLease ? ', by lease' : forwardedText(receipt)),
-    `${replicasAnswered} of ${plural(replicasAsked, 'replica')} answered`,
+    `${replicasAnswered} of ${plural(replicasAsked, 'replica')} responded`,
     `${durationText(tookMs)} in total`,
     ...(isStale ? [`at most ${durationText(stalenessMs)} stale`] : []),
   ];

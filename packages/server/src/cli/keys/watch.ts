@@ -25,7 +25,7 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
   const note = (text: string): Promise<void> => printNote(stderr, text, flags);
   if (prefix?.endsWith('*'))
     await note(`A prefix needs no "*": meridian watch ${shellWord(prefix.replace(/\*+$/, ''))}`);
-  if (cursor === '') await note('The cursor is empty, so the watch begins with the present keys.');
+  if (cursor === '') await note('The cursor is empty, so the watch begins with the current keys.');
   let isCutOff = false;
   const onError = ({ message }: Error): void => {
     if (!isCutOff) void note(`${message.replace(/\.?$/, '.')} Trying again.`);

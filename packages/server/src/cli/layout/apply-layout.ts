@@ -52,7 +52,7 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
   if (!isDone)
     throw new CommandFailure(
       EXIT.failed,
-      `The change was cancelled. ${reason ? `${reason} ` : ''}The cluster has its former layout, version ${layout.version}.`,
+      `The change was cancelled. ${reason ? `${reason} ` : ''}The cluster has its previous layout, version ${layout.version}.`,
     );
   await printOutcome(`The cluster has the new layout, version ${layout.version}.`, layout, flags, dependencies);
 }
@@ -93,7 +93,7 @@ async function follow(
     () =>
       void printNote(
         dependencies.stderr,
-        'The change continues. "meridian status" shows how far it is, and "meridian layout cancel" goes back.',
+        'The change continues. "meridian status" shows its progress, and "meridian layout cancel" reverts it.',
         flags,
       ),
   );
@@ -110,7 +110,7 @@ async function follow(
         if (performance.now() - answeredMs < SILENCE_MS_MAX) continue;
         throw new CommandFailure(
           EXIT.failed,
-          `The node does not answer, but the change continues. See "meridian status" at another node. ${(error as Error).message}`,
+          `The node does not respond, but the change continues. See "meridian status" at another node. ${(error as Error).message}`,
         );
       }
     }

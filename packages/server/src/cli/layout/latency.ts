@@ -82,7 +82,7 @@ export function latencyLines(latency: Latency, style: Style): readonly string[] 
     '',
     `${namesText(namespaces, NAMES_MAX)}: with replicas in more than three regions, requests wait this long for the network.`,
     ...table(quickest ? [...COLUMNS, ...COLUMNS_OF_THREE] : COLUMNS, rows, style),
-    'A first write is one of a new key, or of a key that another region wrote last.',
+    'A first write is a write to a new key, or to a key that another region wrote last.',
     ...adviceOn(latency),
   ];
 }
@@ -100,7 +100,7 @@ export function adviceOn({ namespaces, lossesSurvived, costs, quickest }: Latenc
   const isComplete = [...costs, ...(quickest?.costs ?? [])].every(({ wait }) => wait);
   const unknown = isComplete
     ? []
-    : ['Some round trips are unknown. Run "meridian doctor" when all regions have joined and answer.'];
+    : ['Some round trips are unknown. Run "meridian doctor" when all regions have joined and respond.'];
   if (!quickest) return unknown;
   const losses =
     lossesSurvived > quickest.lossesSurvived

@@ -189,7 +189,7 @@ describe('a change that is under way', () => {
   it('can be paused, resumed and cancelled', async () => {
     await onCluster((cluster) => beginChange(cluster, GROWN));
     for (const action of ['pause', 'resume', 'cancel'])
-      expect((await meridian(['layout', action])).out).toMatch(/^The (change|cluster)/);
+      expect((await meridian(['layout', action])).out).toMatch(/^The (layout change|cluster)/);
     expect(asked()).toEqual([{ action: 'pause' }, { action: 'resume' }, { action: 'cancel' }]);
     await onCluster(untilStable);
     expect((await meridian(['layout', 'cancel'])).out).toBe('The layout is not changing.\n');
@@ -229,7 +229,7 @@ it('a plan for a running cluster says what is copied, and which copies are gone 
   expect(planLines({ ...PLAN, thinner }, [], (_look, text) => text).slice(-3)).toEqual([
     'Afterwards, 1,024 partitions of default have 2 replicas instead of 3.',
     'Every old replica sends its copy: 500 keys, 50 KiB in all. The change takes about 21 s, and longer under load.',
-    'Meanwhile all present copies stay in use, so none is missing. A store that fails holds up the change, but no requests.',
+    'Meanwhile all current replicas stay in use. If a store fails, the change waits, but requests do not.',
   ]);
 });
 

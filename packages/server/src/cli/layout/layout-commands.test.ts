@@ -113,7 +113,7 @@ ap      – → 1   – → 50 KiB       – → 4%
 Afterwards, 512 partitions of default have 1 replica instead of 2.
 default: losing the store us-1 or us-3 loses data.
 Every old replica sends its copy: 2,000 keys, 200 KiB in all. The change takes about 1 min 50 s, and longer under load.
-Meanwhile all present copies stay in use, so none is missing. A store that fails holds up the change, but no requests.
+Meanwhile all current replicas stay in use. If a store fails, the change waits, but requests do not.
 `);
     expect(JSON.parse((await plan(PLAN, '--json')).out)).toEqual(PLAN);
   });
@@ -132,7 +132,7 @@ Meanwhile all present copies stay in use, so none is missing. A store that fails
     expect((await plan({ ...PLAN, moves: [] })).out).toContain('No data has to move.\n');
     node.intercept = () => undefined;
     const { code, err } = await meridian(['layout', 'plan', join(folder, 'changed.yaml')]);
-    expect([code, err]).toEqual([4, expect.stringContaining('The new layout keeps none of the present stores.')]);
+    expect([code, err]).toEqual([4, expect.stringContaining('The new layout keeps none of the current stores.')]);
   });
 });
 
@@ -146,7 +146,7 @@ describe('layout accept-loss', () => {
 
   it('names the namespaces whose versions it has raised', async () => {
     await meridian(['namespace', 'create', 'locks', '--mode', 'strong']);
-    expect((await meridian(['layout', 'accept-loss', '--yes'])).out).toMatch(/next versions in .*locks/);
+    expect((await meridian(['layout', 'accept-loss', '--yes'])).out).toMatch(/new versions in .*locks/);
   });
 });
 

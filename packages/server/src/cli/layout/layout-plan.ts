@@ -97,8 +97,8 @@ function lossLines({ thinner }: LayoutPlan): readonly string[] {
 function spreadLines({ spread = [] }: LayoutPlan, style: Style): readonly string[] {
   if (spread.length === 0) return [];
   return [
-    style('yellow', `Afterwards, the keys of ${namesText(spread, NAMES_MAX)} lie on different stores of a region.`),
-    'Scripts on several keys are then refused, and MULTI is no longer atomic, unless the keys stay together (partitionBy).',
+    style('yellow', `Afterwards, the keys of ${namesText(spread, NAMES_MAX)} are on different stores of a region.`),
+    'Scripts on several keys are then rejected, and MULTI is no longer atomic, unless the keys stay together (partitionBy).',
   ];
 }
 
@@ -114,7 +114,7 @@ function copyLines({ moves, refill }: LayoutPlan): readonly string[] {
     keys === 0 ? '' : `Every old replica sends its copy: ${countText(keys)} keys, ${bytesText(bytes)} in all. `;
   return [
     `${sent}The change takes about ${time}, and longer under load.`,
-    'Meanwhile all present copies stay in use, so none is missing. A store that fails holds up the change, but no requests.',
+    'Meanwhile all current replicas stay in use. If a store fails, the change waits, but requests do not.',
   ];
 }
 

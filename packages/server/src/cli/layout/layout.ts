@@ -63,9 +63,9 @@ export async function plan(file: string | undefined, flags: ClientFlags, depende
 }
 
 const STEERED: Readonly<Record<LayoutAction, string>> = {
-  pause: 'The change of the layout is paused. Requests are still served.',
-  resume: 'The change of the layout has resumed.',
-  cancel: 'The cluster goes back to its former layout.',
+  pause: 'The layout change is paused. Requests are still served.',
+  resume: 'The layout change has resumed.',
+  cancel: 'The cluster is reverting to its previous layout.',
 };
 
 export type LayoutAction = 'pause' | 'resume' | 'cancel';
@@ -102,7 +102,7 @@ function ensureStoreIn({ regions }: LayoutInfo, store: string): void {
 
 export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
   const question =
-    'Go on without the lost writes? Keys may have older values, held locks may be free, transactions may be partial, and revoked tokens may be valid again.';
+    'Continue without the lost writes? Keys may have older values, held locks may be free, transactions may be partial, and revoked tokens may be valid again.';
   await confirm(question, flags, dependencies);
   const accepted = await clientOf(flags, dependencies).acceptLoss();
   const { stores, namespaces, raised = [] } = accepted;
@@ -118,8 +118,8 @@ export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependenci
         ]),
     ...(raised.length === 0
       ? []
-      : [`In case disks were put back, the next versions in ${raised.join(', ')} are above all earlier ones.`]),
-    'After lost or older disks, revoked tokens may work again, so check "meridian token list".',
+      : [`In case disks were rolled back, new versions in ${raised.join(', ')} will be higher than all earlier ones.`]),
+    'After disks are lost or rolled back, revoked tokens may work again, so check "meridian token list".',
   ].join(' ');
   await printOutcome(line, accepted, flags, dependencies);
 }

@@ -80,7 +80,7 @@ describe('meridian namespace', () => {
     const repeated = await meridian('create', 'shop', '--mode', SHOP.mode);
     expect([repeated.code, repeated.err]).toEqual([
       4,
-      'meridian: The namespace "shop" exists already, as you want it.\n',
+      'meridian: The namespace "shop" exists already, with these settings.\n',
     ]);
     const changed = await meridian('create', 'shop', '--default-ttl', 'null', '--update');
     expect([changed.code, changed.out]).toEqual([0, 'Changed shop.\n']);

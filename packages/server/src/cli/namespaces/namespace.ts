@@ -64,7 +64,7 @@ async function createNew(client: MeridianClient, name: string, settings: Namespa
     const found = await findNamespace(client, name);
     // Whoever got no answer to the first command learns from this that it was done.
     const isDone = isDeepStrictEqual({ ...found, ...settings }, found);
-    const more = isDone ? ' already, as you want it.' : '. Add --update to change its settings.';
+    const more = isDone ? ' already, with these settings.' : '. Add --update to change its settings.';
     const detail = `The namespace ${JSON.stringify(name)} exists${more}`;
     throw new CommandFailure(EXIT.conflict, detail, { code: 'NAMESPACE_CONFLICT' });
   }

@@ -127,7 +127,7 @@ export class PostgresServer {
       const code = await new Promise((resolve) => child.once('close', resolve));
       if (code === 0) return renameSync(partial, this.folder);
       rmSync(partial, { recursive: true, force: true });
-      throw this.#failure('it could not create its data folder');
+      throw this.#failure('it could not create its data directory');
     } finally {
       rmSync(secrets, { recursive: true, force: true });
     }

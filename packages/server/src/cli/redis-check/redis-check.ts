@@ -27,7 +27,7 @@ export async function redisCheck(
   if (!/^# Commandstats/im.test(statistics))
     throw new CommandFailure(
       EXIT.failed,
-      'This server does not count its commands, so nothing can be said. Name a server of Redis or Valkey.',
+      'This server does not count its commands, so compatibility cannot be checked. Name a Redis or Valkey server.',
     );
   const uses = usesIn(statistics);
   const columns = [{ title: 'COMMAND' }, { title: 'CALLS', align: 'right' }, { title: 'ON MERIDIAN' }] as const;
@@ -40,7 +40,7 @@ export async function redisCheck(
   const obstacle = obstacleIn(uses);
   const limits = uses.some(({ verdict }) => verdict === 'depends') ? ', some with limits' : '';
   const summary =
-    obstacle ?? `Meridian has all commands that applications have sent since the server began to count${limits}.`;
+    obstacle ?? `Meridian supports all commands that applications have sent since the server began to count${limits}.`;
   if (!flags.json) await printLine(dependencies.stdout, `\n${summary}`);
   for (const line of [...data.lines, ...(data.obstacle ? [data.obstacle] : [])])
     await printNote(flags.json ? dependencies.stderr : dependencies.stdout, line, flags);
@@ -50,11 +50,11 @@ export async function redisCheck(
 /** Why the check does not pass, if it does not. */
 function obstacleIn(uses: readonly Use[]): string | undefined {
   const count = (wanted: Use['verdict']): number => uses.filter(({ verdict }) => verdict === wanted).length;
-  if (count('refused') > 0) return `Meridian would refuse ${count('refused')} of these commands.`;
+  if (count('refused') > 0) return `Meridian would reject ${count('refused')} of these commands.`;
   if (count('unknown') > 0)
     return `The counts do not say whether ${count('unknown')} of these commands would work. Look at what your application sends.`;
   if (uses.some(isOfApplication)) return undefined;
-  return 'This server has counted no command of an application, so nothing can be said. Ask again when it has been in use for a while.';
+  return 'This server has counted no application commands, so compatibility cannot be checked. Try again when it has been in use for a while.';
 }
 
 async function read(
@@ -77,7 +77,7 @@ async function dataIn(redis: RedisSourceConnection, dependencies: Dependencies):
   const { keys, unmovable, obstacles, isComplete } = survey;
   const sample = isComplete
     ? []
-    : [`Only ${countText(keys)} keys were looked at. "meridian import --dry-run" looks at all.`];
+    : [`Only ${countText(keys)} keys were checked. "meridian import --dry-run" checks all.`];
   const ofEviction = source.hasEvicted ? 'This server depends on eviction.' : undefined;
   return {
     lines: [...obstacles, ...sample, ...source.notes()],

@@ -16,7 +16,7 @@ export interface Use {
 const ORDER: readonly Use['verdict'][] = ['refused', 'unknown', 'depends', 'works', 'ignored'];
 
 const SCRIPTS = 'the commands that scripts have run are in this list too; a script has limits of time and keys';
-const EVENTS = 'of the notifications of keys, there are only set, del and expired';
+const EVENTS = 'keyspace notifications are limited to set, del and expired';
 const DEPENDS: Readonly<Record<string, string>> = {
   eval: SCRIPTS,
   eval_ro: SCRIPTS,
@@ -70,8 +70,8 @@ function verdictOn(command: string, hasAlwaysFailed: boolean): Pick<Use, 'verdic
     return note ? { verdict: 'depends', note } : { verdict: 'works', note: '' };
   }
   if (OF_OPERATORS.test(command))
-    return { verdict: 'ignored', note: 'refused, but sent by tools, not by applications' };
-  if (name === 'cluster' && hasAlwaysFailed) return { verdict: 'ignored', note: 'this server has refused it too' };
+    return { verdict: 'ignored', note: 'rejected, but sent by tools, not by applications' };
+  if (name === 'cluster' && hasAlwaysFailed) return { verdict: 'ignored', note: 'this server rejected it too' };
   const lack = known ? 'Meridian does not have this subcommand' : 'Meridian does not know it';
   return { verdict: 'refused', note: whyUnsupported(name) ?? lack };
 }

@@ -75,9 +75,9 @@ export async function addNode(
     '',
     ...startLines(nodes, all, flags.folder),
     '',
-    'Then let the cluster take them in:',
+    'Then add them to the layout:',
     `  ${flags.folder === '.' ? '' : `cd ${shellWord(flags.folder)} && `}meridian layout apply ${NAMES.cluster}`,
-    'Afterwards, copy and install the folders of the other nodes again, so that they have the new file. They need no restart.',
+    'Afterwards, copy and install the directories of the other nodes again, so that they have the new file. They need no restart.',
   ];
   await printLine(dependencies.stderr, lines.join('\n'));
 }

@@ -7,7 +7,7 @@ export function makeFolder(folder: string, where: string): void {
   try {
     makeFolders(folder);
   } catch (error) {
-    throw new SettingError(where, `cannot create the folder ${folder} (${(error as NodeJS.ErrnoException).code})`);
+    throw new SettingError(where, `cannot create the directory ${folder} (${(error as NodeJS.ErrnoException).code})`);
   }
 }
 

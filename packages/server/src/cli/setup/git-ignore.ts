@@ -28,6 +28,6 @@ export function keepOutOfGit(folder: string, patterns: readonly string[]): void 
     if (missing.length > 0) appendFileSync(file, `${before === '' ? '' : '\n'}${[HEADING, ...missing].join('\n')}\n`);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    throw new SettingError(file, `cannot be written (${code}), so git would take the secrets beside it`);
+    throw new SettingError(file, `cannot be written (${code}), so git would track the secrets beside it`);
   }
 }

@@ -97,7 +97,7 @@ async function initOnHosts(given: string, flags: InitFlags, dependencies: Depend
     `  cd ${shellWord(given)} && meridian doctor`,
     '',
     `No node has ${secrets.join(', ')}. Keep a copy in a safe place.`,
-    'The .gitignore in that folder keeps all files with secrets out of git.',
+    'The .gitignore in that directory keeps all files with secrets out of git.',
     ...(flags.backup === undefined ? [] : [`Without ${NAMES.backupKey}, no backup can be read.`]),
     ...notes,
   ];

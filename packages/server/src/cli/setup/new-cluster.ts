@@ -115,6 +115,6 @@ export function startLines(
   return [
     'On each machine, install Meridian. Then copy its nodes there, and start them:',
     ...installCommands(added, all, folder).map((command) => `  ${command}`),
-    'Without systemd, run "meridian serve" in the folder of each node.',
+    'Without systemd, run "meridian serve" in the directory of each node.',
   ];
 }

@@ -5,7 +5,7 @@ import { hostScripts, installCommands, removeOutdatedScripts } from './host-scri
 import { NAMES, nodeFoldersIn, readerOf, replaceFiles } from './new-files.ts';
 import { type Rendered, render } from './render.ts';
 
-const UP_TO_DATE = 'The folders of all nodes are up to date.';
+const UP_TO_DATE = 'The directories of all nodes are up to date.';
 
 /** Brings the folders of all nodes up to date with the files at the top of the cluster's folder. */
 export async function renderFolders(

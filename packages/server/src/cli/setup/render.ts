@@ -21,7 +21,7 @@ export interface Rendered {
 }
 
 const NO_FOLDER =
-  'there is no such file; run this in a folder that "meridian init --host ..." has written, or name it with --folder';
+  'there is no such file; run this in a directory that "meridian init --host ..." has written, or name it with --folder';
 
 /** @throws SettingError */
 export function needed(read: ReadInFolder, path: string): string {

@@ -34,7 +34,7 @@ const BEHIND =
 const ONLY_WINNERS =
   'had concurrent values, and all but the winner were left out. Resolve the conflicts and export again, or keep all values with "meridian backup create".';
 const NO_SNAPSHOT =
-  'An export is no snapshot: of the writes made meanwhile, it may have some and lack others. A backup keeps transactions whole.';
+  'An export is not a snapshot: it may include only some of the writes made while it ran. A backup keeps transactions atomic.';
 
 export async function exportRows(
   file: string | undefined,
@@ -83,7 +83,7 @@ async function toFile(
   dependencies: Dependencies,
 ): Promise<Exported> {
   const found = statSync(path, { throwIfNoEntry: false });
-  if (found?.isDirectory()) throw new SettingError(givenPath, 'expected a file, found a folder');
+  if (found?.isDirectory()) throw new SettingError(givenPath, 'expected a file, found a directory');
   // Write directly to a pipe or a device: a renamed file would replace it.
   if (found && !found.isFile()) return writeTo(await openForWriting(path, givenPath), client, flags, dependencies);
   // Follow a symbolic link, so that the rename replaces the file and not the link.

@@ -19,7 +19,7 @@ export async function namedFile(name: string, { file }: ImportSource, { folder }
   const path = resolve(folder, name);
   const found = statSync(path, { throwIfNoEntry: false });
   if (found && file?.isFile() && found.ino === file.ino && found.dev === file.dev)
-    throw new SettingError('--errors', 'expected another file than the one that is imported');
+    throw new SettingError('--errors', 'expected a file other than the one being imported');
   return { name, stream: await openForWriting(path, name) };
 }
 

@@ -57,7 +57,7 @@ describe('an import from a server', () => {
 
   it('names the keys that a node refuses', async () => {
     node.intercept = (_method, _url, body) => (body.includes('"put"') ? rowRefused(403, 'FORBIDDEN') : undefined);
-    expect(await importing()).toMatchObject(failure('refused with FORBIDDEN: 1 ("a")'));
+    expect(await importing()).toMatchObject(failure('rejected with FORBIDDEN: 1 ("a")'));
   });
 
   it('fails if the source has changed meanwhile', async () => {

@@ -71,7 +71,7 @@ export async function importServer(
       if (!regions)
         await printNote(
           dependencies.stderr,
-          'Any other regions were not compared, because that needs the right "monitor". They may still be behind.',
+          'Any other regions were not compared, because that needs the permission "monitor". They may still be behind.',
           flags,
         );
     } finally {
@@ -151,7 +151,7 @@ async function move(
   const { sending } = copying;
   const say = (line: string) => printNote(dependencies.stderr, line, flags);
   const [startedMs, total, reached] = [performance.now(), survey.keys - survey.unmovable, bookmark.read()];
-  if (reached) await say(`Going on after ${plural(reached.written, 'key')}. To begin again, delete ${bookmark.name}.`);
+  if (reached) await say(`Resuming after ${plural(reached.written, 'key')}. To begin again, delete ${bookmark.name}.`);
   else if (!flags.replace) await refuseToReplace(copying);
   if (extra.length > 0) {
     const question = `Delete ${countText(extra.length)} of ${plural(present, 'key')}?`;
@@ -170,12 +170,12 @@ async function move(
   const refused = await copy(copying, reached?.place, onPage)
     .finally(() => progress.stop())
     .catch(async (error: unknown) => {
-      if (canResume) await say('The import stops here. The same command in this folder goes on from there.');
+      if (canResume) await say('The import stops here. To resume, run the same command in this directory.');
       throw error;
     });
   bookmark.remove();
   const tookMs = Math.round(performance.now() - startedMs);
-  for (const [code, keys] of refused) await say(keys.line(`were refused with ${code}`));
+  for (const [code, keys] of refused) await say(keys.line(`were rejected with ${code}`));
   progress = startProgress(dependencies, 'compare', total, flags);
   const comparison = await compare(copying, (compared) => progress.update(compared, compared)).finally(() =>
     progress.stop(),
@@ -215,7 +215,7 @@ function comparisonLines(
     problem === undefined ? [] : `But the region ${name} ${problem}. Send no clients there yet.`,
   );
   const where = behind.length > 0 ? ' in this region' : regions.length > 0 ? ', in every region' : '';
-  const same = `Compared ${plural(compared, 'key')}: both sides have the same values and times of expiry${where}.`;
+  const same = `Compared ${plural(compared, 'key')}: both sides have the same values and expiry times${where}.`;
   const advice =
     'If the source is still being written, stop its writers, and run the command again with --replace, unless clients already write these keys to Meridian.';
   return [

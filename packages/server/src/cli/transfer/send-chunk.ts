@@ -97,7 +97,7 @@ async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): 
     throw new MeridianRequestError(
       200,
       'NOT_MERIDIAN',
-      'The answer has another number of results than the batch has operations.',
+      'The number of results in the response differs from the number of operations in the batch.',
     );
   const bad = rows.flatMap((row, at) => {
     const { status = 500, code = `HTTP_${status}`, detail = 'The node gave no reason.', reason } = results[at] ?? {};

@@ -27,7 +27,7 @@ export async function sourceOf(file: string | undefined, { folder, stdin }: Depe
   const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
     throw new SettingError(file, error.code === 'ENOENT' ? 'there is no such file' : `cannot be read (${error.code})`);
   });
-  if (found.isDirectory()) throw new SettingError(file, 'expected a file, found a folder');
+  if (found.isDirectory()) throw new SettingError(file, 'expected a file, found a directory');
   const open = () => createReadStream(path, { highWaterMark: 256 * 1024 });
   return {
     name: file,

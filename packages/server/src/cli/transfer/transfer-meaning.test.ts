@@ -95,7 +95,7 @@ it.each([
 });
 
 it('says that an export is no snapshot', async () => {
-  expect((await meridian(['export'])).err).toContain('no snapshot');
+  expect((await meridian(['export'])).err).toContain('not a snapshot');
 });
 
 it.each([

@@ -86,7 +86,7 @@ export class RestoreRefused extends Error {
   waysOut: readonly WayOut[] = [];
 
   constructor(refusal: RestoreRefusal, leads?: Leads) {
-    super(`The restore was refused: ${refusal.kind}`);
+    super(`The restore was rejected: ${refusal.kind}`);
     this.refusal = refusal;
     this.leads = leads;
   }

@@ -188,7 +188,7 @@ describe('the handshake', () => {
   });
 
   it('refuses a dialer that wants another node, or that should not connect itself', () => {
-    expect(converse(self('a'), 'c', self('b')).atDialer).toBe('wrong-node: "b" answered instead of "c"');
+    expect(converse(self('a'), 'c', self('b')).atDialer).toBe('wrong-node: "b" responded instead of "c"');
     expect(converse(self('c'), 'b', self('b')).atListener).toBe(
       'wrong-direction: "c" has the larger name, so it must not connect',
     );

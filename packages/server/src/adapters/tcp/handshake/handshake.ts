@@ -99,7 +99,7 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Dial
         if (frame?.kind !== 'hello') return unexpected(frame, self);
         if (frame.cluster !== self.cluster) return otherCluster(frame, self);
         if (frame.from !== to || frame.to !== self.node)
-          return failed('wrong-node', `${quoted(frame.from)} answered instead of ${quoted(to)}`);
+          return failed('wrong-node', `${quoted(frame.from)} responded instead of ${quoted(to)}`);
         if (frame.offersTls && self.tls === 'accept') return { kind: 'needs-tls' };
         answer = Uint8Array.from(bytes);
         version = newestOfBoth(self, frame);

@@ -55,7 +55,7 @@ async function* unpacked(
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
     if (!/^(Z|ZSTD)_/.test(code)) throw error;
-    const what = code === 'Z_BUF_ERROR' ? 'is incomplete' : 'is damaged';
+    const what = code === 'Z_BUF_ERROR' ? 'is incomplete' : 'is corrupt';
     throw new CommandFailure(EXIT.failed, `The compressed data of ${name} ${what}. Copy or create the file again.`);
   }
 }

@@ -49,7 +49,7 @@ const EXPORTS: readonly StoreExport[] = [
     begins: new RegExp(String.raw`^\s*\{\s*("Items"\s*:\s*\[\s*${TYPED}|"Item"\s*:\s*${TYPED})`),
     jq: UNTYPED,
     key: 'ATTRIBUTE',
-    ends: 'An attribute for the time to live becomes a plain field, and ends no value.',
+    ends: 'An attribute for the time to live becomes a plain field, and does not expire the value.',
   },
   {
     store: 'MongoDB',
@@ -57,7 +57,7 @@ const EXPORTS: readonly StoreExport[] = [
     jq: 'if type == "array" then .[] else . end | ._id |= (."$oid"? // .)',
     // With another field as the key, the rows can be imported as they are.
     key: ID,
-    ends: 'A field with a TTL index becomes a plain field, and ends no value.',
+    ends: 'A field with a TTL index becomes a plain field, and does not expire the value.',
   },
 ];
 

@@ -44,7 +44,7 @@ it.each([
   [404, '', 'enable-grpc-gateway'],
   [400, 'CommonName of client', 'common name (CN)'],
   [400, '{"message":"user name is empty"}', 'Log in with'],
-  [200, '<html>', 'not as etcd'],
+  [200, '<html>', 'unlike etcd'],
 ])('takes the answer %i %s for no empty source, and says why', async (status, body, advice) => {
   const address = await listening(createServer((_request, response) => response.writeHead(status).end(body)));
   await expect(itemsOf(open(`etcd://${address}`))).rejects.toThrow(advice);

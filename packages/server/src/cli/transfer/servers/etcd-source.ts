@@ -70,7 +70,7 @@ export class EtcdSource implements ServerSource {
   notes(): readonly string[] {
     if (this.#leased === 0) return [];
     return [
-      `Keys on a lease: ${countText(this.#leased)}. They get the time that is left of it as their TTL, and nobody renews that.`,
+      `Keys on a lease: ${countText(this.#leased)}. The remaining lease time becomes their TTL, which is not renewed.`,
     ];
   }
 
@@ -192,10 +192,10 @@ export class EtcdSource implements ServerSource {
 /** Why an answer is none of the gateway. */
 function obstacleIn(status: number, body: string): string {
   if (/CommonName/.test(body))
-    return 'its gateway takes no client certificate with a common name (CN) once etcd has users. Use one without, and log in with a password';
+    return 'its gateway accepts no client certificate with a common name (CN) once etcd has users. Use one without, and log in with a password';
   if (status === 404)
     return 'it has no JSON gateway under /v3. An etcd with a configuration file needs "enable-grpc-gateway: true" there, and one before 3.4 has none';
-  return `it answers with status ${status}, and not as etcd 3.4 or later does`;
+  return `it responds with status ${status}, unlike etcd 3.4 or later`;
 }
 
 /** The first key after all that begin with the prefix. It is UTF-8, so its last byte is not 0xff. */

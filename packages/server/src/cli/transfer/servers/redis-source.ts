@@ -84,7 +84,7 @@ export class RedisSource implements ServerSource {
       BITMAP_COMMANDS.some((command) => info.has(`cmdstat_${command}`)) &&
         'Clients of this server use bitmaps. These are copied as plain strings, and Meridian has no commands such as SETBIT or BITCOUNT.',
       !this.#tellsRanges &&
-        'The server refuses GETRANGE, so HyperLogLogs cannot be found. They are copied as plain strings, which Meridian cannot count.',
+        'The server rejects GETRANGE, so HyperLogLogs cannot be found. They are copied as plain strings, which Meridian cannot count.',
       others.length > 0 &&
         `The server also has keys in ${others.join(', ')}. Import each into a namespace of its own, from a URL such as redis://HOST:PORT/${others[0]?.slice(2)}.`,
       info.get('master_link_status') === 'down' &&
