@@ -8,7 +8,7 @@ import { MissingError } from '../support/missing-error.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const AT_THE_ROOT = `
-  .ci .dependency-cruiser.cjs .dockerignore .env.example .gitattributes .gitignore .npmrc .oxlintrc.json
+  .ci .dependency-cruiser.cjs .dockerignore .env.example .gitattributes .github .gitignore .npmrc .oxlintrc.json
   ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md Dockerfile LICENSE Makefile README.md SECURITY.md
   bin deploy docs examples packages test
   biome.json compose.yaml knip.json package-lock.json package.json tsconfig.base.json tsconfig.test.json vitest.config.ts`;
