@@ -1,12 +1,24 @@
-// @module-tag ci
+import { readdirSync, readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
 
-import { readdirSync } from 'node:fs';
-import { describe, it } from 'vitest';
+/** The scenarios of `make test`, by file: they find planted bugs, and are cheap. All others run in CI. */
+const QUICK: Readonly<Record<string, readonly string[]>> = JSON.parse(
+  readFileSync(new URL('../../tiers/quick-scenarios.json', import.meta.url), 'utf8'),
+);
 
-// Every function that a file of this folder exports is a scenario. It throws if a promise to users is broken.
+const existing = new Set<string>();
+
+// Every function that a file of this directory exports is a scenario. It throws if a promise to users is broken.
 for (const file of readdirSync(import.meta.dirname).filter((name) => !/\.test(?:ing)?\.ts$/.test(name))) {
-  const scenarios = await import(`./${file}`);
+  const scenarios = Object.entries<() => Promise<void>>(await import(`./${file}`));
+  for (const [name] of scenarios) existing.add(`${file}: ${name}`);
   describe(`a cluster keeps its promises in ${file}`, () => {
-    for (const [name, play] of Object.entries<() => Promise<void>>(scenarios)) it(name, () => play());
+    for (const [name, play] of scenarios) it(name, { tags: QUICK[file]?.includes(name) ? [] : 'ci' }, () => play());
   });
 }
+
+it('every scenario that is listed as quick exists', () => {
+  const listed = Object.entries(QUICK).flatMap(([file, names]) => names.map((name) => `${file}: ${name}`));
+  const unknown = listed.filter((scenario) => !existing.has(scenario));
+  expect(unknown, 'Rename or remove these in test/tiers/quick-scenarios.json.').toEqual([]);
+});
