@@ -1,9 +1,8 @@
 // @module-tag ci
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { AnswerCutter } from '../proxies/answer-cutter.ts';
-import * as calls from '../proxies/client-calls.ts';
 import {
   APACHE_OF_MANUAL,
   CONFIGURATIONS,
@@ -21,107 +20,16 @@ import { eventually } from '../support/eventually.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { ask } from '../support/http.ts';
 import { Watching } from '../support/watching.ts';
+import { breachesOf, clientsAt, itRunsClientBehind, longKey } from './load-balancer.testing.ts';
 
-/** 1,024 bytes, which take three times as many in a URL. */
-const longKey = (beginning: string) =>
-  beginning + '€'.repeat(341).slice(beginning.length) + '"'.repeat(1 + 2 * beginning.length);
-const ODD_KEYS = [
-  'a/b',
-  'a//b',
-  '/a',
-  'a/',
-  '../a',
-  './a',
-  'a/../b',
-  'a\\b',
-  '-',
-  'batch',
-  'a b+c',
-  'a?b#c;d&e=f',
-  '%2F',
-  '%',
-  'ü/€',
-];
 const LARGE_VALUE = 'x'.repeat(2 * 1024 * 1024);
 /** Signals that come closer together count as one. */
 const BETWEEN_SIGNALS_MS = 1_100;
 
 const nodes = new ProxiedCluster();
-// A lock warns if its proxy has gone while it still settles a doubt.
-beforeAll(() => void vi.spyOn(console, 'warn').mockReturnValue());
 
-const clientsAt = (url: string) => (namespace: string) => clientAt(url, { namespace });
-
-async function breachesOf(trials: readonly Trial[]): Promise<readonly string[]> {
-  const [breaches, { direct }] = [[] as (string | undefined)[], nodes];
-  for (const trial of trials) breaches.push(await trial.breach(direct));
-  return breaches.filter((breach) => breach !== undefined);
-}
-
-describe.each(CONFIGURATIONS)('behind $name', (configuration) => {
-  it('every call of the client works', async () => {
-    await using proxy = await nodes.behind(configuration);
-    const called = new Set<string>();
-    const client = calls.noting(clientAt(proxy.url), called);
-    await calls.callsOnKeys(client);
-    await calls.callsOnStrongKeys(client);
-    await calls.callsOnNamespaces(client);
-    await calls.callsOnAccess(client);
-    await calls.callsOfOperators(client, nodes.cluster.folder);
-    await calls.callsOnLifetime(client);
-    expect(calls.callsOfClient().filter((name) => !called.has(name))).toEqual([]);
-  });
-
-  it('odd and long keys arrive unchanged', async () => {
-    await using proxy = await nodes.behind(configuration);
-    const namespace = freshName();
-    await nodes.direct.putNamespace(namespace, { mode: 'strong' });
-    const client = clientAt(proxy.url, { namespace });
-    for (const key of [...ODD_KEYS, longKey(''), longKey('//')]) {
-      await client.create(key, 0);
-      await client.put(key, 1);
-      await client.increment(key);
-      expect([key, (await client.get(key))?.value]).toEqual([key, 2]);
-      expect((await nodes.direct.listPage({}, undefined, { namespace })).items).toMatchObject([{ key }]);
-      expect((await client.delete(key)).existed).toBe(true);
-    }
-  });
-
-  it('the longest session that the client sends passes, beside a long key', async () => {
-    await using proxy = await nodes.behind(configuration);
-    const [{ direct }, key] = [nodes, longKey(`${freshName()}//`)];
-    let session = '';
-    while (session.length < 8_192) {
-      await direct.increment(key, 1, { consistency: 'session' });
-      session += `${direct.session},`;
-    }
-    const client = clientAt(proxy.url, { session, consistency: 'session' });
-    expect((await client.get(key))?.value).toBe(session.split(',').length - 1);
-  });
-
-  it('a call is applied once and answered truly, whichever of its answers is lost', async () => {
-    using cutter = await AnswerCutter.before(nodes.addresses);
-    const trials: Trial[] = [];
-    for (const write of SINGLE_WRITES)
-      for (let passed = 0; passed === 0 || cutter.hasCut; passed++) {
-        // A proxy remembers a failure, and would soon have no node left.
-        await using proxy = await startProxy(configuration, cutter.addresses);
-        const trial = new Trial(write);
-        await trial.prepare(clientsAt(nodes.cluster.url('us-1')));
-        const client = clientAt(proxy.url, { namespace: write.namespace });
-        // Any response gives the client its ticket.
-        await client.get('none');
-        cutter.cutAfter(passed);
-        await trial.run(() => client);
-        // A transaction's first POST is a read, which a client with one endpoint does not retry.
-        const isRead = write.name === 'transaction' && passed === 0;
-        if (write.namespace === STRONG && !isRead) expect.soft(trial.error, write.name).toBeUndefined();
-        expect(cutter.hasCut || (passed > 0 && trial.error === undefined), write.name).toBe(true);
-        trials.push(trial);
-      }
-    expect(await breachesOf(trials)).toEqual([]);
-  });
-});
+// long-runs/load-balancer-defaults.test.ts does this behind proxies with their default settings.
+itRunsClientBehind(OF_MANUAL, nodes);
 
 it.each(NGINX_WITHOUT_TICKETS)('a strong write is not retried behind $name', async (configuration) => {
   using cutter = await AnswerCutter.before(nodes.addresses);
@@ -252,7 +160,7 @@ describe('behind all proxies at once', () => {
     }
     await untilAllSucceed();
     await stopWork();
-    expect(await breachesOf(trials)).toEqual([]);
+    expect(await breachesOf(trials, nodes)).toEqual([]);
     await eventually(async () => watchers.every(({ state }) => state.size === 3), { what: 'complete watches' });
   });
 });

@@ -42,9 +42,6 @@ export function hasOlderProtocol(peer: Release): boolean {
   return protocol < PROTOCOL_VERSION;
 }
 
-/** The peers that CI upgrades under load: the newest, and the newest with an older protocol. The release tests have the others. */
-export const CI_PEERS = PEERS.filter((peer) => peer === NEWEST || peer === PEERS.findLast(hasOlderProtocol));
-
 /** The last release whose embedded stores were in LMDB. Today's version copies such stores when it first opens them. */
 export const LAST_WITH_LMDB = '0.2.0';
 

@@ -40,18 +40,21 @@ export async function postgresStores(release: string, server: PostgresServer): P
   await copyFile(pathOf(release, 'postgres-cluster.yaml'), join(folder, 'cluster.yaml'));
   await copyFile(pathOf(release, 'postgres-cluster.secret'), join(folder, 'cluster.secret'));
   const databases = new Map<string, string>();
-  for (const name of ['us', 'eu', 'ap']) {
-    const database = await server.newDatabase();
-    const dump = gunzipSync(await readFile(pathOf(release, `postgres-${name}.sql.gz`))).toString();
-    // Lines that begin with a backslash are for psql.
-    await server.query(dump.replaceAll(/^\\.*$/gm, ''), database);
-    databases.set(name, database);
-  }
+  for (const name of ['us', 'eu', 'ap']) databases.set(name, await restoreDatabase(release, name, server));
   const cache = `redis://127.0.0.1:${await freeBasePort(1)}`;
   return onFreePorts(folder, ({ store }) => ({
     store: server.url(databases.get(new URL(store).pathname.slice(1)) as string),
     cache,
   }));
+}
+
+/** Restores the dump of one region into a new database of `server`, and returns that database's name. */
+export async function restoreDatabase(release: string, region: string, server: PostgresServer): Promise<string> {
+  const database = await server.newDatabase();
+  const dump = gunzipSync(await readFile(pathOf(release, `postgres-${region}.sql.gz`))).toString();
+  // Lines that begin with a backslash are for psql.
+  await server.query(dump.replaceAll(/^\\.*$/gm, ''), database);
+  return database;
 }
 
 function pathOf(release: string, file: string): string {

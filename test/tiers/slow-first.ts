@@ -2,9 +2,10 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** The slowest files. Each starts first in its project, so that none runs alone at the end while a processor is idle. */
 const SLOW = [
-  ...['package', 'lifecycle', 'shared-store-faults', 'postgres-faults', 'redis-applications'].map(
+  ...['package', 'crashes', 'lifecycle', 'shared-store-faults', 'postgres-faults', 'redis-applications'].map(
     (name) => `test/integration/long-runs/${name}.test.ts`,
   ),
+  ...['load-balancer', 'tour'].map((name) => `test/integration/${name}.test.ts`),
   'packages/server/src/cli/demo/demo.long.test.ts',
   ...[
     'long-runs/mutations',

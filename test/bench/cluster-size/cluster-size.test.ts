@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release/models
 
 // Holds the counts of the benchmark `cluster-size`. A change that lowers one lowers its bound here, and one that raises it says why.
 

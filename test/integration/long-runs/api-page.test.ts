@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release/operations
 
 import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';

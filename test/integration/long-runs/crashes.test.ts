@@ -1,100 +1,10 @@
 // @module-tag ci
 
-import { existsSync } from 'node:fs';
-import { cp, mkdir, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { FLUSH_LIMITS } from '@meridian/server/adapters/leveldb/logged-database';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { SeededRandom } from '../../simulation/ports/seeded-random.ts';
-import { FREQUENT_FLUSHES, losePower, record } from '../../support/disks/power-loss.ts';
-import { type StoreCommand, StoreProcess } from '../../support/disks/store-process.ts';
-import { expectUpdates } from '../../support/expect-updates.ts';
-import { filesBelow } from '../../support/files-below.ts';
-import { requireSystemPackage } from '../../support/system-packages.ts';
-import { CI_RELEASES, itLosesPowerOnStoresOf } from './released-power-loss.testing.ts';
+import { NEWEST } from '../../released/releases.ts';
+import { itSurvivesKills, itSurvivesPowerLosses } from './crashes.testing.ts';
+import { itLosesPowerOnStoresOf } from './released-power-loss.testing.ts';
 
-const NAME = 'us-1';
-/** No file contains it by chance. As the last key of all it is also in LevelDB's messages. */
-const ERASED = 'zz-erased-4be1c07f9a35';
-const UPDATES_MAX = 500;
-const KILLS = 100;
-const POWER_LOSSES = 600;
-
-const update = (each: number): StoreCommand => ({ do: 'update', each });
-const erase: StoreCommand = { do: 'erase' };
-const leaveRelease: StoreCommand = { do: 'leave-release' };
-
-let folder: string;
-
-/** Stores are checked in memory, where syncs take no time. */
-const IN_MEMORY = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
-
-function inFolder(base: string): void {
-  beforeEach(async () => {
-    folder = join(await mkdtemp(join(base, 'meridian-crashes-')), 'disk');
-    await mkdir(folder);
-  });
-  afterEach(() => rm(join(folder, '..'), { recursive: true }));
-}
-
-// A copy is checked each time, so that the store itself goes on from where it was killed.
-describe('an embedded store that is killed under load', () => {
-  inFolder(tmpdir());
-  it(`has all that was acknowledged, ${KILLS} times`, async () => {
-    const random = new SeededRandom(1);
-    const acknowledged: string[] = [];
-    for (let kill = 0; kill < KILLS; kill++) {
-      // With long turns, the next start has much to take from the log.
-      const limits = random.chance(0.7) ? FREQUENT_FLUSHES : FLUSH_LIMITS;
-      const store = new StoreProcess({ path: join(folder, NAME), limits });
-      expect(await store.opened).toBe('opened');
-      if (random.chance(0.3)) void store.ask(erase).catch(() => undefined);
-      await store.killUnderLoad(random.below(UPDATES_MAX));
-      acknowledged.push(...store.acknowledged);
-      const copy = `${folder}-copy`;
-      await cp(folder, copy, { recursive: true });
-      await expectUpdates(copy, NAME, acknowledged);
-      await rm(copy, { recursive: true });
-    }
-  });
-});
-
-describe('an embedded store after a power loss', () => {
-  beforeAll(() => requireSystemPackage('strace'));
-  inFolder(IN_MEMORY);
-
-  it('has all that was acknowledged', async () => {
-    const recording = await record(folder, NAME, [
-      [update(8), erase, update(4)],
-      [leaveRelease, update(4)],
-      [update(4)],
-    ]);
-    await losePower(recording, POWER_LOSSES, new SeededRandom(2), (left, acknowledged) =>
-      expectUpdates(left, NAME, acknowledged),
-    );
-  });
-
-  it('has nothing of a record that was erased', async () => {
-    const put = (value: string | null, key = ERASED): StoreCommand => ({ do: 'put', key, value });
-    // LevelDB does not take these yet, so it syncs nothing either.
-    const few = Array.from({ length: 10 }, () => put('value', 'key'));
-    const recording = await record(folder, NAME, [[put(ERASED), update(4), put(null), erase, update(1), ...few]]);
-    await losePower(recording, POWER_LOSSES * 4, new SeededRandom(2), async (left, acknowledged) => {
-      // The first update after it was acknowledged.
-      if (!acknowledged.some((line) => line.startsWith('0 5 '))) return;
-      expect((await filesBelow(left)).some((bytes) => bytes.includes(ERASED))).toBe(false);
-    });
-  });
-
-  it('has it also if the power is lost again in the next start', async () => {
-    const random = new SeededRandom(2);
-    const recording = await record(folder, NAME, [[update(8)]]);
-    await losePower(recording, POWER_LOSSES / 33, random, async (left, acknowledged) => {
-      const next = await record(left, NAME, [[update(1)]], acknowledged);
-      await losePower(next, 10, random, (leftThen, then) => expectUpdates(leftThen, NAME, then));
-    });
-  });
-});
-
-itLosesPowerOnStoresOf(CI_RELEASES);
+// many-crashes.test.ts has five times as many, and released-power-loss.test.ts has the older releases.
+itSurvivesKills(20);
+itSurvivesPowerLosses(120);
+itLosesPowerOnStoresOf([NEWEST]);

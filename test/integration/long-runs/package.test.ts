@@ -5,22 +5,15 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { REDIS_PORT_OFFSET } from '../../support/demo.ts';
-import { freeBasePort } from '../../support/free-ports.ts';
 import {
   copyOfRepository,
-  copyWithoutDevelopmentTools,
   installInto,
   packagesOf,
   pathOfMachine,
   ROOT,
   runProgram,
 } from '../../support/installed-packages.ts';
-import { MeridianProcess } from '../../support/meridian-process.ts';
-import { describeFrameworks } from './frameworks.testing.ts';
-import { itRunsOnOlderNodes } from './older-nodes.testing.ts';
-
-const PEER_PORT_OFFSET = 1_000;
+import { demoFrom } from './installed-demo.testing.ts';
 
 const PROGRAM = `
 import { MeridianClient } from '@meridian/client';
@@ -40,13 +33,12 @@ const PROJECTS = [
 ];
 
 let folder: string;
-let repository: string;
 /** Projects in which the two tarballs are installed. */
 let server: string;
 let client: string;
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'meridian-package-'));
-  repository = await copyOfRepository(join(folder, 'repository'));
+  const repository = await copyOfRepository(join(folder, 'repository'));
   const made = await packagesOf(repository);
   [server, client] = [join(folder, 'server'), join(folder, 'client')];
   await Promise.all([installInto(server, made.server), installInto(client, made.client)]);
@@ -62,7 +54,7 @@ async function compile(project: string, flags: readonly string[], ...files: read
 }
 
 describe('the packages, installed outside of the checkout', () => {
-  it.concurrent('run the demo and programs, from tarballs and with the Node of the machine', async () => {
+  it('run the demo and programs, from tarballs and with the Node of the machine', async () => {
     const typed = await readFile(join(ROOT, 'test/support/typed-program.ts'), 'utf8');
     await writeFile(join(server, 'typed.ts'), withServer(typed));
     await writeFile(join(server, 'program.js'), withServer(PROGRAM));
@@ -121,15 +113,6 @@ describe('the packages, installed outside of the checkout', () => {
     });
   });
 
-  it.concurrent('run the demo, from a git URL and with the Node of the checkout', async () => {
-    const project = join(folder, 'from-git');
-    const repositoryUrl = `git+file://${await copyWithoutDevelopmentTools(repository, join(folder, 'git'))}`;
-    await installInto(project, '--allow-git=all', repositoryUrl);
-    await demoFrom(project, ['us-east'], {}, async ([endpoint = '']) => {
-      expect(await (await fetch(`${endpoint}/health/ready`)).json()).toMatchObject({ status: 'ok' });
-    });
-  });
-
   it('have every file that their pages link to', () => {
     const installed = join(server, 'node_modules/meridian');
     const links = globSync(['*.md', 'docs/**/*.md'], { cwd: installed }).flatMap((page) =>
@@ -140,11 +123,7 @@ describe('the packages, installed outside of the checkout', () => {
     expect(links).toContain('docs/operations/production.md');
     expect(links.filter((link) => !existsSync(join(installed, link)))).toEqual([]);
   });
-
-  itRunsOnOlderNodes(() => join(server, 'node_modules/.bin/meridian'));
 });
-
-describeFrameworks(() => server);
 
 /** The examples of a page of the guide as one program, with these endpoints. */
 async function examplesOf(page: string, endpoints: readonly string[]): Promise<string> {
@@ -154,26 +133,4 @@ async function examplesOf(page: string, endpoints: readonly string[]): Promise<s
     .join('')
     .replaceAll("'meridian/client'", "'@meridian/client'")
     .replaceAll(/http:\/\/127\.0\.0\.1:800(\d)/g, (_url, node) => endpoints[node % 2] as string);
-}
-
-async function demoFrom(
-  project: string,
-  regions: readonly string[],
-  env: Readonly<Record<string, string>>,
-  use: (endpoints: readonly string[]) => Promise<void>,
-): Promise<void> {
-  const port = await freeBasePort(regions.length, PEER_PORT_OFFSET, REDIS_PORT_OFFSET);
-  const args = ['demo', '--regions', regions.join(), '--base-port', String(port), '--data-dir', 'data', '--no-wan'];
-  const executable = join(project, 'node_modules/.bin/meridian');
-  const demo = new MeridianProcess(args, { folder: project, env, executable });
-  try {
-    await demo.waitFor('ready', () => demo.stdout.includes('ready'));
-    expect(demo.stdout.join('\n')).toContain('\nnpx meridian status');
-    const endpoints = regions.map((_region, at) => `http://127.0.0.1:${port + at}`);
-    // After `ready`, strong reads work in every region. This key does not exist.
-    for (const endpoint of endpoints) expect((await fetch(`${endpoint}/kv/any?consistency=strong`)).status).toBe(404);
-    await use(endpoints);
-  } finally {
-    await demo.stop();
-  }
 }

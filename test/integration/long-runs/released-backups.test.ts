@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release/upgrades
 
 import { embeddedEngineOf, NEWEST, RELEASES } from '../../released/releases.ts';
 import { itRestoresBackupsOf } from '../released-backups.testing.ts';

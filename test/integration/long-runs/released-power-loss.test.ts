@@ -1,6 +1,6 @@
-// @module-tag release/storage
+// @module-tag release/crashes
 
-import { RELEASES } from '../../released/releases.ts';
-import { CI_RELEASES, itLosesPowerOnStoresOf } from './released-power-loss.testing.ts';
+import { NEWEST, RELEASES } from '../../released/releases.ts';
+import { itLosesPowerOnStoresOf } from './released-power-loss.testing.ts';
 
-itLosesPowerOnStoresOf(RELEASES.filter((release) => !CI_RELEASES.includes(release)));
+itLosesPowerOnStoresOf(RELEASES.filter((release) => release !== NEWEST));

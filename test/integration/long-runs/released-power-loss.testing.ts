@@ -1,7 +1,7 @@
 import { cp, mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, describe, it, onTestFinished } from 'vitest';
-import { CI_PEERS, embeddedEngineOf, LAST_WITH_LMDB, type Release } from '../../released/releases.ts';
+import { embeddedEngineOf, type Release } from '../../released/releases.ts';
 import { embeddedStores } from '../../released/stores.ts';
 import { SeededRandom } from '../../simulation/ports/seeded-random.ts';
 import { losePower, record } from '../../support/disks/power-loss.ts';
@@ -11,9 +11,6 @@ import { requireSystemPackage } from '../../support/system-packages.ts';
 
 const POWER_LOSSES = 40;
 const UPDATE: StoreCommand = { do: 'update', each: 2 };
-
-/** CI also has one release for each migration that rewrites files: the copy from LMDB, and the repair of older tables. */
-export const CI_RELEASES: readonly Release[] = [LAST_WITH_LMDB, '0.5.0', ...CI_PEERS];
 
 /** Cuts the power while today's version opens, writes and upgrades a store of each of these releases. */
 export function itLosesPowerOnStoresOf(releases: readonly Release[]): void {

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release/upgrades
 
 import { NEWEST, RELEASES } from '../../released/releases.ts';
 import { itOpensStoresOf } from '../released-stores.testing.ts';

@@ -1,6 +1,6 @@
-// @module-tag release/recovery
+// @module-tag release/upgrades
 
-import { CI_PEERS, PEERS } from '../../released/releases.ts';
+import { NEWEST, PEERS } from '../../released/releases.ts';
 import { itUpgradesAndRollsBack } from './upgrade.testing.ts';
 
-itUpgradesAndRollsBack(PEERS.filter((release) => !CI_PEERS.includes(release)));
+itUpgradesAndRollsBack(PEERS.filter((release) => release !== NEWEST));

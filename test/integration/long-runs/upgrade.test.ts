@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import { CI_PEERS } from '../../released/releases.ts';
+import { NEWEST } from '../../released/releases.ts';
 import { itUpgradesAndRollsBack } from './upgrade.testing.ts';
 
-itUpgradesAndRollsBack(CI_PEERS);
+itUpgradesAndRollsBack([NEWEST]);

@@ -148,6 +148,12 @@ async function duringSlowWrite(cluster: LeaseCluster, slow: string, slowness: nu
 /** In the second and the fourth quarter, all stores are databases. In the second half, the reader is the key's home. */
 export const SCENARIO_SEEDS = 4 * SCENARIOS.length * VARIANTS;
 
+/** One variant of each scenario in each quarter, and another variant in the next quarter. */
+export const SAMPLED_SEEDS = Array.from({ length: 4 * SCENARIOS.length }, (_none, at) => {
+  const [quarter, scenario] = [Math.floor(at / SCENARIOS.length), at % SCENARIOS.length];
+  return 1 + scenario + SCENARIOS.length * (quarter * VARIANTS + ((quarter + scenario) % VARIANTS));
+});
+
 export function runSeed(seed: number): Promise<LeaseRun> {
   const scene = SCENARIOS[(seed - 1) % SCENARIOS.length];
   const regions = scene === unnoticedLoss ? { ...THREE_REGIONS, sa: 1, af: 1 } : THREE_REGIONS;

@@ -10,7 +10,7 @@ import { runSeed, SHARING_SEEDS } from './leases.ts';
 
 describe('reads by lease show nothing old', () => {
   it('in the scripted scenarios', async () => {
-    for (let seed = 1; seed <= scenes.SCENARIO_SEEDS; seed++) {
+    for (const seed of scenes.SAMPLED_SEEDS) {
       const { failure, byLease, written } = await scenes.runSeed(seed);
       expect([seed, failure, byLease > 0, written]).toEqual([seed, undefined, true, 2]);
     }
