@@ -2,6 +2,7 @@ import { type Mutation, scenario, seeds } from './mutation.ts';
 
 const BATCH = 'packages/server/src/node/kv/batching/update-batch.ts';
 const QUEUES = 'packages/server/src/node/kv/batching/update-queues.ts';
+const RESOLVER = 'packages/server/src/node/strong/transactions/intent-resolver.ts';
 const ANSWER = 'packages/server/src/node/kv/batching/uncommitted-answer.ts';
 
 /** Updates of the same strong keys share a commit, and each ends as it would alone. */
@@ -15,6 +16,21 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'updates share a commit in whatever order they name their keys',
     edits: [{ file: QUEUES, find: 'keys.toSorted()', replacement: 'keys' }],
     foundBy: scenario('bursts', 'aSlidingWindowInOneRegion'),
+  },
+  'batch-first-tries-without-turn': {
+    rule: 'a batch on a hot key asks for a turn at once',
+    edits: [{ file: QUEUES, find: 'batch !== undefined && read.some(isHot)', replacement: 'false' }],
+    foundBy: scenario('bursts', 'aSlidingWindowOnBusyNodes'),
+  },
+  'loser-retries-alone': {
+    rule: 'an update that loses a conflict shares its next attempt with those that wait',
+    edits: [{ file: QUEUES, find: 'hasReturned = !expectsConflict &&', replacement: 'hasReturned = false &&' }],
+    foundBy: scenario('bursts', 'aSlidingWindowOnBusyNodes'),
+  },
+  'hot-key-resolved-anywhere': {
+    rule: 'the markers of a hot key are resolved at its meeting node',
+    edits: [{ file: RESOLVER, find: 'this.#hotKeys.isHot(call.key) &&', replacement: 'false &&' }],
+    foundBy: scenario('bursts', 'aSlidingWindowOnBusyNodes'),
   },
   'batch-mixes-up-keys': {
     rule: 'each update of a batch gets its values in the order of its own keys',

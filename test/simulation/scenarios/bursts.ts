@@ -116,6 +116,36 @@ export function aSlidingWindowInAllRegions(): Promise<void> {
   return inDemo((cluster) => slideAt(cluster, NODES, 20));
 }
 
+/** Increments the first of its keys, and returns that count or the code of its error. Each run takes 20 ms, as a script on a busy node can. */
+function countSlowly({ time }: TestCluster, { severalKeys }: Service, read: readonly string[]): Promise<unknown> {
+  const decide: KeysUpdater<number>['decide'] = async ([found]) => {
+    await time.sleep(20);
+    const result = Number(valuesOf(found!)[0] ?? 0) + 1;
+    const value = { body: Buffer.from(String(result)), contentType: 'text/plain' };
+    return { result, writes: [{ key: read[0]!, mutation: { kind: 'put', value } }] };
+  };
+  const updating = severalKeys.update('bank', { read }, { decide }, optionsOf());
+  return updating.catch(() => codeOf(updating));
+}
+
+/** Messages and syncs are slow too. A batch ends before all waiting scripts have run, so each region needs several commits. */
+export function aSlidingWindowOnBusyNodes(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const { network } = cluster.simulated;
+    network.delayMs = (from, to) => rttMs(from, to) / 2 + 10;
+    network.weather = { ...network.weather, jitterMs: 10 };
+    for (const node of NODES) cluster.disk(node).slowness = 3;
+    for (let round = 0; round < 8; round++) {
+      const keys = [`present ${round}`, `last ${round}`];
+      const burst = (node: string) => times(20, () => countSlowly(cluster, cluster.node(node).service, keys));
+      const counts: unknown[] = [];
+      const ms = await msOf(cluster, async () => counts.push(...(await Promise.all(NODES.flatMap(burst)))));
+      deepStrictEqual(new Set(counts), new Set(times(60, (at) => at + 1)));
+      ok(ms < 4_000, `round ${round} takes ${ms} ms`);
+    }
+  });
+}
+
 /** Each pair of keys overlaps with both others, and their orders form a cycle. */
 export function multiOnOverlappingKeys(): Promise<void> {
   const sets = [['k', 'l'], ['l', 'm'], ['m', 'k'], ['m', 'l', 'k'], ['k']];

@@ -42,7 +42,10 @@ type Dependencies = Pick<
 
 interface Needs {
   readonly eventual: Pick<Eventual, 'recordReads' | 'decidedReads' | 'recordWrites'>;
-  readonly strong: Pick<Strong, 'requests' | 'changes' | 'transactions' | 'relaxedReads' | 'guesses' | 'view'>;
+  readonly strong: Pick<
+    Strong,
+    'requests' | 'changes' | 'transactions' | 'relaxedReads' | 'guesses' | 'hotKeys' | 'view'
+  >;
   readonly namespaces: Namespaces;
   readonly catalogMonitor: CatalogMonitor;
   readonly throttle: Gc['throttle'];
@@ -68,7 +71,7 @@ export interface Kv {
 export function buildKv(context: Dependencies, needs: Needs): Kv {
   const { namespaces, catalogMonitor, throttle, random } = needs;
   const { recordReads, decidedReads, recordWrites } = needs.eventual;
-  const { requests: registerRequests, transactions, relaxedReads, guesses, view } = needs.strong;
+  const { requests: registerRequests, transactions, relaxedReads, guesses, hotKeys, view } = needs.strong;
   const tokens = new Tokens(context.seal, new ShortStoreIds(context), context.cacheLimits);
   const strong = new StrongKeyValues(context, needs.strong, tokens);
   const quotaCheck = new QuotaCheck(context, recordReads, relaxedReads);
@@ -96,6 +99,7 @@ export function buildKv(context: Dependencies, needs: Needs): Kv {
     writes,
     locks,
     registerRequests,
+    hotKeys,
     decidedReads,
     quotaCheck,
     random,

@@ -91,6 +91,8 @@ export interface Strong {
   readonly relaxedReads: Pick<RelaxedReads, 'read' | 'readFresh'>;
   /** Reads for an update, whose commit checks them. */
   readonly guesses: Pick<Guesses, 'ofAll'>;
+  /** The keys on which requests have conflicted lately. */
+  readonly hotKeys: Pick<HotKeys, 'isHot'>;
   /** What a row of this store shows to listings and to eventual reads. */
   readonly view: Pick<VisibleRegister, 'ofBytes' | 'isDeleted'>;
 
@@ -206,6 +208,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
     transactions,
     relaxedReads: new RelaxedReads(context, chosenFlags, view, unfinished),
     guesses,
+    hotKeys,
     view,
     proposer,
     learner,

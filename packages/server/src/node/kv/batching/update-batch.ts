@@ -142,6 +142,11 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     }
   }
 
+  /** For an attempt that has written nothing. */
+  deferAll(): void {
+    this.#defer(() => true);
+  }
+
   /**
    * A failed commit is the failure of the updates that it would have written, and these must not run again, because it may still take
    * effect. A failed read is that of the first update. What the others have found may never have been the keys' values.
@@ -150,7 +155,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     if (isRefusal(error)) {
       // Nothing was written, and any of them may be the cause.
       for (const update of this.#updates) update.isAlone = true;
-      this.#defer(() => true);
+      this.deferAll();
       return;
     }
     const hasWritten = this.#endings.map((ending) => writesOf(ending).length > 0);

@@ -1,8 +1,10 @@
+import { recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { Deadline } from '../../runtime/deadline.ts';
 import { type KeyLocks, tooManyWaiting } from '../../runtime/key-locks.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { NodeContext } from '../../store/context.ts';
+import type { Strong } from '../../strong/strong.ts';
 import { isRelaxed } from '../strong-key-values.ts';
 import { type BatchDependencies, type QueuedUpdate, type ScheduledUpdater, UpdateBatch } from './update-batch.ts';
 
@@ -13,10 +15,19 @@ type ReadingUpdate<Result> = Pick<QueuedUpdate, 'namespace' | 'read' | 'options'
   readonly updater: ScheduledUpdater<Result>;
 };
 
+/** An attempt without a turn usually loses on a key that several nodes change, and all updates in the queue wait for it. */
+export interface Contention {
+  /** Whether the first attempt already asks for a turn. */
+  readonly expectsConflict: boolean;
+  /** Called after a conflict. If it returns true, the Conflict is thrown, and the queue repeats the update together with those that wait. */
+  readonly returnsToQueue: () => boolean;
+}
+
 interface Parts extends Omit<BatchDependencies, 'context'> {
   readonly locks: KeyLocks;
+  readonly hotKeys: Strong['hotKeys'];
   /** Reads, decides and commits, until no other write comes in between. The keys are locked meanwhile. */
-  readonly run: <Result>(update: ReadingUpdate<Result>) => Promise<Result>;
+  readonly run: <Result>(update: ReadingUpdate<Result>, contention: Contention) => Promise<Result>;
 }
 
 /** Bounds the work that a conflict repeats, and the requests that one unknown outcome affects. */
@@ -64,25 +75,46 @@ export class UpdateQueues {
     this.#queues.set(name, queue);
     // Each update has its own timeout, which is checked when it is taken from the queue.
     const wanted = { namespace: first.namespace.name, isExclusive: true, timeoutMs: Number.POSITIVE_INFINITY };
-    while (queue.length > 0) await this.#parts.locks.hold(wanted, locked, () => this.#runNext(queue));
+    let hasLost = false;
+    const runNext = (): Promise<boolean> => this.#runNext(queue, hasLost);
+    while (queue.length > 0) hasLost = await this.#parts.locks.hold(wanted, locked, runNext);
     this.#queues.delete(name);
   }
 
-  /** It never rejects. Updates that arrive from now on must not join, because the read may miss a write that their clients know of. */
-  async #runNext(queue: QueuedUpdate[]): Promise<void> {
+  /**
+   * It never rejects. Updates that arrive from now on must not join, because the read may miss a write that their clients know of.
+   * Returns whether the updates have lost a conflict, and are back in the queue.
+   */
+  async #runNext(queue: QueuedUpdate[], followsConflict: boolean): Promise<boolean> {
     const updates = takeBatch(queue);
     const [first] = updates;
-    if (!first) return;
-    if (updates.length === 1) return this.#parts.run(first).then(first.resolve, first.reject);
-    const batch = new UpdateBatch({ context: this.#context, quotaCheck: this.#parts.quotaCheck }, updates);
+    if (!first) return false;
+    const { namespace, read } = first;
+    const { hotKeys, quotaCheck, run } = this.#parts;
+    const batch = updates.length > 1 ? new UpdateBatch({ context: this.#context, quotaCheck }, updates) : undefined;
+    const isHot = (key: string): boolean => hotKeys.isHot(recordKey(namespace.id, key));
+    const expectsConflict = !first.isAlone && (followsConflict || (batch !== undefined && read.some(isHot)));
+    let hasReturned = false;
+    const returnsToQueue = (): boolean => {
+      const next = batch?.deferred[0] ?? queue[0];
+      hasReturned = !expectsConflict && next !== undefined && fitTogether(first, next);
+      return hasReturned;
+    };
+    const contention = { expectsConflict, returnsToQueue };
+    if (!batch) {
+      await run(first, contention).then(first.resolve, (error: unknown) =>
+        hasReturned ? queue.unshift(first) : first.reject(error),
+      );
+      return hasReturned;
+    }
     // With the first deadline, a key that is always overloaded would get no second attempt, which is the one that has a turn.
     const { deadline } = updates.at(-1) as QueuedUpdate;
-    const { namespace, read } = batch;
-    await this.#parts.run({ namespace, read, deadline, updater: batch, options: batch.options }).then(
+    await run({ namespace, read, deadline, updater: batch, options: batch.options }, contention).then(
       () => batch.succeed(),
-      (error: unknown) => batch.fail(error),
+      (error: unknown) => (hasReturned ? batch.deferAll() : batch.fail(error)),
     );
     queue.unshift(...batch.deferred);
+    return hasReturned;
   }
 }
 
