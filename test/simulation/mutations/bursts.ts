@@ -9,17 +9,43 @@ const ANSWER = 'packages/server/src/node/kv/batching/uncommitted-answer.ts';
 export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'burst-not-batched': {
     rule: 'updates that wait for a key share the next commit',
-    edits: [{ file: QUEUES, find: 'isAlone: !mayShare(options)', replacement: 'isAlone: true' }],
+    edits: [{ file: QUEUES, find: 'isAlone = !mayShare(options)', replacement: 'isAlone = true' }],
     foundBy: scenario('bursts', 'aRateLimiterInOneRegion'),
   },
-  'queue-depends-on-key-order': {
-    rule: 'updates share a commit in whatever order they name their keys',
-    edits: [{ file: QUEUES, find: 'keys.toSorted()', replacement: 'keys' }],
-    foundBy: scenario('bursts', 'aSlidingWindowInOneRegion'),
+  'queue-needs-same-keys': {
+    rule: 'updates that lock a common key share a commit',
+    edits: [{ file: QUEUES, find: 'locked.map((key) => prefix + key)', replacement: '[prefix + locked.toSorted()]' }],
+    foundBy: scenario('bursts', 'usersAndAGlobalKeyInOneRegion'),
+  },
+  'queue-follows-chain': {
+    rule: 'all updates of a queue lock a common key',
+    edits: [
+      {
+        file: QUEUES,
+        find: 'queue.names = common;',
+        replacement: 'queue.names = names;\nfor (const name of names) this.#queues.set(name, queue);',
+      },
+    ],
+    foundBy: scenario('bursts', 'aChainOfKeysIsNotOneQueue'),
+  },
+  'batch-exceeds-transaction': {
+    rule: 'the keys of a batch fit into one transaction',
+    edits: [{ file: QUEUES, find: '!fitsIntoTransaction([...read, ...added])', replacement: 'false' }],
+    foundBy: scenario('bursts', 'batchesKeepTheLimitsOfATransaction'),
+  },
+  'batch-skips-lock': {
+    rule: 'an update joins a batch only if the batch holds all its locks',
+    edits: [{ file: QUEUES, find: '!update.locked.every((key) => locked.has(key))', replacement: 'false' }],
+    foundBy: scenario('bursts', 'aLateUpdateTakesItsOwnLocks'),
+  },
+  'batch-shares-unavailable-key': {
+    rule: 'a key that cannot be read fails only the updates that use it',
+    edits: [{ file: BATCH, find: ' || this.#mayBeDueToOneKey(error)', replacement: '' }],
+    foundBy: scenario('bursts', 'anUnavailableKeyFailsOnlyItsUpdate'),
   },
   'batch-first-tries-without-turn': {
     rule: 'a batch on a hot key asks for a turn at once',
-    edits: [{ file: QUEUES, find: 'batch !== undefined && read.some(isHot)', replacement: 'false' }],
+    edits: [{ file: QUEUES, find: 'batch?.read.some(isHot) === true', replacement: 'false' }],
     foundBy: scenario('bursts', 'aSlidingWindowOnBusyNodes'),
   },
   'loser-retries-alone': {
@@ -49,9 +75,9 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('bursts', 'aScriptThatFailsOnItsSecondKey'),
   },
   'queue-mixes-locks': {
-    rule: 'updates share a queue only if they lock the same keys',
-    edits: [{ file: QUEUES, find: '[read, locked, options.readOnlyKeys ?? []]', replacement: '[read]' }],
-    foundBy: scenario('bursts', 'onlyAReadOnlyKeyIsNotWaitedFor'),
+    rule: 'updates share a queue only if they leave the same keys unlocked',
+    edits: [{ file: QUEUES, find: '[read.length === 1, exempt]', replacement: '[read.length === 1]' }],
+    foundBy: scenario('bursts', 'aReadOnlyKeyIsNotWaitedForBehindOthers'),
   },
   'batch-runs-on-read-value': {
     rule: 'each update of a batch runs on the value that the one before it has left',
@@ -82,7 +108,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-shares-rejection': {
     rule: 'after a rejected commit, each update of the batch runs alone',
-    edits: [{ file: BATCH, find: 'if (isRefusal(error))', replacement: 'if (false)' }],
+    edits: [{ file: BATCH, find: 'if (isRefusal(error) || ', replacement: 'if (' }],
     foundBy: scenario('bursts', 'aRejectedCommitFailsOnlyItsCause'),
   },
   'batch-checks-quota-once': {
@@ -139,7 +165,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-drops-options': {
     rule: 'an update with conditions or a session has a commit of its own',
-    edits: [{ file: QUEUES, find: 'isAlone: !mayShare(options)', replacement: 'isAlone: false' }],
+    edits: [{ file: QUEUES, find: 'isAlone = !mayShare(options)', replacement: 'isAlone = false' }],
     foundBy: scenario('bursts', 'anIdempotencyKeyBelongsToOneUpdate'),
   },
 };

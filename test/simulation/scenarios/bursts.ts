@@ -117,14 +117,19 @@ export function aSlidingWindowInAllRegions(): Promise<void> {
 }
 
 /** Increments the first of its keys, and returns that count or the code of its error. Each run takes 20 ms, as a script on a busy node can. */
-function countSlowly({ time }: TestCluster, { severalKeys }: Service, read: readonly string[]): Promise<unknown> {
+function countSlowly(
+  { time }: TestCluster,
+  { severalKeys }: Service,
+  read: readonly string[],
+  options: Partial<RequestOptions> = {},
+): Promise<unknown> {
   const decide: KeysUpdater<number>['decide'] = async ([found]) => {
     await time.sleep(20);
     const result = Number(valuesOf(found!)[0] ?? 0) + 1;
     const value = { body: Buffer.from(String(result)), contentType: 'text/plain' };
     return { result, writes: [{ key: read[0]!, mutation: { kind: 'put', value } }] };
   };
-  const updating = severalKeys.update('bank', { read }, { decide }, optionsOf());
+  const updating = severalKeys.update('bank', { read }, { decide }, optionsOf(options));
   return updating.catch(() => codeOf(updating));
 }
 
@@ -144,6 +149,127 @@ export function aSlidingWindowOnBusyNodes(): Promise<void> {
       ok(ms < 4_000, `round ${round} takes ${ms} ms`);
     }
   });
+}
+
+/** Each request increments the counter of its user and a global one, by a script or a MULTI. One user's counter is no number. */
+async function countUsersAt(
+  cluster: TestCluster,
+  nodes: readonly string[],
+  users: readonly string[],
+  tripsMax: number,
+): Promise<void> {
+  const script = "return {redis.call('INCR', KEYS[1]), redis.call('INCR', KEYS[2])}";
+  const broken = users[6]!;
+  await cluster.put('ap-1', broken, 'text', { in: 'bank' });
+  const count = (user: string, at: number) =>
+    connect(
+      cluster,
+      nodes[at % nodes.length],
+    )(...(at % 2 ? multi(['INCR', user], ['INCR', 'k']) : [['EVAL', script, '2', user, 'k']]));
+  const replies: unknown[] = [];
+  const ms = await msOf(cluster, async () => replies.push(...(await Promise.all(users.map(count)))));
+  deepStrictEqual(replies.splice(6, 1), ['-ERR']);
+  deepStrictEqual(new Set(replies.map(String)), new Set(times(users.length - 1, (at) => `1,${at + 1}`)));
+  ok(ms < tripsMax * TRIP_MS, `the burst takes ${ms} ms`);
+  const counts = await Promise.all(users.map((user) => connect(cluster, 'eu-1')(['GET', user])));
+  deepStrictEqual(
+    counts,
+    users.map((user) => (user === broken ? 'text' : '1')),
+  );
+}
+
+/** They are more than one transaction may have keys. */
+export function usersAndAGlobalKeyInOneRegion(): Promise<void> {
+  return inDemo((cluster) =>
+    countUsersAt(
+      cluster,
+      ['ap-1'],
+      times(110, (at) => `user ${at}`),
+      6,
+    ),
+  );
+}
+
+export function usersAndAGlobalKeyInAllRegions(): Promise<void> {
+  return inDemo((cluster) =>
+    countUsersAt(
+      cluster,
+      NODES,
+      times(30, (at) => `user ${at}`),
+      12,
+    ),
+  );
+}
+
+/** The version of the global key counts its commits: the first update, and then as many as fit into a transaction. */
+export function batchesKeepTheLimitsOfATransaction(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const version = async () =>
+      Number((await cluster.node('ap-1').service.keyValues.get('bank', 'k', optionsOf())).head.version);
+    const commitsOf = async (users: readonly string[]): Promise<number> => {
+      const before = await version();
+      await Promise.all(users.map((user) => connect(cluster)(...multi(['INCR', 'k'], ['GET', user]))));
+      return (await version()) - before;
+    };
+    await connect(cluster)(['SET', 'k', '0']);
+    deepStrictEqual(await commitsOf(times(101, String)), 3);
+    deepStrictEqual(await commitsOf(times(20, (at) => String(at).padEnd(1_000, '.'))), 3);
+    deepStrictEqual(await stored(cluster), '121');
+  });
+}
+
+/** The second update overlaps with the first and the third, but these two have no key in common. */
+export function aChainOfKeysIsNotOneQueue(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const { service } = cluster.node('ap-1');
+    const decide = () => cluster.time.sleep(3_000).then(() => ({ result: '', writes: [] }));
+    const slow = service.severalKeys.update('bank', { read: ['a', 'b'] }, { decide }, optionsOf());
+    const waiting = countSlowly(cluster, service, ['b', 'c']);
+    for (const keys of [
+      ['c', 'd'],
+      ['e', 'c'],
+    ]) {
+      const ms = await msOf(cluster, () => countSlowly(cluster, service, keys));
+      ok(ms < 1_000, `an unrelated update has waited for ${ms} ms`);
+    }
+    deepStrictEqual(await Promise.all([slow, waiting]), ['', 1]);
+  });
+}
+
+/** The second update arrives while its queue waits for `k`. It must not run before the update that holds its other key has ended. */
+export function aLateUpdateTakesItsOwnLocks(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const { service } = cluster.node('ap-1');
+    const holding = (key: string, ms: number) => {
+      const decide = () => cluster.time.sleep(ms).then(() => ({ result: '' }));
+      return service.keyValues.update('bank', key, { decide }, optionsOf());
+    };
+    const held = Promise.all([holding('k', 100), holding('m', 3_000)]);
+    const waits = async (key: string) => (await msOf(cluster, () => countSlowly(cluster, service, ['k', key]))) > 3_000;
+    deepStrictEqual(await Promise.all([waits('l'), waits('m')]), [false, true]);
+    await held;
+  });
+}
+
+/** Two of the three replicas of one user's key are down. */
+export function anUnavailableKeyFailsOnlyItsUpdate(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const { service } = cluster.node('ap-1');
+    const storesOf = async (key: string) =>
+      (await service.inspection.inspect('bank', key, optionsOf())).replicas.map(({ store }) => store);
+    const down = (await storesOf('lost')).filter((store) => store !== 'ap-1');
+    const available: string[] = [];
+    for (let at = 0; available.length < 4; at++)
+      if (!(await storesOf(`k${at}`)).some((store) => down.includes(store))) available.push(`k${at}`);
+    const [global = '', ...users] = available;
+    for (const store of down) cluster.crash(store);
+    await cluster.settle();
+    const keys = [users[0]!, users[1]!, 'lost', users[2]!];
+    const counts = await Promise.all(keys.map((key) => countSlowly(cluster, service, [global, key])));
+    deepStrictEqual(counts, [1, 2, 'QUORUM_UNAVAILABLE', 3]);
+  };
+  const placement = { us: 1, eu: 1, ap: 1 };
+  return inBank(play, { placement }, withDemoDelays, { us: 2, eu: 2, ap: 1 });
 }
 
 /** Each pair of keys overlaps with both others, and their orders form a cycle. */
@@ -209,6 +335,18 @@ export function onlyAReadOnlyKeyIsNotWaitedFor(): Promise<void> {
       (await msOf(cluster, () => updateBoth(cluster, 'a', [], options))) > 3_000;
     deepStrictEqual(await Promise.all([waits({ readOnlyKeys: ['l'] }), waits({})]), [false, true]);
     deepStrictEqual(await stored(cluster), 'aa');
+    await holding;
+  });
+}
+
+/** Nor must the client that may only read `a` queue up behind one that waits for it. */
+export function aReadOnlyKeyIsNotWaitedForBehindOthers(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const { service } = cluster.node('ap-1');
+    const decide = () => cluster.time.sleep(3_000).then(() => ({ result: '' }));
+    const holding = service.keyValues.update('bank', 'a', { decide }, optionsOf());
+    const count = (options: Partial<RequestOptions>) => countSlowly(cluster, service, ['k', 'a'], options);
+    deepStrictEqual(await Promise.all([count({}), count({ readOnlyKeys: ['a'] })]), [2, 1]);
     await holding;
   });
 }

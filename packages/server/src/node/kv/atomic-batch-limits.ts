@@ -6,6 +6,14 @@ import { type DeciderContext, haveOneDecider } from '../eventual/deciders.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { ensureStepBytes, LARGE_STEP_KEYS_MAX, NotAtomic, STEP_KEYS_MAX } from '../service/several-keys.ts';
 
+/** Whether these different keys are few enough for one transaction, and their names short enough. */
+export function fitsIntoTransaction(keys: readonly string[]): boolean {
+  return (
+    keys.length <= TRANSACTION_KEYS_MAX &&
+    keys.reduce((sum, key) => sum + utf8BytesOf(key).length, 0) <= TRANSACTION_NAME_BYTES_MAX
+  );
+}
+
 /** @throws NotAtomic if these keys cannot be used in one step */
 export function ensureAtomic(
   context: DeciderContext,
@@ -14,10 +22,7 @@ export function ensureAtomic(
   { isLargeStep }: RequestOptions,
 ): void {
   if (namespace.mode === 'strong') {
-    const fits =
-      keys.length <= TRANSACTION_KEYS_MAX &&
-      keys.reduce((sum, key) => sum + utf8BytesOf(key).length, 0) <= TRANSACTION_NAME_BYTES_MAX;
-    if (fits) return;
+    if (fitsIntoTransaction(keys)) return;
     throw new NotAtomic(
       'size',
       `In a strong namespace, one atomic operation may use at most ${TRANSACTION_KEYS_MAX} keys, whose names have at most ${TRANSACTION_NAME_BYTES_MAX} bytes together. Nothing was done.`,

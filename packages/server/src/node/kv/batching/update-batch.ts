@@ -1,3 +1,4 @@
+import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -15,12 +16,15 @@ import { answerAfter } from './uncommitted-answer.ts';
 export interface ScheduledUpdater<Result> extends KeysUpdater<Result>, Pick<Updater<Result>, 'schedule'> {
   /** Called before each read of the keys. */
   readonly onRead?: () => void;
+  /** The keys on which its last decision depends, if these may be fewer than it has read. */
+  readonly usedKeys?: () => readonly string[];
 }
 
 export interface QueuedUpdate {
   readonly namespace: Namespace;
-  /** The updates of a batch have the same keys, but each in its own order. */
   readonly read: readonly string[];
+  /** Those of `read` that it locks at this node. */
+  readonly locked: readonly string[];
   readonly updater: ScheduledUpdater<unknown>;
   readonly options: RequestOptions;
   readonly deadline: Deadline;
@@ -54,8 +58,9 @@ const WRITTEN_BYTES_MAX = 1024 * 1024;
 const SHORT_LIFE_MS = 50;
 
 /**
- * Several updates of the same strong keys, as one update. Each runs on the values that the one before it has left, and only the last values
- * are committed, on the condition that all keys are still as they were read. So they all take effect at that moment, in their order.
+ * Updates that share a strong key, as one update of all their keys. Each runs on the values that those before it have left, and only
+ * the last values are committed, on the condition that all keys are still as they were read. So they all take effect at that moment, in
+ * their order.
  *
  * A batch only shrinks. An update that it has deferred has had no effect, and runs again in a later one.
  */
@@ -77,15 +82,18 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     this.#needs = needs;
     this.#updates = updates;
     const onDecompress = (bytes: number): void => this.#updates[0]?.options.onDecompress?.(bytes);
-    const { namespace, read, options } = updates[0] as QueuedUpdate;
+    const { namespace, options } = updates[0] as QueuedUpdate;
     this.namespace = namespace;
-    this.read = read;
+    this.read = keysOf(updates);
     this.options = { ...options, onDecompress };
   }
 
   readonly onRead = (): void => {
     this.#endings = [];
   };
+
+  /** Each key of a commit costs an intent, so those of deferred updates are left out. An empty batch still has a turn to end. */
+  readonly usedKeys = (): readonly string[] => (this.#updates.length > 0 ? keysOf(this.#updates) : this.read);
 
   /** The first update pays for each read, in time and memory. */
   readonly schedule: NonNullable<Updater<unknown>['schedule']> = (read) => {
@@ -149,10 +157,11 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
 
   /**
    * A failed commit is the failure of the updates that it would have written, and these must not run again, because it may still take
-   * effect. A failed read is that of the first update. What the others have found may never have been the keys' values.
+   * effect. A failed read is that of the first update, unless their keys differ. What the others have found may never have been the keys'
+   * values.
    */
   fail(error: unknown): void {
-    if (isRefusal(error)) {
+    if (isRefusal(error) || this.#mayBeDueToOneKey(error)) {
       // Nothing was written, and any of them may be the cause.
       for (const update of this.#updates) update.isAlone = true;
       this.deferAll();
@@ -161,6 +170,14 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     const hasWritten = this.#endings.map((ending) => writesOf(ending).length > 0);
     this.#defer((_update, at) => (hasWritten.includes(true) ? !hasWritten[at] : at > 0));
     for (const { reject } of this.#updates) reject(error);
+  }
+
+  /** Whether a read has failed that may have succeeded for some of the updates. Overload is no reason, because single commits add to it. */
+  #mayBeDueToOneKey(error: unknown): boolean {
+    const isOverload = error instanceof MeridianError && error.code === 'RATE_LIMITED';
+    return (
+      this.#endings.length === 0 && !isOverload && this.#updates.some(({ read }) => read.length < this.read.length)
+    );
   }
 
   /**
@@ -220,6 +237,10 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     this.deferred.unshift(...this.#updates.filter(isDeferred));
     this.#updates = this.#updates.filter((update, at) => !isDeferred(update, at));
   }
+}
+
+function keysOf(updates: readonly QueuedUpdate[]): readonly string[] {
+  return [...new Set(updates.flatMap(({ read }) => read))];
 }
 
 function writesOf(ending: Ending): readonly Write[] {

@@ -5,6 +5,7 @@ import { type KeyLocks, tooManyWaiting } from '../../runtime/key-locks.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { Strong } from '../../strong/strong.ts';
+import { fitsIntoTransaction } from '../atomic-batch-limits.ts';
 import { isRelaxed } from '../strong-key-values.ts';
 import { type BatchDependencies, type QueuedUpdate, type ScheduledUpdater, UpdateBatch } from './update-batch.ts';
 
@@ -33,15 +34,22 @@ interface Parts extends Omit<BatchDependencies, 'context'> {
 /** Bounds the work that a conflict repeats, and the requests that one unknown outcome affects. */
 const BATCH_UPDATES_MAX = 256;
 
+interface Queue {
+  readonly updates: QueuedUpdate[];
+  /** The names by which it is found: one for each key that all its updates have locked. */
+  names: readonly string[];
+}
+
 /**
- * The updates that wait for keys of a strong namespace at this node. Each commit holds its keys for a round trip between regions, so all
- * updates of the same keys that have arrived meanwhile share the next one (`update-batch.ts`). An update that finds no others waits for none.
+ * The updates that wait for keys of a strong namespace at this node. Each commit holds its keys for a round trip between regions, so the
+ * updates that have arrived meanwhile share the next one (`update-batch.ts`). An update that finds no others waits for none.
  *
- * Queues whose keys overlap alternate. They wait for each other only in `KeyLocks`, which cannot deadlock.
+ * All updates of a queue lock a common key, so they could not run in parallel anyway. If any overlap were enough, chains of overlapping keys
+ * would merge unrelated updates into one queue. Queues wait for each other only in `KeyLocks`, which cannot deadlock.
  */
 export class UpdateQueues {
-  /** A set of keys has a queue for as long as one of its updates waits or runs. */
-  readonly #queues = new Map<string, QueuedUpdate[]>();
+  /** A queue exists for as long as one of its updates waits or runs. */
+  readonly #queues = new Map<string, Queue>();
   readonly #context: Dependencies;
   readonly #parts: Parts;
 
@@ -59,41 +67,53 @@ export class UpdateQueues {
   ): Promise<Result> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const deadline = new Deadline(this.#context.clock, options.timeoutMs);
-    const update = { namespace, read, updater, options, deadline, resolve, reject, isAlone: !mayShare(options) };
-    // A batch takes the locks and turns of its first update, so these must be the same for all.
-    const name =
-      namespace.id + JSON.stringify([read, locked, options.readOnlyKeys ?? []].map((keys) => keys.toSorted()));
-    const queue = this.#queues.get(name);
-    if (queue) queue.push(update);
-    else void this.#drain(name, locked, update);
+    const isAlone = !mayShare(options);
+    const update = { namespace, read, locked, updater, options, deadline, resolve, reject, isAlone };
+    const names = queueNamesOf(update);
+    const queue = this.#queues.get(names.find((name) => this.#queues.has(name)) ?? '');
+    if (queue) this.#join(queue, update, names);
+    else void this.#drain({ updates: [update], names });
     return promise as Promise<Result>;
   }
 
+  #join(queue: Queue, update: QueuedUpdate, names: readonly string[]): void {
+    const { common = [], other = [] } = Object.groupBy(queue.names, (name) =>
+      names.includes(name) ? 'common' : 'other',
+    );
+    for (const name of other) this.#queues.delete(name);
+    queue.names = common;
+    queue.updates.push(update);
+  }
+
   /** The locks are released after each commit, so that a steady stream of updates does not keep other writes of the keys out. */
-  async #drain(name: string, locked: readonly string[], first: QueuedUpdate): Promise<void> {
-    const queue = [first];
-    this.#queues.set(name, queue);
+  async #drain(queue: Queue): Promise<void> {
+    const { updates } = queue;
+    for (const name of queue.names) this.#queues.set(name, queue);
     // Each update has its own timeout, which is checked when it is taken from the queue.
-    const wanted = { namespace: first.namespace.name, isExclusive: true, timeoutMs: Number.POSITIVE_INFINITY };
+    const namespace = (updates[0] as QueuedUpdate).namespace.name;
+    const wanted = { namespace, isExclusive: true, timeoutMs: Number.POSITIVE_INFINITY };
     let hasLost = false;
-    const runNext = (): Promise<boolean> => this.#runNext(queue, hasLost);
-    while (queue.length > 0) hasLost = await this.#parts.locks.hold(wanted, locked, runNext);
-    this.#queues.delete(name);
+    while (updates.length > 0) {
+      const locked = keysToLock(updates);
+      const runNext = (): Promise<boolean> => this.#runNext(updates, locked, hasLost);
+      hasLost = await this.#parts.locks.hold(wanted, [...locked], runNext);
+    }
+    for (const name of queue.names) this.#queues.delete(name);
   }
 
   /**
    * It never rejects. Updates that arrive from now on must not join, because the read may miss a write that their clients know of.
    * Returns whether the updates have lost a conflict, and are back in the queue.
    */
-  async #runNext(queue: QueuedUpdate[], followsConflict: boolean): Promise<boolean> {
-    const updates = takeBatch(queue);
+  async #runNext(queue: QueuedUpdate[], locked: ReadonlySet<string>, followsConflict: boolean): Promise<boolean> {
+    const updates = takeBatch(queue, locked);
     const [first] = updates;
     if (!first) return false;
-    const { namespace, read } = first;
+    const { namespace } = first;
     const { hotKeys, quotaCheck, run } = this.#parts;
     const batch = updates.length > 1 ? new UpdateBatch({ context: this.#context, quotaCheck }, updates) : undefined;
     const isHot = (key: string): boolean => hotKeys.isHot(recordKey(namespace.id, key));
-    const expectsConflict = !first.isAlone && (followsConflict || (batch !== undefined && read.some(isHot)));
+    const expectsConflict = !first.isAlone && (followsConflict || batch?.read.some(isHot) === true);
     let hasReturned = false;
     const returnsToQueue = (): boolean => {
       const next = batch?.deferred[0] ?? queue[0];
@@ -109,7 +129,7 @@ export class UpdateQueues {
     }
     // With the first deadline, a key that is always overloaded would get no second attempt, which is the one that has a turn.
     const { deadline } = updates.at(-1) as QueuedUpdate;
-    await run({ namespace, read, deadline, updater: batch, options: batch.options }, contention).then(
+    await run({ namespace, read: batch.read, deadline, updater: batch, options: batch.options }, contention).then(
       () => batch.succeed(),
       (error: unknown) => (hasReturned ? batch.deferAll() : batch.fail(error)),
     );
@@ -118,13 +138,41 @@ export class UpdateQueues {
   }
 }
 
-/** Removes the next updates that can share a commit from the queue, and rejects those whose clients may have given up. */
-function takeBatch(queue: QueuedUpdate[]): readonly QueuedUpdate[] {
+/**
+ * One name for each key that the update locks. Updates get the same names only if they leave the same keys unlocked, because a batch takes the
+ * locks and turns of all. Those of a single key keep to themselves, because their commit needs no transaction.
+ */
+function queueNamesOf({ namespace, read, locked, options }: QueuedUpdate): readonly string[] {
+  const unlocked = read.filter((key) => !locked.includes(key));
+  const exempt = [unlocked, options.readOnlyKeys ?? []].map((keys) => keys.toSorted());
+  const prefix = namespace.id + JSON.stringify([read.length === 1, exempt]);
+  return locked.map((key) => prefix + key);
+}
+
+/** The keys that the next updates lock, as far as these updates fit into one transaction. The first always does. */
+function keysToLock(queue: readonly QueuedUpdate[]): ReadonlySet<string> {
+  const first = queue[0] as QueuedUpdate;
+  const [read, locked] = [new Set(first.read), new Set(first.locked)];
+  for (const update of queue.slice(1, BATCH_UPDATES_MAX)) {
+    const added = update.read.filter((key) => !read.has(key));
+    if (!fitTogether(first, update) || (added.length > 0 && !fitsIntoTransaction([...read, ...added]))) break;
+    for (const key of added) read.add(key);
+    for (const key of update.locked) locked.add(key);
+  }
+  return locked;
+}
+
+/**
+ * Removes the next updates that can share a commit from the queue, and rejects those whose clients may have given up. One that has arrived
+ * during the wait for the locks joins only if it needs no others.
+ */
+function takeBatch(queue: QueuedUpdate[], locked: ReadonlySet<string>): readonly QueuedUpdate[] {
   const batch: QueuedUpdate[] = [];
   let taken = 0;
   for (const update of queue) {
     const [first] = batch;
     if (batch.length === BATCH_UPDATES_MAX || (first && !fitTogether(first, update))) break;
+    if (!update.locked.every((key) => locked.has(key))) break;
     taken += 1;
     if (update.deadline.spentMs > update.deadline.timeoutMs) update.reject(tooManyWaiting());
     else batch.push(update);
