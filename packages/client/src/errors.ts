@@ -102,7 +102,7 @@ export function allFailed(errors: readonly unknown[]): unknown {
     ? new MeridianUnreachableError(endpoint, first.reason, common)
     : new MeridianUnreachableError(endpoint, reasons, {
         ...common,
-        message: `None of the ${unanswered.length} nodes responds: ${reasons}`,
+        message: `None of the ${unanswered.length} nodes answers: ${reasons}`,
       });
 }
 
