@@ -144,6 +144,11 @@ export const BUSY_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
         find: ' || this.#hotKeys.belongsElsewhere(key)',
         replacement: '',
       },
+      {
+        file: `${STRONG}/transactions/intent-resolver.ts`,
+        find: 'this.#hotKeys.isHot(call.key) &&',
+        replacement: 'false &&',
+      },
     ],
     foundBy: scenario('slow-parts', 'busyKeysMoveBackWithoutConflict'),
   },
