@@ -4,8 +4,8 @@ import { codeOf } from '../cluster.testing.ts';
 import { notReady } from '../runtime/errors.ts';
 import type { ReadWait, WatchEvent, WatchSink } from '../service/watch.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
-import { Seats } from './seats.ts';
 import { readWhenChanged } from './waiting-read.ts';
+import { WatcherLimit } from './watcher-limit.ts';
 
 const WAIT_MS = 20_000;
 
@@ -16,7 +16,7 @@ function waitOn(
   onWatch: (sink: WatchSink) => unknown,
   more: Partial<ReadWait> = {},
 ) {
-  const seats = new Seats(1);
+  const watcherLimit = new WatcherLimit(1);
   const waiting = {
     waitMs: WAIT_MS,
     isNews: () => time.nowMs >= changesAtMs,
@@ -26,13 +26,13 @@ function waitOn(
   };
   const answer = readWhenChanged(clock, waiting, {
     read: () => ({ head: { etag: '' }, values: [] }) as never,
-    poll: () => seats.addPolling('shop'),
+    poll: () => watcherLimit.addPolling('shop'),
     watch: async (sink) => {
       await onWatch(sink);
-      return seats.addPolling('shop');
+      return watcherLimit.addPolling('shop');
     },
   });
-  return answer.then(() => time.nowMs).finally(() => expect(seats.taken).toBe(0));
+  return answer.then(() => time.nowMs).finally(() => expect(watcherLimit.taken).toBe(0));
 }
 
 const sendEvent = (sink: WatchSink) => sink.send([{ type: 'put', key: 'key' } as WatchEvent], undefined);

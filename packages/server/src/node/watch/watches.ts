@@ -24,12 +24,12 @@ import { requestIn, resultOf } from './page.ts';
 import { Pages } from './pages.ts';
 import { progressAt, type WatchProgress } from './progress.ts';
 import { reachOf } from './reach.ts';
-import { Seats } from './seats.ts';
 import { WatchSource } from './source.ts';
 import { type UnshownParts, UnshownValues } from './unshown-values.ts';
 import { type NamespaceView, type ViewDependencies, Views } from './views.ts';
 import { readWhenChanged } from './waiting-read.ts';
 import { Watcher, type WatcherParts } from './watcher.ts';
+import { WatcherLimit } from './watcher-limit.ts';
 import { Watermarks } from './watermarks.ts';
 
 type Dependencies = ViewDependencies &
@@ -73,7 +73,7 @@ export class Watches implements WatchService {
   readonly #catchUp: WatcherCatchUp;
   readonly #watcherParts: WatcherParts;
   readonly #feedParts: FeedParts;
-  readonly #seats: Seats;
+  readonly #watcherLimit: WatcherLimit;
   readonly #feeds = new Map<NamespaceView, Feed>();
   #resets = 0;
   #isTicking = false;
@@ -83,7 +83,7 @@ export class Watches implements WatchService {
     this.#context = context;
     this.#parts = parts;
     this.#limits = limits;
-    this.#seats = new Seats(limits.watchersMax);
+    this.#watcherLimit = new WatcherLimit(limits.watchersMax);
     this.#watermarks = new Watermarks(context);
     this.#source = new WatchSource(
       context,
@@ -111,7 +111,7 @@ export class Watches implements WatchService {
       cursors: new Cursors(seal, hashes),
       batchBytesMax: limits.batchBytesMax,
       reachIn: (name) => this.#reachIn(name),
-      onEnd: (watcher) => this.#seats.remove(watcher),
+      onEnd: (watcher) => this.#watcherLimit.remove(watcher),
     };
     this.#feedParts = {
       clock,
@@ -125,7 +125,7 @@ export class Watches implements WatchService {
   }
 
   metrics(): { readonly watchers: number; readonly resets: number } {
-    return { watchers: this.#seats.taken, resets: this.#resets };
+    return { watchers: this.#watcherLimit.taken, resets: this.#resets };
   }
 
   open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
@@ -161,7 +161,7 @@ export class Watches implements WatchService {
       this.#watcherParts,
     );
     watcher.takesDetours = takesDetours;
-    this.#seats.add(watcher);
+    this.#watcherLimit.add(watcher);
     this.#catchUp.add(watcher);
     return watcher;
   }
@@ -181,8 +181,8 @@ export class Watches implements WatchService {
     const inLine = (ms: number) =>
       this.#parts.strong.requests.waitInLine(recordKey(known.id, key), ms, { requestId: options.requestId, turn });
     this.#ensureRunning();
-    const seat = this.#seats.addPolling(namespace);
-    const hasWaited = await Promise.race([inLine(waiting.waitMs), waiting.ended]).finally(() => seat.close());
+    const slot = this.#watcherLimit.addPolling(namespace);
+    const hasWaited = await Promise.race([inLine(waiting.waitMs), waiting.ended]).finally(() => slot.close());
     // The client has gone, and must not hold up those behind it.
     if (hasWaited === undefined) await inLine(0);
     (await waiting.reidentify()).checkAhead({ verb: 'read', namespace, key }, options);
@@ -209,7 +209,7 @@ export class Watches implements WatchService {
       watch: (sink) => this.#open(namespace, asked, sink, options, false),
       poll: () => {
         this.#ensureRunning();
-        return this.#seats.addPolling(namespace);
+        return this.#watcherLimit.addPolling(namespace);
       },
     });
   }
@@ -238,7 +238,7 @@ export class Watches implements WatchService {
   onTick(): void {
     this.#watermarks.onTick();
     for (const feed of this.#feeds.values()) if (!this.#views.isCurrent(feed.view)) feed.end();
-    if (this.#seats.taken > 0 && !this.#isTicking)
+    if (this.#watcherLimit.taken > 0 && !this.#isTicking)
       inBackground(this.#context.log, 'telling watchers of progress', this.#tellProgress());
   }
 
@@ -247,7 +247,7 @@ export class Watches implements WatchService {
     this.#isTicking = true;
     try {
       let [nowMs, count] = [clock.monotonicMs(), 0];
-      for (const watcher of this.#seats.watchers()) {
+      for (const watcher of this.#watcherLimit.watchers()) {
         watcher.tellProgressIfDue(nowMs);
         if (++count % this.#limits.watchersInTurn !== 0) continue;
         await yieldToOthers(clock);
@@ -259,7 +259,7 @@ export class Watches implements WatchService {
   }
 
   stop(): void {
-    for (const watcher of this.#seats.watchers()) watcher.fail(stopping());
+    for (const watcher of this.#watcherLimit.watchers()) watcher.fail(stopping());
     this.#source.stop();
   }
 }

@@ -8,8 +8,8 @@ interface Share {
   taken: number;
 }
 
-/** Limits the watchers of a node. One namespace may take all seats, but has to give them up to others that have fewer. */
-export class Seats {
+/** Limits the watchers of a node. One namespace may take all slots, but has to give them up to others that have fewer. */
+export class WatcherLimit {
   taken = 0;
   readonly #max: number;
   readonly #shares = new Map<string, Share>();
@@ -60,7 +60,7 @@ export class Seats {
       { watchersMax },
     );
     const largest = [...this.#shares.values()].reduce((one, other) => (other.taken > one.taken ? other : one), own);
-    // With a lead of one, two namespaces would take the same seat from each other for ever.
+    // With a lead of one, two namespaces would take the same slot from each other for ever.
     const latest = largest.taken > own.taken + 1 ? [...largest.watchers].at(-1) : undefined;
     if (!latest) throw full;
     latest.fail(full);
