@@ -65,7 +65,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   Status: '#lastHeld',
   StreamReceiver: '#origins',
   StreamSender: '#followers #served',
-  ToldClaims: '*',
+  SentClaims: '*',
   UnansweredPings: '#sent',
   UnshownValues: '#looks',
   Views: '*',

@@ -168,7 +168,7 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'refill-hides-lost-rows': {
     rule: 'a store names its incomplete id until its refill has ended',
-    edits: [{ file: `${NODE}/heartbeat/told-losses.ts`, find: ' || isRefilled(id)', replacement: '' }],
+    edits: [{ file: `${NODE}/heartbeat/loss-reports.ts`, find: ' || isRefilled(id)', replacement: '' }],
     foundBy: scenario('last-good-copy', 'lastGoodCopyIsReplacedDuringRefill'),
   },
   'refill-without-source-succeeds': {

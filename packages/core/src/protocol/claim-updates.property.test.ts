@@ -2,13 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EMPTY_VECTOR, type VersionVector } from '../record/causality/version-vector.ts';
 import { vector } from '../record/entries/record.testing.ts';
-import { afterUpdate, type ClaimUpdate, type HeardClaims, ToldClaims } from './claim-updates.ts';
+import { afterUpdate, type ClaimUpdate, type ReceivedClaims, SentClaims } from './claim-updates.ts';
 
 /** A sender, a receiver, and the messages between them. */
 class Exchange {
   claims: VersionVector = EMPTY_VECTOR;
-  heard: HeardClaims | undefined;
-  #told = new ToldClaims();
+  heard: ReceivedClaims | undefined;
+  #told = new SentClaims();
   #confirmed = 0;
   /** Each update with the claims that it stands for. */
   readonly #updates: (readonly [ClaimUpdate, VersionVector])[] = [];
@@ -56,7 +56,7 @@ class Exchange {
     this.#updates.length = 0;
     this.#confirmations.length = 0;
     this.#confirmed = 0;
-    if (restarted === 'sender') this.#told = new ToldClaims();
+    if (restarted === 'sender') this.#told = new SentClaims();
     if (restarted === 'receiver') this.heard = undefined;
   }
 

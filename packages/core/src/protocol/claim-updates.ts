@@ -19,7 +19,7 @@ export interface ClaimUpdate {
 }
 
 /** The sender's side of `ClaimUpdate`: tracks when each claim of this store last changed, and builds the update for each receiver. */
-export class ToldClaims {
+export class SentClaims {
   #number = 0;
   /**
    * The number of the update in which the list of store ids last changed. A receiver that has confirmed only an earlier update needs the
@@ -64,7 +64,7 @@ export class ToldClaims {
 }
 
 /** The receiver's copy of another store's claims. `places` has the store ids of the last full list, to which deltas refer by index. */
-export interface HeardClaims {
+export interface ReceivedClaims {
   readonly number: number;
   readonly places: readonly StoreId[];
   readonly claims: VersionVector;
@@ -76,9 +76,9 @@ export interface HeardClaims {
  * sequence, which is valid only together with claims from the same moment.
  */
 export function afterUpdate(
-  heard: HeardClaims | undefined,
+  heard: ReceivedClaims | undefined,
   { number, since, all, changes }: ClaimUpdate,
-): HeardClaims | undefined {
+): ReceivedClaims | undefined {
   if (since === 0)
     return { number, places: all.map(([id]) => id), claims: vectorSince(heard?.claims ?? EMPTY_VECTOR, all) };
   if (!heard || heard.number < since || heard.number > number) return undefined;

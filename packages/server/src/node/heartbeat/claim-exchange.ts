@@ -1,4 +1,4 @@
-import { afterUpdate, type ClaimUpdate, type HeardClaims, ToldClaims } from '@meridian/core/protocol/claim-updates';
+import { afterUpdate, type ClaimUpdate, type ReceivedClaims, SentClaims } from '@meridian/core/protocol/claim-updates';
 import { confirmedClaims, EXTRA, type Extras, extraOf, toldClaims } from '@meridian/core/protocol/extra-fields';
 import { PING_FIELD, type Ping, type Pong } from '@meridian/core/protocol/messages';
 import { vectorSince } from '@meridian/core/protocol/vector-entries';
@@ -10,10 +10,10 @@ import type { Peer } from '../cluster/peer.ts';
  * update, it gets only the claims that have changed since.
  */
 export class ClaimExchange {
-  readonly #told = new ToldClaims();
+  readonly #told = new SentClaims();
   /** For each peer, the number of the latest update of this store's claims that the peer has confirmed. Updates are sent in pings. */
   readonly #confirmed = new WeakMap<Peer, number>();
-  readonly #heard = new WeakMap<Peer, HeardClaims>();
+  readonly #heard = new WeakMap<Peer, ReceivedClaims>();
 
   /** Takes a snapshot of this store's current claims. Call it before `updateFor`, which builds the update for a ping from it. */
   take(claims: VersionVector): void {

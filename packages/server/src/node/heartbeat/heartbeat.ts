@@ -17,9 +17,9 @@ import { reportOthersProgress } from '../store/shared-store-nodes.ts';
 import { abandonUnusedTimeline, followTimelineIn } from '../store/shared-timelines.ts';
 import { ClaimExchange } from './claim-exchange.ts';
 import { type GreetingParts, Greetings } from './greetings.ts';
+import { learnIncomplete, learnLosses } from './loss-reports.ts';
 import { ownState, type StateSources } from './own-state.ts';
 import { collectReports, deliverReports, type Reporters } from './reports.ts';
-import { learnIncomplete, learnLosses } from './told-losses.ts';
 import { UnansweredPings } from './unanswered-pings.ts';
 
 type Dependencies = StateSources & Reporters & Pick<NodeContext, 'appliedSequences' | 'calls' | 'catchUp' | 'log'>;

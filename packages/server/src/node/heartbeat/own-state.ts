@@ -15,7 +15,7 @@ import { warningsOf } from '../store/health/warnings.ts';
 import { layoutProgress } from '../store/notes/layout-notes.ts';
 import { notedPromise } from '../store/notes/promise-note.ts';
 import { timelineFields } from '../store/shared-timelines.ts';
-import { incompleteFields, lossFields } from './told-losses.ts';
+import { incompleteFields, lossFields } from './loss-reports.ts';
 
 export type StateSources = ProblemSources &
   Pick<

@@ -10,7 +10,7 @@ import { type AlertChanges, alertMessage } from './alert-message.ts';
 import { AlertReceiver } from './alert-receiver.ts';
 import { type AlertMetrics, FigureMemory } from './figure-memory.ts';
 import { OwnAlerts } from './own-alerts.ts';
-import { type Told, ToldAlerts } from './told-alerts.ts';
+import { type SentAlert, SentAlerts } from './sent-alerts.ts';
 
 const LOOK_EVERY_MS = 5_000;
 /** A node that has just started does not know yet what the others have sent. */
@@ -44,7 +44,7 @@ export class ClusterAlerts implements AlertNews {
   readonly #options: ClusterAlertsOptions;
   readonly #memory: FigureMemory;
   readonly #own = new OwnAlerts();
-  readonly #told = new ToldAlerts();
+  readonly #told = new SentAlerts();
   readonly #reports = new Map<NodeName, AlertReport & { readonly heardAtMs: number }>();
   readonly #webhook: AlertReceiver | undefined;
   readonly #heartbeat: AlertReceiver | undefined;
@@ -173,7 +173,7 @@ export class ClusterAlerts implements AlertNews {
     const told = this.#told;
     told.see(active, this.#wallMs);
     const known = told.all.filter((alert) => told.isKnown(alert));
-    const isQuiet = ({ seenAtMs }: Told): boolean => this.#wallMs - seenAtMs >= QUIET_MS;
+    const isQuiet = ({ seenAtMs }: SentAlert): boolean => this.#wallMs - seenAtMs >= QUIET_MS;
     return {
       begun: active.filter((alert) => !told.isKnown(alert)),
       ended: known.filter(isQuiet),

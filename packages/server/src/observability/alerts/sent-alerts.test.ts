@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { ToldAlerts } from './told-alerts.ts';
+import { SentAlerts } from './sent-alerts.ts';
 
 const US = { name: 'MeridianBug', subject: 'us-1', sinceMs: 0 };
 const EU = { ...US, subject: 'eu-1' };
 
 it('keeps the latest message, even if the clock went back or an older one arrives late', () => {
-  const told = new ToldAlerts();
+  const told = new SentAlerts();
   told.note([US], false, 100);
   const older = told.all;
   expect([told.isKnown(US), told.isKnown(EU)]).toEqual([true, false]);
@@ -15,7 +15,7 @@ it('keeps the latest message, even if the clock went back or an older one arrive
 });
 
 it('knows when each alert was last seen, and forgets only those that have been over for ten minutes', () => {
-  const told = new ToldAlerts();
+  const told = new SentAlerts();
   told.note([US], false, 1);
   told.note([EU], true, 1);
   told.see([US], 600_000);

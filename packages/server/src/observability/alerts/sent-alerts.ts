@@ -1,7 +1,7 @@
 import { type Alert, idOf } from './alert.ts';
 
 /** What receivers were told last of an alert. Times are by the cluster's clock. */
-export interface Told extends Alert {
+export interface SentAlert extends Alert {
   /** When they were told. */
   readonly atMs: number;
   readonly isOver: boolean;
@@ -13,10 +13,10 @@ export interface Told extends Alert {
 const OVER_KEPT_MS = 600_000;
 
 /** What any node has told the receivers. The last message about an alert counts. So a node that takes over repeats nothing. */
-export class ToldAlerts {
-  #last: ReadonlyMap<string, Told> = new Map();
+export class SentAlerts {
+  #last: ReadonlyMap<string, SentAlert> = new Map();
 
-  learn(told: readonly Told[], wallMs: number): void {
+  learn(told: readonly SentAlert[], wallMs: number): void {
     const last = new Map(this.#last);
     for (const one of told) {
       const known = last.get(idOf(one)) ?? one;
@@ -45,7 +45,7 @@ export class ToldAlerts {
     );
   }
 
-  get all(): readonly Told[] {
+  get all(): readonly SentAlert[] {
     return [...this.#last.values()];
   }
 
