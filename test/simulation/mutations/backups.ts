@@ -258,7 +258,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a refusal prints the time that works',
     edits: [
       {
-        file: 'packages/server/src/restore/plan/ways-out.ts',
+        file: 'packages/server/src/restore/plan/alternatives.ts',
         find: 'seen.size < TIMES_MAX',
         replacement: 'seen.size < 0',
       },
@@ -439,7 +439,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restore has idle stores check for a second writer',
     edits: [
       {
-        file: 'packages/server/src/restore/plan/ways-out.ts',
+        file: 'packages/server/src/restore/plan/alternatives.ts',
         find: 'await context.cluster?.checkWriters?.();',
         replacement: '',
       },

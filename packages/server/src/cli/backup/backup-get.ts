@@ -1,5 +1,5 @@
 import type { Observer } from '../../restore/contract/surroundings.ts';
-import { readOrAdvise } from '../../restore/plan/ways-out.ts';
+import { readOrAdvise } from '../../restore/plan/alternatives.ts';
 import { type BackupSource, readBackup } from '../../restore/read/read-backup.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

@@ -1,6 +1,6 @@
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
-import type { Doubt } from '../../restore/contract/doubt.ts';
-import { RestoreInterrupted, RestoreRefused, type WayOut } from '../../restore/contract/restore-errors.ts';
+import type { RestoreRisk } from '../../restore/contract/doubt.ts';
+import { type RestoreAlternative, RestoreInterrupted, RestoreRefused } from '../../restore/contract/restore-errors.ts';
 import type { Observer, Warning } from '../../restore/contract/surroundings.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
@@ -111,15 +111,15 @@ export function warningText(warning: Warning): string {
   }
 }
 
-function doubtsText(namespace: string, doubts: readonly Doubt[]): string {
+function doubtsText(namespace: string, doubts: readonly RestoreRisk[]): string {
   return `The backup of ${namespace} is in doubt. ${doubts.map(doubtText).join(' ')}`;
 }
 
-function keysText({ keys, examples }: Doubt): string {
+function keysText({ keys, examples }: RestoreRisk): string {
   return `${plural(keys, 'key')} (${examples.map((key) => JSON.stringify(key)).join(', ')}${keys > examples.length ? ', ...' : ''})`;
 }
 
-function leftOutText(doubt: Doubt): string {
+function leftOutText(doubt: RestoreRisk): string {
   const [stores, keys] = [[...doubt.stores].join(', '), keysText(doubt)];
   if (doubt.reason === 'written-since-loss')
     return `The cluster lost the last writes of ${keys} with ${stores}, and clients continued without them.`;
@@ -129,7 +129,7 @@ function leftOutText(doubt: Doubt): string {
   return `To avoid partial transactions, it is restored as it was at ${new Date(doubt.cutAtMs).toISOString()}, before the loss of ${stores}.${doubt.keys > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
 }
 
-function doubtText(doubt: Doubt): string {
+function doubtText(doubt: RestoreRisk): string {
   const [stores, keys] = [[...doubt.stores].join(', '), keysText(doubt)];
   switch (doubt.reason) {
     case 'older-copy':
@@ -175,16 +175,16 @@ export function explained(given: string, flags: ReportFlags): (error: unknown) =
 }
 
 /** `--allow-missing` is advised only if nothing else works. `accepted` says what it does. */
-function adviceText(ways: readonly WayOut[], accepted: string): string {
+function adviceText(ways: readonly RestoreAlternative[], accepted: string): string {
   if (ways.length === 0) return `No other time was found that works. --allow-missing ${accepted}.`;
   return waysText(ways).trimStart();
 }
 
-function waysText(ways: readonly WayOut[]): string {
+function waysText(ways: readonly RestoreAlternative[]): string {
   return ways.length > 0 ? ` Run the command again${ways.map(wayText).join(', or')}.` : '';
 }
 
-function wayText(way: WayOut): string {
+function wayText(way: RestoreAlternative): string {
   if ('stores' in way)
     return ` with "${way.stores.map((id) => `--without-store ${id}`).join(' ')}" for ${WITHOUT_DISKS[way.kind]}`;
   const at = `--at ${new Date(way.atMs).toISOString()}`;
@@ -193,17 +193,20 @@ function wayText(way: WayOut): string {
   return ` with "${at}" for ${MOMENTS[way.kind]}`;
 }
 
-function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, flags: ReportFlags): CommandFailure {
+function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string, flags: ReportFlags): CommandFailure {
   switch (refusal.kind) {
     case 'no-complete-copy': {
       const when = flags.at === undefined ? '' : ` of ${secondText(refusal.atMs)} or before`;
       const since = refusal.firstMs === undefined ? '' : ` The first one is of ${secondText(refusal.firstMs)}.`;
-      return new CommandFailure(EXIT.notFound, `${given} has no complete backup${when}.${since}${waysText(waysOut)}`);
+      return new CommandFailure(
+        EXIT.notFound,
+        `${given} has no complete backup${when}.${since}${waysText(alternatives)}`,
+      );
     }
     case 'keys-missing':
       return new CommandFailure(
         EXIT.failed,
-        `The backup is damaged: a part of the store ${refusal.store} is missing, and the other stores do not have every key of ${refusal.namespace}. ${adviceText(waysOut, 'restores the remaining data')}`,
+        `The backup is damaged: a part of the store ${refusal.store} is missing, and the other stores do not have every key of ${refusal.namespace}. ${adviceText(alternatives, 'restores the remaining data')}`,
       );
     case 'not-copied': {
       const { stores, namespace } = refusal;
@@ -213,18 +216,18 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
           : 'they had moved to a store that was not copied since';
       return new CommandFailure(
         EXIT.failed,
-        `The backup may lack keys of ${namespace}, because ${why}. ${adviceText(waysOut, 'restores the available data')}`,
+        `The backup may lack keys of ${namespace}, because ${why}. ${adviceText(alternatives, 'restores the available data')}`,
       );
     }
     case 'in-doubt':
       return new CommandFailure(
         EXIT.failed,
-        `${doubtsText(refusal.namespace, refusal.doubts)} ${adviceText(waysOut, 'restores it anyway')}`,
+        `${doubtsText(refusal.namespace, refusal.doubts)} ${adviceText(alternatives, 'restores it anyway')}`,
       );
     case 'access-in-doubt':
       return new CommandFailure(
         EXIT.failed,
-        `The backup has too few complete copies from that time to be sure of roles and tokens, so a revoked token could work again. ${adviceText(waysOut, 'accepts that')}`,
+        `The backup has too few complete copies from that time to be sure of roles and tokens, so a revoked token could work again. ${adviceText(alternatives, 'accepts that')}`,
       );
     case 'never-held':
       return new CommandFailure(
@@ -244,12 +247,12 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
     case 'not-in-backup':
       return new CommandFailure(
         EXIT.notFound,
-        `The backup has no namespace "${refusal.namespace}" at that time${refusal.isDropped ? ', because it had been dropped' : ''}. It has ${refusal.found.join(', ')}.${waysText(waysOut)}`,
+        `The backup has no namespace "${refusal.namespace}" at that time${refusal.isDropped ? ', because it had been dropped' : ''}. It has ${refusal.found.join(', ')}.${waysText(alternatives)}`,
       );
     case 'definition-missing':
       return new CommandFailure(
         EXIT.failed,
-        `The backup is damaged: parts of ${refusal.stores.join(', ')} are missing, and the rest does not show a namespace "${refusal.namespace}" at that time.${waysText(waysOut) || ' No other time was found that has it.'}`,
+        `The backup is damaged: parts of ${refusal.stores.join(', ')} are missing, and the rest does not show a namespace "${refusal.namespace}" at that time.${waysText(alternatives) || ' No other time was found that has it.'}`,
       );
     case 'two-clusters':
       return new CommandFailure(

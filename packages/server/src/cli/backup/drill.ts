@@ -7,7 +7,7 @@ import { compareLive } from '../../restore/compare/compare-live.ts';
 import { compareReads } from '../../restore/compare/compare-reads.ts';
 import { storesWithLostEnd } from '../../restore/compare/lost-ends.ts';
 import type { Observer } from '../../restore/contract/surroundings.ts';
-import { planOrAdvise } from '../../restore/plan/ways-out.ts';
+import { planOrAdvise } from '../../restore/plan/alternatives.ts';
 import { restore } from '../../restore/write/restore.ts';
 import { type ClientFlags, clientOf, settingsFor } from '../connection/client.ts';
 import { PEER_PORT_OFFSET } from '../demo/cluster-text.ts';

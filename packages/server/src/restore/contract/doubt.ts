@@ -28,7 +28,7 @@ export type DoubtReason =
   | 'cut-behind';
 
 /** Why a restore of a namespace may be wrong. */
-export interface Doubt {
+export interface RestoreRisk {
   readonly reason: DoubtReason;
   readonly stores: Set<StoreId>;
   /** When the last of these stores was copied. */

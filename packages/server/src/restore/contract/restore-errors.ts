@@ -1,5 +1,5 @@
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
-import type { Doubt } from './doubt.ts';
+import type { RestoreRisk } from './doubt.ts';
 
 /** Why a backup cannot be read or restored, with the figures that explain it. */
 export type RestoreRefusal =
@@ -9,7 +9,7 @@ export type RestoreRefusal =
   | { readonly kind: 'keys-missing'; readonly store: StoreName; readonly namespace: string }
   /** Some keys are in no complete copy. `stores` have none, and is empty if keys have moved to a store since its last copy. */
   | { readonly kind: 'not-copied'; readonly stores: readonly StoreName[]; readonly namespace: string }
-  | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly Doubt[] }
+  | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly RestoreRisk[] }
   /** The last changes of roles and tokens may be missing. */
   | { readonly kind: 'access-in-doubt' }
   /** The target has got only namespaces with replicas in this region. */
@@ -59,7 +59,7 @@ export interface RivalWriter {
 }
 
 /** What may work where the backup is not sure of a moment. */
-export interface Leads {
+export interface CandidateRestorePoints {
   /** The most promising comes first. */
   readonly earlierMs: readonly number[];
   readonly laterMs?: readonly number[];
@@ -71,7 +71,7 @@ export interface Leads {
 }
 
 /** What was tried in place of a refused restore, and works. */
-export type WayOut =
+export type RestoreAlternative =
   | { readonly kind: 'earlier' | 'later' | 'latest'; readonly atMs: number }
   /** A moment before a loss that only `allowsMissing` restores, because no snapshot of transactions has it. */
   | { readonly kind: 'earlier-in-part'; readonly atMs: number }
@@ -81,11 +81,11 @@ export type WayOut =
 export class RestoreRefused extends Error {
   override readonly name = 'RestoreRefused';
   readonly refusal: RestoreRefusal;
-  readonly leads: Leads | undefined;
-  /** `plan/ways-out.ts` finds them. */
-  waysOut: readonly WayOut[] = [];
+  readonly leads: CandidateRestorePoints | undefined;
+  /** `plan/alternatives.ts` finds them. */
+  alternatives: readonly RestoreAlternative[] = [];
 
-  constructor(refusal: RestoreRefusal, leads?: Leads) {
+  constructor(refusal: RestoreRefusal, leads?: CandidateRestorePoints) {
     super(`The restore was rejected: ${refusal.kind}`);
     this.refusal = refusal;
     this.leads = leads;

@@ -7,9 +7,9 @@ import type {
 } from '@meridian/client/types';
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Pause } from '../../bulk/retry-policy.ts';
-import type { Doubt } from './doubt.ts';
+import type { RestoreRisk } from './doubt.ts';
 import type { LiveKey } from './live-key.ts';
-import type { Leads, WayOut } from './restore-errors.ts';
+import type { CandidateRestorePoints, RestoreAlternative } from './restore-errors.ts';
 
 /*
  * What the code in `restore/` needs from its caller. It opens no connection, reads no clock and prints nothing itself,
@@ -90,13 +90,13 @@ export interface Time {
 export type Caveat =
   /** The namespace has had transactions, and is restored with what a loss has left of them. */
   | { readonly kind: 'went-on'; readonly namespace: string }
-  /** The backup has writes that do not belong to the restored state. `plan/ways-out.ts` follows the `leads` to the `ways` that give them. */
+  /** The backup has writes that do not belong to the restored state. `plan/alternatives.ts` follows the `leads` to the `ways` that give them. */
   | {
       readonly kind: 'left-out';
       readonly namespace: string;
-      readonly doubts: readonly Doubt[];
-      readonly leads: Leads;
-      ways?: readonly WayOut[];
+      readonly doubts: readonly RestoreRisk[];
+      readonly leads: CandidateRestorePoints;
+      ways?: readonly RestoreAlternative[];
     };
 
 /** Something that the operator should know, but that does not stop the work. */
@@ -132,7 +132,7 @@ export type Warning =
   /** The restore is refused, and the backup is read again to find one that works. */
   | { readonly kind: 'searching' }
   /** The user has accepted these doubts. */
-  | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly Doubt[] }
+  | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly RestoreRisk[] }
   /** The store has an object that is dated in the future. */
   | { readonly kind: 'dated-ahead'; readonly store: StoreName; readonly atMs: number }
   /** The namespace has had transactions, and no cut has enough of its stores. So a transaction may show in part. */

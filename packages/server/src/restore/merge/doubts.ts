@@ -1,5 +1,5 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
-import type { Doubt, DoubtReason } from '../contract/doubt.ts';
+import type { DoubtReason, RestoreRisk } from '../contract/doubt.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 const EXAMPLES_MAX = 3;
@@ -8,10 +8,10 @@ const REMEMBERED_MAX = 10_000;
 
 /** The doubts about each namespace of a backup. */
 export class Doubts {
-  readonly #byNamespace = new Map<NamespaceId, Doubt[]>();
-  readonly #counted = new Map<Doubt, Set<string>>();
+  readonly #byNamespace = new Map<NamespaceId, RestoreRisk[]>();
+  readonly #counted = new Map<RestoreRisk, Set<string>>();
 
-  about(id: NamespaceId): readonly Doubt[] {
+  about(id: NamespaceId): readonly RestoreRisk[] {
     return this.#byNamespace.get(id) ?? [];
   }
 
@@ -28,7 +28,7 @@ export class Doubts {
     if (key !== undefined) this.#count(doubt, key);
   }
 
-  #count(doubt: Doubt, key: string): void {
+  #count(doubt: RestoreRisk, key: string): void {
     const counted = this.#counted.get(doubt) ?? new Set();
     if (counted.has(key)) return;
     if (counted.size < REMEMBERED_MAX) this.#counted.set(doubt, counted.add(key));

@@ -1,8 +1,8 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf, HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../../node/backup/listing.ts';
-import type { Doubt, DoubtReason } from '../contract/doubt.ts';
-import type { Leads } from '../contract/restore-errors.ts';
+import type { DoubtReason, RestoreRisk } from '../contract/doubt.ts';
+import type { CandidateRestorePoints } from '../contract/restore-errors.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import type { StorePoint } from '../points/restore-point.ts';
 
@@ -44,13 +44,13 @@ export function sampledTimes(segments: readonly Segment[]): readonly number[] {
   return Array.from({ length }, (_, at) => older[Math.floor((at * older.length) / length)] as number);
 }
 
-/** Guesses what may work in place of `rows`. `ways-out.ts` tries it. `uncopied` are the stores for whose keys it is refused. */
+/** Guesses what may work in place of `rows`. `alternatives.ts` tries it. `uncopied` are the stores for whose keys it is refused. */
 export function leadsFrom(
   rows: MergedRows,
-  doubts: readonly Doubt[],
+  doubts: readonly RestoreRisk[],
   segments: readonly Segment[],
   uncopied: readonly StoreName[] = [],
-): Leads {
+): CandidateRestorePoints {
   // The other stores may have ended their part of a cut a little after the copies that a doubt is about.
   const ofDoubts = doubts.flatMap(
     ({ cutAtMs, copiedAtMs }) => cutAtMs ?? (copiedAtMs > 0 ? [copiedAtMs + HOLD_MS_MAX, copiedAtMs] : []),

@@ -5,7 +5,7 @@ import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { incompleteIn, isCovered, settingsOf } from '../../node/backup/copy-notes.ts';
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
-import type { Doubt, DoubtReason } from '../contract/doubt.ts';
+import type { DoubtReason, RestoreRisk } from '../contract/doubt.ts';
 import { type RestoreRefusal, RestoreRefused } from '../contract/restore-errors.ts';
 import type { Caveat, Observer, Warning } from '../contract/surroundings.ts';
 import type { BackupNamespace, MergedRows, Wants } from '../merge/merged-rows.ts';
@@ -235,7 +235,7 @@ async function judged(
   const settings = await Promise.all(firsts.map((first) => settingsOf(backup.target, first, listing)));
   const region = settings.find((one) => one.region !== undefined)?.region;
   const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
-  const unsure = (refusal: RestoreRefusal, doubts: readonly Doubt[] = []): RestoreRefused =>
+  const unsure = (refusal: RestoreRefusal, doubts: readonly RestoreRisk[] = []): RestoreRefused =>
     new RestoreRefused(
       refusal,
       leadsFrom(rows, doubts, listing.segments, refusal.kind === 'not-copied' ? lacking : []),

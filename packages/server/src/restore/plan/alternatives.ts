@@ -1,7 +1,12 @@
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import { BackupTargetError } from '../../ports/backup-target.ts';
-import type { Doubt } from '../contract/doubt.ts';
-import { type Leads, type RestoreRefusal, RestoreRefused, type WayOut } from '../contract/restore-errors.ts';
+import type { RestoreRisk } from '../contract/doubt.ts';
+import {
+  type CandidateRestorePoints,
+  type RestoreAlternative,
+  type RestoreRefusal,
+  RestoreRefused,
+} from '../contract/restore-errors.ts';
 import type { Caveat, Observer, Warning } from '../contract/surroundings.ts';
 import type { MergedRows, NamespaceSize } from '../merge/merged-rows.ts';
 import type { BackupSource } from '../read/read-backup.ts';
@@ -31,7 +36,7 @@ type Refused = Partial<Pick<RestoreRefused, 'leads' | 'refusal'>>;
 /** Returns the refusal, or `undefined` if this source works. */
 type Try = (source: BackupSource) => Promise<Refused | undefined>;
 
-/** Like `planRestore`, but a refusal has its `waysOut`. */
+/** Like `planRestore`, but a refusal has its `alternatives`. */
 export async function planOrAdvise(
   source: BackupSource,
   wanted: WantedRestore,
@@ -46,7 +51,7 @@ export async function planOrAdvise(
 }
 
 /**
- * Runs `attempt`. If the backup is not sure of that moment, the refusal has its `waysOut`. A warning of writes that are
+ * Runs `attempt`. If the backup is not sure of that moment, the refusal has its `alternatives`. A warning of writes that are
  * left out has its `ways`.
  */
 export async function readOrAdvise<Result extends Read>(
@@ -65,7 +70,7 @@ export async function readOrAdvise<Result extends Read>(
       if (!error.leads) throw error;
       await observer.warn({ kind: 'searching' });
     }
-    error.waysOut = await waysOut(source, error.leads, trying(attempt, observer));
+    error.alternatives = await alternatives(source, error.leads, trying(attempt, observer));
     throw error;
   });
   try {
@@ -86,7 +91,7 @@ async function waysToLeftOut(
   { namespace, doubts, leads }: Extract<Caveat, { kind: 'left-out' }>,
   attempt: Attempt<Read>,
   observer: Observer,
-): Promise<readonly WayOut[]> {
+): Promise<readonly RestoreAlternative[]> {
   const replaced = doubts.find(({ reason }) => reason === 'replaced-disk');
   const toReplaced = replaced ? await waysToReplaced(source, replaced, leads, attempt, observer) : [];
   if (replaced && doubts.length === 1) return toReplaced;
@@ -101,11 +106,11 @@ async function waysToLeftOut(
 /** A way counts only if it reads the last copy of the disk that was replaced last. Its own plan names any disk before that. */
 async function waysToReplaced(
   source: BackupSource,
-  { stores: disks, copiedAtMs }: Doubt,
-  { newDisks = [] }: Leads,
+  { stores: disks, copiedAtMs }: RestoreRisk,
+  { newDisks = [] }: CandidateRestorePoints,
   attempt: Attempt<Read>,
   observer: Observer,
-): Promise<readonly WayOut[]> {
+): Promise<readonly RestoreAlternative[]> {
   const works = async (flags: Partial<BackupSource>): Promise<boolean> => {
     let isRead = false;
     const watched: Attempt<Read> = async (...args) => {
@@ -116,16 +121,22 @@ async function waysToReplaced(
     return !(await trying(watched, observer)({ ...source, ...flags })) && isRead;
   };
   const stores = [...new Set([...(source.withoutStores ?? []), ...newDisks])];
-  const ways: WayOut[] = (await works({ withoutStores: stores })) ? [{ kind: 'without-new-disks', stores }] : [];
+  const ways: RestoreAlternative[] = (await works({ withoutStores: stores }))
+    ? [{ kind: 'without-new-disks', stores }]
+    : [];
   for (const atMs of [copiedAtMs, copiedAtMs + HOLD_MS_MAX])
     if (await works({ atMs })) return [...ways, { kind: 'earlier', atMs }];
   return ways;
 }
 
 /** A warning for which `leadsOf` returns any counts as a refusal. */
-function trying(attempt: Attempt<Read>, observer: Observer, leadsOf?: (warning: Warning) => Leads | undefined): Try {
+function trying(
+  attempt: Attempt<Read>,
+  observer: Observer,
+  leadsOf?: (warning: Warning) => CandidateRestorePoints | undefined,
+): Try {
   return async (source) => {
-    let leads: Leads | undefined;
+    let leads: CandidateRestorePoints | undefined;
     const warn = async (warning: Warning): Promise<void> => {
       leads ??= leadsOf?.(warning);
     };
@@ -144,7 +155,11 @@ function trying(attempt: Attempt<Read>, observer: Observer, leadsOf?: (warning: 
   };
 }
 
-async function waysOut(source: BackupSource, leads: Leads | undefined, tried: Try): Promise<readonly WayOut[]> {
+async function alternatives(
+  source: BackupSource,
+  leads: CandidateRestorePoints | undefined,
+  tried: Try,
+): Promise<readonly RestoreAlternative[]> {
   // A later time comes last, because it may have the mistake that the operator wants to undo.
   const time = (await earlierTime(source, leads, tried)) ?? (await laterTime(source, leads, tried));
   const ways = [time, await withoutLostDisks(source, leads, tried)];
@@ -153,7 +168,11 @@ async function waysOut(source: BackupSource, leads: Leads | undefined, tried: Tr
 }
 
 /** The other searches stay near the requested time and the latest one, but the wanted keys may exist at neither. */
-async function sampledTime(source: BackupSource, leads: Leads | undefined, tried: Try): Promise<WayOut | undefined> {
+async function sampledTime(
+  source: BackupSource,
+  leads: CandidateRestorePoints | undefined,
+  tried: Try,
+): Promise<RestoreAlternative | undefined> {
   const { nowMs, atMs: wantedMs = nowMs } = source;
   const times = (leads?.sampledMs ?? []).filter((atMs) => atMs < nowMs);
   for (const atMs of [...times.filter((one) => one < wantedMs), ...times.filter((one) => one > wantedMs).reverse()])
@@ -164,10 +183,10 @@ async function sampledTime(source: BackupSource, leads: Leads | undefined, tried
 /** With `seeksLostWrites`, the search ends at a moment that no cut precedes, because no earlier one that works has its transactions. */
 async function earlierTime(
   source: BackupSource,
-  leads: Leads | undefined,
+  leads: CandidateRestorePoints | undefined,
   tried: Try,
   seeksLostWrites = false,
-): Promise<WayOut | undefined> {
+): Promise<RestoreAlternative | undefined> {
   const [waiting, seen] = [[...(leads?.earlierMs ?? [])], new Set<number>()];
   for (let atMs = waiting.shift(); atMs !== undefined && seen.size < TIMES_MAX; atMs = waiting.shift()) {
     if (seen.has(atMs)) continue;
@@ -185,7 +204,11 @@ function lacksCut({ refusal }: Refused): boolean {
   return refusal?.kind === 'in-doubt' && refusal.doubts.some(({ reason }) => reason === 'no-cut');
 }
 
-async function laterTime(source: BackupSource, leads: Leads | undefined, tried: Try): Promise<WayOut | undefined> {
+async function laterTime(
+  source: BackupSource,
+  leads: CandidateRestorePoints | undefined,
+  tried: Try,
+): Promise<RestoreAlternative | undefined> {
   if (source.atMs === undefined) return undefined;
   const waiting = [...(leads?.laterMs ?? [])];
   for (let [lastMs, left] = [source.atMs, LATER_TIMES_MAX]; left > 0; left--) {
@@ -201,9 +224,9 @@ async function laterTime(source: BackupSource, leads: Leads | undefined, tried: 
 
 async function withoutLostDisks(
   source: BackupSource,
-  first: Leads | undefined,
+  first: CandidateRestorePoints | undefined,
   tried: Try,
-): Promise<WayOut | undefined> {
+): Promise<RestoreAlternative | undefined> {
   let [leads, stores] = [first, source.withoutStores ?? []];
   for (let left = LOSSES_MAX; left > 0 && leads?.lostDisks.length; left--) {
     stores = [...new Set([...stores, ...leads.lostDisks])];

@@ -9,7 +9,7 @@ import type { Warning } from '../contract/surroundings.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import type { BackupSource } from '../read/read-backup.ts';
 import { keyRow, layoutRow, namespaceRow, observerOf, writeSegment } from '../segments.testing.ts';
-import { planOrAdvise, readOrAdvise } from './ways-out.ts';
+import { planOrAdvise, readOrAdvise } from './alternatives.ts';
 
 const NOW_MS = 100;
 /** At this moment, the backup has no keys. */
@@ -30,7 +30,7 @@ async function advice(atMs: number | undefined, errorAt: (source: BackupSource) 
     return { rows: stub<MergedRows>({ close: async () => {} }), namespaces: [{ keys: Number(one.atMs !== EMPTY_MS) }] };
   }).then(
     () => undefined,
-    ({ waysOut }: RestoreRefused) => waysOut,
+    ({ alternatives }: RestoreRefused) => alternatives,
   );
   return { ways, reads, warnings: warnings.map(({ kind }) => kind) };
 }
@@ -112,5 +112,5 @@ it.each([
   const source = { backup, atMs: hour(1) + offsetMs, nowMs: hour(5), scratchFolder: tmpdir() };
   await expect(
     planOrAdvise(source, { kind: 'namespace', namespace: 'shop' }, { cluster: undefined, observer: observerOf() }),
-  ).rejects.toMatchObject({ refusal: { kind }, waysOut: [{ kind: 'later', atMs: hour(3) + 1 }] });
+  ).rejects.toMatchObject({ refusal: { kind }, alternatives: [{ kind: 'later', atMs: hour(3) + 1 }] });
 });
