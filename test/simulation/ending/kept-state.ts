@@ -103,7 +103,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   CommitTimes: '#checkpoints',
   DatabaseTransactionQueue: '#expected',
   Demand: '*',
-  Doubt: '#strikes',
+  StrikeCounter: '#strikes',
   KeptRows: '#samples',
   LinkMonitor: '#roundTripsMs',
   Namespaces: '#nonAtomic',

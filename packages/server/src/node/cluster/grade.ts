@@ -33,8 +33,8 @@ export function gradeIn(sent: number): Grade {
 /** Grades one part by what it has delivered in the last seconds. It measures time in ticks, which stand still while this process does. */
 export class Grading {
   readonly #slowMs: number;
-  readonly #slow = new Doubt();
-  readonly #verySlow = new Doubt();
+  readonly #slow = new StrikeCounter();
+  readonly #verySlow = new StrikeCounter();
   #tick = 0;
 
   /** A delay of `slowMs` or more is a strike. */
@@ -60,7 +60,7 @@ export class Grading {
   }
 }
 
-class Doubt {
+class StrikeCounter {
   untilTick = 0;
   lastedTicks = 0;
   #sinceTick = 0;

@@ -22,7 +22,7 @@ const FIRST_RELEASE = 9;
 const NEW_CLUSTER_MS_MAX = 3_000;
 
 /** The protocol versions that a store records in a note on its disk. */
-interface Noted {
+interface StoredVersions {
   /** The protocol version of the program that created the cluster: the oldest that made this store, or one that it has heard of. */
   readonly madeBy: number;
   /** The protocol version that a program must speak to open the store. */
@@ -64,7 +64,7 @@ export class Upgrade implements UpgradeService {
   /**
    * Caches the parsed note together with its text. The text is compared on each use, because another node of a shared store may change it.
    */
-  #note: { readonly text: string | undefined; readonly noted: Noted };
+  #note: { readonly text: string | undefined; readonly noted: StoredVersions };
   #changing: Promise<void> | undefined;
 
   constructor(parts: UpgradeParts) {
@@ -73,7 +73,7 @@ export class Upgrade implements UpgradeService {
     this.#note = { text: parts.store.note(PROTOCOL_NOTE), noted: notedIn(parts.store, this.#newest) };
   }
 
-  get #noted(): Noted {
+  get #noted(): StoredVersions {
     const { store } = this.#parts;
     const text = store.note(PROTOCOL_NOTE);
     if (text !== this.#note.text) this.#note = { text, noted: notedIn(store, this.#newest) };
@@ -93,7 +93,7 @@ export class Upgrade implements UpgradeService {
       await store.requireVersion(PROTOCOL_VERSION_MIN);
       // Another node of a shared store may be doing the same, or be further on. Its note must not be set back.
       const needed = Math.max(this.#noted.needed, PROTOCOL_VERSION_MIN);
-      const noted: Noted = { ...this.#noted, needed, neededByAll: PROTOCOL_VERSION_MIN };
+      const noted: StoredVersions = { ...this.#noted, needed, neededByAll: PROTOCOL_VERSION_MIN };
       if (!(await store.replaceNote(PROTOCOL_NOTE, this.#note.text, JSON.stringify(noted))))
         await store.shared?.refresh();
     }
@@ -292,7 +292,7 @@ export class Upgrade implements UpgradeService {
     );
   }
 
-  #keep(change: Partial<Noted>): Promise<void> {
+  #keep(change: Partial<StoredVersions>): Promise<void> {
     return this.#parts.store.setNote(PROTOCOL_NOTE, JSON.stringify({ ...this.#noted, ...change }));
   }
 }
@@ -301,10 +301,15 @@ function neededBy({ versions }: Peer): number {
   return versions?.needed ?? 0;
 }
 
-function notedIn(store: Store, newest: number): Noted {
+function notedIn(store: Store, newest: number): StoredVersions {
   // A store without writes is as good as new. Another node of a shared store may have made it a moment ago.
   const madeBy = store.isNew || store.sequence === NO_SEQUENCE ? newest : FIRST_RELEASE;
-  return { madeBy, needed: 0, neededByAll: 0, ...(JSON.parse(store.note(PROTOCOL_NOTE) ?? '{}') as Partial<Noted>) };
+  return {
+    madeBy,
+    needed: 0,
+    neededByAll: 0,
+    ...(JSON.parse(store.note(PROTOCOL_NOTE) ?? '{}') as Partial<StoredVersions>),
+  };
 }
 
 function notReady(waitingFor: readonly string[]): MeridianError {

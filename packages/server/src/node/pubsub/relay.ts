@@ -22,14 +22,14 @@ interface QueuedRun extends MessageRun {
 }
 
 /** What one namespace has for one node. */
-interface Lane {
+interface Outbox {
   readonly runs: QueuedRun[];
   bytes: number;
 }
 
 interface Queue {
   /** In the order of their turns. None is empty. */
-  readonly lanes: Map<NamespaceId, Lane>;
+  readonly outboxes: Map<NamespaceId, Outbox>;
   bytes: number;
 }
 
@@ -59,39 +59,39 @@ export class Relay {
 
   send(to: NodeName, namespace: NamespaceId, channel: Channel, body: Uint8Array, after: VersionVector): void {
     const queue = this.#queues.get(to) ?? this.#newQueue(to);
-    const lane = queue.lanes.get(namespace) ?? { runs: [], bytes: 0 };
+    const outbox = queue.outboxes.get(namespace) ?? { runs: [], bytes: 0 };
     const { waitingBytesMax } = CHANNEL_LIMITS;
-    if (queue.bytes >= waitingBytesMax && lane.bytes >= waitingBytesMax / queue.lanes.size) {
+    if (queue.bytes >= waitingBytesMax && outbox.bytes >= waitingBytesMax / queue.outboxes.size) {
       this.dropped += 1;
       return;
     }
-    let run = lane.runs.at(-1);
+    let run = outbox.runs.at(-1);
     if (!run || !isContinued(run, namespace, channel)) {
       run = { namespace, channel, bodies: [], bytes: 0, sinceMs: this.#clock.monotonicMs(), after };
-      lane.runs.push(run);
-      queue.lanes.set(namespace, lane);
+      outbox.runs.push(run);
+      queue.outboxes.set(namespace, outbox);
     }
     run.after = join(run.after, after);
     const bytes = append(run, body);
-    lane.bytes += bytes;
+    outbox.bytes += bytes;
     queue.bytes += bytes;
   }
 
   #newQueue(to: NodeName): Queue {
-    const queue: Queue = { lanes: new Map(), bytes: 0 };
+    const queue: Queue = { outboxes: new Map(), bytes: 0 };
     this.#queues.set(to, queue);
     this.#clock.soon(() => this.#drain(to, queue));
     return queue;
   }
 
   #drain(to: NodeName, queue: Queue): void {
-    while (queue.lanes.size > 0 && this.#links.queuedBytes(to, FLOW.channels) < CHANNEL_LIMITS.linkBytesMax)
+    while (queue.outboxes.size > 0 && this.#links.queuedBytes(to, FLOW.channels) < CHANNEL_LIMITS.linkBytesMax)
       this.#sendBatch(to, nextBatch(queue));
     const oldestMs = this.#clock.monotonicMs() - CHANNEL_LIMITS.waitingMsMax;
-    for (const namespace of queue.lanes.keys())
+    for (const namespace of queue.outboxes.keys())
       for (const { bodies } of takeWhile(queue, namespace, ({ sinceMs }) => sinceMs < oldestMs))
         this.dropped += bodies.length;
-    if (queue.lanes.size === 0) this.#queues.delete(to);
+    if (queue.outboxes.size === 0) this.#queues.delete(to);
     else this.#clock.timer(RETRY_MS, () => this.#drain(to, queue));
   }
 
@@ -120,10 +120,10 @@ export class Relay {
 function nextBatch(queue: Queue): readonly QueuedRun[] {
   const batch: QueuedRun[] = [];
   const restBytes = queue.bytes - RUN_BYTES;
-  for (const [namespace, lane] of queue.lanes) {
+  for (const [namespace, outbox] of queue.outboxes) {
     batch.push(...takeWhile(queue, namespace, () => queue.bytes > restBytes));
     if (queue.bytes > restBytes) continue;
-    if (queue.lanes.delete(namespace)) queue.lanes.set(namespace, lane);
+    if (queue.outboxes.delete(namespace)) queue.outboxes.set(namespace, outbox);
     break;
   }
   return batch;
@@ -131,14 +131,14 @@ function nextBatch(queue: Queue): readonly QueuedRun[] {
 
 /** Removes the oldest runs of a namespace. */
 function takeWhile(queue: Queue, namespace: NamespaceId, isTaken: (run: QueuedRun) => boolean): readonly QueuedRun[] {
-  const lane = queue.lanes.get(namespace) as Lane;
+  const outbox = queue.outboxes.get(namespace) as Outbox;
   let count = 0;
-  for (const run of lane.runs) {
+  for (const run of outbox.runs) {
     if (!isTaken(run)) break;
     count += 1;
-    lane.bytes -= run.bytes;
+    outbox.bytes -= run.bytes;
     queue.bytes -= run.bytes;
   }
-  if (count === lane.runs.length) queue.lanes.delete(namespace);
-  return lane.runs.splice(0, count);
+  if (count === outbox.runs.length) queue.outboxes.delete(namespace);
+  return outbox.runs.splice(0, count);
 }

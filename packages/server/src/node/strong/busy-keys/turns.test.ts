@@ -9,19 +9,23 @@ const { firstMs, msMax } = TURN_LIMITS;
 
 function turnsOn({ clock, time }: StoreAlone) {
   const turns = new Turns(clock);
-  const wish = (name: string, keys: string, waitMs = 60_000) => ({ name, keys: keys.split('') as RecordKey[], waitMs });
+  const request = (name: string, keys: string, waitMs = 60_000) => ({
+    name,
+    keys: keys.split('') as RecordKey[],
+    waitMs,
+  });
   /** Resolves with the time at which the wait has ended. Each letter is a key. */
   const take = (name: string, keys = 'a', waitMs?: number) =>
-    turns.take(wish(name, keys, waitMs)).then(() => time.nowMs);
+    turns.take(request(name, keys, waitMs)).then(() => time.nowMs);
   /** Takes 10 ms, and resolves with the time of its end. */
   const write = (name: string, isApplied = true, more = {}) =>
     turns.write({
-      ...wish(name, 'a'),
+      ...request(name, 'a'),
       run: () => time.sleep(10).then(() => time.nowMs),
       valuesAfter: () => (isApplied ? new Map([['a' as RecordKey, blank(1)]]) : undefined),
       ...more,
     });
-  return { turns, time, wish, take, write };
+  return { turns, time, request, take, write };
 }
 
 const onTurns = (play: (all: ReturnType<typeof turnsOn>) => Promise<void>) => onStore((alone) => play(turnsOn(alone)));
@@ -78,10 +82,10 @@ it.each([
 it.each([true, false])(
   'hands on the values of a write only to a caller that was waiting before it began: %s',
   (isEarly) =>
-    onTurns(async ({ turns, wish, take, write }) => {
+    onTurns(async ({ turns, request, take, write }) => {
       await take('one');
-      const early = isEarly ? turns.take(wish('two', 'a')) : undefined;
-      const [, values] = await Promise.all([write('one'), early ?? turns.take(wish('two', 'a'))]);
+      const early = isEarly ? turns.take(request('two', 'a')) : undefined;
+      const [, values] = await Promise.all([write('one'), early ?? turns.take(request('two', 'a'))]);
       expect(values !== undefined).toBe(isEarly);
     }),
 );

@@ -12,7 +12,7 @@ const CALLERS_MAX = 10_000;
 export type ValuesAfter = ReadonlyMap<RecordKey, RegisterValue>;
 
 /** A request that may have to wait for the turns of others. */
-export interface Wish {
+export interface ReservationRequest {
   /** Stands for one caller in all its tries. Writes without a turn may have none. */
   readonly name: string | undefined;
   /** The node that has sent it here, or this one. */
@@ -22,7 +22,7 @@ export interface Wish {
   readonly waitMs: number;
 }
 
-export interface TurnWrite<Result> extends Wish {
+export interface TurnWrite<Result> extends ReservationRequest {
   run(): Promise<Result>;
   /** `undefined` if the write was refused. */
   valuesAfter(result: Result): ValuesAfter | undefined;
@@ -102,7 +102,7 @@ export class Turns {
    * Waits for a turn, in place of any that the caller has. So no two callers wait for each other. `has` then says whether it came in time.
    * The result may have the values that the write before it has left. They were current during the wait, so they can answer a read.
    */
-  take({ name, from, keys, waitMs }: Wish & { readonly name: string }): Promise<ValuesAfter | undefined> {
+  take({ name, from, keys, waitMs }: ReservationRequest & { readonly name: string }): Promise<ValuesAfter | undefined> {
     this.#drop(name);
     const caller = this.#callers.get(name) ?? {
       place: ++this.#arrivals,
@@ -226,7 +226,7 @@ export class Turns {
     }
   }
 
-  #wait(wish: Omit<Waiter, 'arrival'>, waitMs: number): void {
+  #wait(request: Omit<Waiter, 'arrival'>, waitMs: number): void {
     const isFull = this.#line.waiters.length >= TURN_LIMITS.waitingMax;
     const cancelTimer = this.#clock.timer(isFull ? 0 : waitMs, () => {
       this.#dismiss(waiter);
@@ -234,10 +234,10 @@ export class Turns {
     });
     const end: Waiter['end'] = (why, values) => {
       cancelTimer();
-      wish.end(why, values);
+      request.end(why, values);
     };
-    const waiter = { ...wish, arrival: ++this.#arrivals, end };
-    this.#line.add(waiter, this.#line.waiters.findLastIndex(({ place }) => place <= wish.place) + 1);
+    const waiter = { ...request, arrival: ++this.#arrivals, end };
+    this.#line.add(waiter, this.#line.waiters.findLastIndex(({ place }) => place <= request.place) + 1);
     this.#admit();
   }
 
