@@ -6,13 +6,13 @@ import type { Sibling, VersionedRecord } from '../entries/record.ts';
 import type { Removal } from '../objects/shown-object.ts';
 import { KEY_PATH } from '../values/paths.ts';
 import { CONFLICTS_NAMED_MAX } from './object-versions.ts';
-import { type Showing, ShownKey } from './shown-key.ts';
+import { ShownKey, type ViewOptions } from './shown-key.ts';
 import type { WholeValue } from './whole-values.ts';
 
 const NONE: readonly never[] = [];
 
 /** The deletes, and then the removals of fields, in spite of which a key shows `winner`. That is the first of its `shownValues`. */
-export function overruledIn(record: VersionedRecord, winner: WholeValue, showing: Showing): readonly Removal[] {
+export function overruledIn(record: VersionedRecord, winner: WholeValue, showing: ViewOptions): readonly Removal[] {
   const { siblings } = record;
   const { lostRemovals = NONE } = winner;
   if (lostRemovals.length === 0 && !siblings.some(isTombstone)) return NONE;
@@ -24,7 +24,7 @@ export function overruledIn(record: VersionedRecord, winner: WholeValue, showing
 }
 
 /** A put drops the tombstones that it finds, so one beside a value has lost. An edit keeps them, even if it creates the key anew. */
-function lostDeletes(record: VersionedRecord, showing: Showing): readonly Sibling[] {
+function lostDeletes(record: VersionedRecord, showing: ViewOptions): readonly Sibling[] {
   const tombstones = record.siblings.filter(isTombstone);
   const outlivedBy = (changes: readonly CrdtEntry[] = NONE) =>
     tombstones.filter((tombstone) => changes.some((change) => isOfDeletedKey(change, tombstone)));

@@ -1,8 +1,8 @@
 import type { ConflictRule } from '../../cluster/placement/namespace.ts';
 import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
-import type { Showing } from './shown-key.ts';
+import type { ViewOptions } from './shown-key.ts';
 
 /** How a namespace shows records whose values are not compressed. */
-export function showingAt(conflict: ConflictRule, nowMs: number): Showing {
+export function showingAt(conflict: ConflictRule, nowMs: number): ViewOptions {
   return { nowMs, isLww: conflict === 'lww', decompress: NO_COMPRESSION.decompress };
 }

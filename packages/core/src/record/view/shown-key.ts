@@ -18,7 +18,7 @@ import { OBJECT_TYPES, rootOf } from '../values/paths.ts';
 import { isLifted, KeyParts } from './key-parts.ts';
 
 /** What readers need to know besides the record. */
-export interface Showing {
+export interface ViewOptions {
   readonly nowMs: number;
   /** Whether the last writer wins in the namespace. */
   readonly isLww: boolean;
@@ -46,14 +46,14 @@ export interface ShownValue extends StoredValue {
  */
 export class ShownKey {
   readonly record: VersionedRecord;
-  readonly showing: Showing;
+  readonly showing: ViewOptions;
   readonly parts: KeyParts;
   /** The counts that have not ended. */
   readonly counts: readonly Count[];
   /** The live values, winner first. Where the last writer wins, readers get only the first. */
   readonly values: readonly ShownValue[];
 
-  constructor(record: VersionedRecord, showing: Showing, parts = new KeyParts(record, showing.isLww)) {
+  constructor(record: VersionedRecord, showing: ViewOptions, parts = new KeyParts(record, showing.isLww)) {
     const { nowMs, isLww } = showing;
     this.record = record;
     this.showing = showing;

@@ -9,7 +9,7 @@ import { mediaOf, releasedCollectionOf } from '../values/object-types.ts';
 import { isPlainRecord } from './key-parts.ts';
 import type { LosingParty } from './losing-party.ts';
 import { type ObjectVersions, writtenOut } from './object-versions.ts';
-import { type Showing, ShownKey, type ShownValue, type StoredValue } from './shown-key.ts';
+import { ShownKey, type ShownValue, type StoredValue, type ViewOptions } from './shown-key.ts';
 
 /** Tells apart the versions of an object whose fields are in conflict. */
 export interface Version {
@@ -38,7 +38,7 @@ export interface WholeValue extends StoredValue {
  * The values that a key shows, winner first. A tombstone does not hide values that were written concurrently with it, unless the last
  * writer wins. Then only the winner is shown, and nothing if the winner is a tombstone or has expired.
  */
-export function shownValues(record: VersionedRecord | undefined, showing: Showing): readonly WholeValue[] {
+export function shownValues(record: VersionedRecord | undefined, showing: ViewOptions): readonly WholeValue[] {
   if (!record) return [];
   if (isAsStored(record)) return liveSiblings(record, showing);
   const key = new ShownKey(record, showing);
@@ -46,7 +46,7 @@ export function shownValues(record: VersionedRecord | undefined, showing: Showin
 }
 
 /** Whether a key shows any value. */
-export function isShown(record: VersionedRecord | undefined, showing: Showing): boolean {
+export function isShown(record: VersionedRecord | undefined, showing: ViewOptions): boolean {
   if (!record) return false;
   return (isPlainRecord(record) ? liveSiblings(record, showing) : new ShownKey(record, showing).values).length > 0;
 }
@@ -116,7 +116,7 @@ function isAsStored(record: VersionedRecord): boolean {
 }
 
 /** The live values of a record without changes, as they are stored. */
-export function liveSiblings({ siblings }: VersionedRecord, { nowMs, isLww }: Showing): readonly StoredValue[] {
+export function liveSiblings({ siblings }: VersionedRecord, { nowMs, isLww }: ViewOptions): readonly StoredValue[] {
   const values = isLww && siblings.length > 1 ? siblings.slice(0, 1) : siblings;
   for (const value of values) if (!isLive(value, nowMs)) return onlyLive(values, nowMs);
   return values as readonly StoredValue[];

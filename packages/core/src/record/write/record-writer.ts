@@ -18,7 +18,7 @@ import { EMPTY_RECORD, type VersionedRecord } from '../entries/record.ts';
 import { isOvertakenAt, type NewValue, updateRecord, type Writing } from '../merge/update.ts';
 import { inheritedIn } from '../view/contexts.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
-import { type Showing, ShownKey } from '../view/shown-key.ts';
+import { ShownKey, type ViewOptions } from '../view/shown-key.ts';
 import { isShown } from '../view/whole-values.ts';
 import { storedFormOf, type WriteRules, type Written } from './draft.ts';
 import { type EditedRecord, editRecord } from './edit-record.ts';
@@ -52,7 +52,7 @@ export class RecordWriter {
   #key: ShownKey | undefined;
   #steps = 0;
   readonly #setting: WriteSetting;
-  readonly #showing: Showing;
+  readonly #showing: ViewOptions;
 
   constructor(current: VersionedRecord | undefined, setting: WriteSetting) {
     this.#record = current;

@@ -17,7 +17,7 @@ import type { VersionedRecord } from '../../record/entries/record.ts';
 import { addReply, staleReplicas, startRead } from './read.ts';
 
 /** The rows that the replicas returned for one key of a listing, by replica. A replica that returned no row for the key has no entry. */
-export type Shown = ReadonlyMap<StoreName, Uint8Array>;
+export type RowsByReplica = ReadonlyMap<StoreName, Uint8Array>;
 
 export interface Proven {
   /** The key's current value, as a record. `undefined` for a register that was never written. */
@@ -29,7 +29,7 @@ export interface Proven {
  * key is absent. If the result is `undefined`, the caller must read the key from a quorum. The rows must have been read after the
  * client's request began, from stores that may count in a quorum.
  */
-export function provenBy(shown: Shown, quorum: Quorum): Proven | undefined {
+export function provenBy(shown: RowsByReplica, quorum: Quorum): Proven | undefined {
   if (!isEnough(quorum, shown)) return undefined;
   const [first] = shown.values();
   return isRegisterBytes(first as Uint8Array) ? registerIn(shown, quorum) : recordIn(shown, quorum);
@@ -56,7 +56,7 @@ export function mayBeLeftOut(row: Uint8Array): boolean {
  * majority could include a disk that has since been lost and replaced. A read detects this by sending the store ids of all replicas
  * with its query, but a listing does not send them.
  */
-function registerIn(shown: Shown, quorum: Quorum): Proven | undefined {
+function registerIn(shown: RowsByReplica, quorum: Quorum): Proven | undefined {
   const states = [...shown].map(([store, row]) => ({ store, ...decodeRegister(row) }));
   let chosen: Proposal | undefined;
   for (const { committed } of states)
@@ -78,7 +78,7 @@ function registerIn(shown: Shown, quorum: Quorum): Proven | undefined {
  * Finds the current record of a key in an eventual namespace, by merging the rows that the replicas returned for a listing. The result
  * counts only if a majority already holds the merged record, because otherwise read repair is needed first (`readQuorum`).
  */
-function recordIn(shown: Shown, quorum: Quorum): Proven | undefined {
+function recordIn(shown: RowsByReplica, quorum: Quorum): Proven | undefined {
   const rows = [...shown.values()];
   const first = rows[0] as Uint8Array;
   if (rows.every((row) => sameBytes(row, first))) return { record: decodeRecord(first) };

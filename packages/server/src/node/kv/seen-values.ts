@@ -8,7 +8,7 @@ import { namesIn } from '@meridian/core/record/values/paths';
 import { contextOfValue } from '@meridian/core/record/view/contexts';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { overruledIn } from '@meridian/core/record/view/overruled';
-import { type Showing, ShownKey } from '@meridian/core/record/view/shown-key';
+import { ShownKey, type ViewOptions } from '@meridian/core/record/view/shown-key';
 import { liveSiblings, shownValues, winnerOf } from '@meridian/core/record/view/whole-values';
 import type { SeenValue } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -24,7 +24,7 @@ export function showingOf(
   { clusterClock, valueCompressor }: ValueReader,
   { conflict }: Namespace,
   record: VersionedRecord,
-): Showing {
+): ViewOptions {
   // Reading the clock costs time, and is needed only if a value can expire.
   const canExpire = record.changes !== undefined || record.siblings.some(({ expiresAtMs }) => expiresAtMs !== null);
   return {
@@ -40,7 +40,7 @@ export function seenValues(
   tokens: Tokens,
   key: RecordKey,
   record: VersionedRecord,
-  showing: Showing,
+  showing: ViewOptions,
 ): readonly SeenValue[] {
   const live = shownValues(record, showing);
   const values: readonly SeenValue[] =
@@ -68,7 +68,7 @@ export function seenValues(
 export function seenWithFields(
   reader: ValueReader,
   record: VersionedRecord,
-  showing: Showing,
+  showing: ViewOptions,
   onDecompress: ((bytes: number) => void) | undefined,
 ): readonly SeenValue[] {
   if (isPlainRecord(record) && !record.siblings.some(isCollection)) {
@@ -95,7 +95,7 @@ function isCollection(sibling: Sibling): boolean {
 export function winnerWithoutBody(
   reader: ValueReader,
   record: VersionedRecord,
-  showing: Showing,
+  showing: ViewOptions,
 ): readonly SeenValue[] {
   const [winner] = isPlainRecord(record) ? liveSiblings(record, showing) : new ShownKey(record, showing).values;
   if (!winner) return [];

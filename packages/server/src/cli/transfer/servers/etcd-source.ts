@@ -8,9 +8,9 @@ import type { Dependencies } from '../../dependencies.ts';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
 import {
   type Item,
-  type Looked,
   obstacleOfName,
   type Rules,
+  type ScannedKey,
   type ServerSource,
   type SourcePage,
 } from './server-source.ts';
@@ -74,7 +74,7 @@ export class EtcdSource implements ServerSource {
     ];
   }
 
-  async *look(): AsyncIterable<readonly Looked[]> {
+  async *scan(): AsyncIterable<readonly ScannedKey[]> {
     this.#leased = 0;
     for await (const [pairs] of this.#pages(undefined)) {
       this.#leased += pairs.filter(({ lease }) => lease !== undefined).length;

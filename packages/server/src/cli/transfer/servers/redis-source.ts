@@ -4,9 +4,9 @@ import type { RedisSourceConnection } from './redis-connection.ts';
 import {
   type Content,
   type Item,
-  type Looked,
   obstacleOfName,
   type Rules,
+  type ScannedKey,
   type ServerSource,
   type SourcePage,
 } from './server-source.ts';
@@ -26,7 +26,7 @@ const HYPERLOGLOG_HEADER_BYTES = 16;
 /** Nothing tells a bitmap from another string, so only the counts of these commands show that there are some. */
 const BITMAP_COMMANDS = ['setbit', 'getbit', 'bitcount', 'bitpos', 'bitop', 'bitfield', 'bitfield_ro'];
 
-interface Measured extends Looked {
+interface Measured extends ScannedKey {
   readonly type: string;
   readonly bytes: number;
 }
@@ -40,7 +40,7 @@ export class RedisSource implements ServerSource {
   readonly #redis: RedisSourceConnection;
   readonly #rules: Rules;
   readonly #info: ReadonlyMap<string, string>;
-  /** As `look` has found it. It says how many strings one `MGET` may ask for. */
+  /** As `scan` has found it. It says how many strings one `MGET` may ask for. */
   #stringBytesMax = 0;
   #tellsMemory = true;
   #tellsRanges = true;
@@ -94,7 +94,7 @@ export class RedisSource implements ServerSource {
     ].filter((note) => note !== false);
   }
 
-  async *look(): AsyncIterable<readonly Looked[]> {
+  async *scan(): AsyncIterable<readonly ScannedKey[]> {
     for await (const [names] of this.#scan(undefined))
       yield (await this.#measure(names)).filter(({ type }) => type !== 'none');
   }

@@ -3,7 +3,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { checkKey } from '../../../admission/check-key.ts';
 
 /** A key of the source, and why it cannot move, if it cannot. */
-export interface Looked {
+export interface ScannedKey {
   readonly name: Buffer;
   readonly obstacle: string | undefined;
 }
@@ -33,10 +33,10 @@ export interface ServerSource {
   readonly name: string;
   /** A place is valid only as long as this stays the same. */
   readonly identity: string;
-  /** What the user should know before the data moves. It is complete after `look`. */
+  /** What the user should know before the data moves. It is complete after `scan`. */
   notes(): readonly string[];
   /** Goes through all keys without reading their values. */
-  look(): AsyncIterable<readonly Looked[]>;
+  scan(): AsyncIterable<readonly ScannedKey[]>;
   /** Reads the keys that can move, from a place that an earlier page has named. */
   read(from: string | undefined): AsyncIterable<SourcePage>;
   /** Which of these sorted keys it has. `undefined` for a key outside of what is copied, such as that of another server of its cluster. */

@@ -43,7 +43,7 @@ export async function surveyOf(
 ): Promise<SourceSurvey> {
   const kinds = new Map<string, Examples>();
   let [keys, unmovable, isComplete] = [0, 0, true];
-  for await (const page of source.look()) {
+  for await (const page of source.scan()) {
     isComplete = keys < keysMax;
     if (!isComplete) break;
     keys += page.length;

@@ -8,7 +8,7 @@ import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import { EMPTY_RECORD, type VersionedRecord } from '@meridian/core/record/entries/record';
 import { mergeRecords } from '@meridian/core/record/merge/merge';
 import { contextOfAll } from '@meridian/core/record/view/contexts';
-import { type Proven, provenBy, type Shown } from '@meridian/core/replication/quorums/listing-proof';
+import { type Proven, provenBy, type RowsByReplica } from '@meridian/core/replication/quorums/listing-proof';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
 import { decodeStored, isReadable, unseenFromMs } from '@meridian/core/replication/stored-record';
 import type { ListItem, SeenValue } from '../../service/key-values.ts';
@@ -62,7 +62,7 @@ export class ListedItems {
    * Merges the replicas' copies of a key, and leaves out damaged ones.
    * @throws REPLICA_UNAVAILABLE if all copies are damaged
    */
-  #combined(key: RecordKey, shown: Shown): VersionedRecord {
+  #combined(key: RecordKey, shown: RowsByReplica): VersionedRecord {
     try {
       return combined(shown.values());
     } catch (error) {
@@ -157,7 +157,7 @@ export class ListedItems {
     };
   }
 
-  #proofOf(namespace: Namespace, key: RecordKey, shown: Shown): Proven | undefined {
+  #proofOf(namespace: Namespace, key: RecordKey, shown: RowsByReplica): Proven | undefined {
     const replicas = this.#context.catalog.replicasIn(namespace, key);
     const isReplica = (store: StoreName): boolean => replicas.some((replica) => replica.store === store);
     // Count only the key's current replicas. Other stores may still hold copies from an earlier layout.
