@@ -31,7 +31,7 @@ function holds(cluster: TestCluster, node: string, key: string): boolean {
 
 function keyOn(cluster: TestCluster, ...nodes: string[]): string {
   const key = KEYS.find((one) => nodes.every((node) => holds(cluster, node, one)));
-  ok(key, `no key is on ${nodes}`);
+  ok(key, `no key is on ${nodes.join()}`);
   return key;
 }
 
@@ -97,7 +97,7 @@ export function crashBlocksSessionAndNamesStore(): Promise<void> {
         () => cluster.node(node).service.listing.list(namespace, { prefix: '', limit: 100 }, optionsOf(options)),
       ]) {
         const { code, message, figures } = await errorOf(call());
-        deepStrictEqual([code, figures], ['SESSION_NOT_COVERED', { stores: ['ap-1'] }], `${node}: ${call}`);
+        deepStrictEqual([code, figures], ['SESSION_NOT_COVERED', { stores: ['ap-1'] }], `${node}: ${message}`);
         match(message, /Start ap-1.*meridian layout retire ap-1.*new session/);
       }
     const blocked = await blockedKeys(cluster, session);

@@ -67,5 +67,5 @@ it.each([
   const { alerts, webhook, after } = started();
   alerts.onTold('us-2' as NodeName, [false, [['MeridianBug', 'us-2', 0]], []]);
   expect(await after(700, { peers })).toContain('firing');
-  expect(JSON.stringify(webhook.mock.calls).includes('over: us-2 has failed')).toBe(isOver);
+  expect(JSON.stringify(webhook.mock.calls).includes('over: us-2 failed')).toBe(isOver);
 });
