@@ -89,7 +89,7 @@ export class RandomFaults implements Fault {
 
   #retire(): void {
     if (this.#cluster.members.every(isWhole))
-      this.#stage(retireForAWhile(this.#cluster, this.#random, this.#tell, () => this.#isOver));
+      this.#stage(retireForAWhile(this.#cluster, this.#random, this.#tell, () => this.#isOver, this.#run.onRetirement));
   }
 
   #weather(): void {

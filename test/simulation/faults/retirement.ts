@@ -20,6 +20,7 @@ export async function retireForAWhile(
   random: SeededRandom,
   tell: (line: string) => void,
   isOver: () => boolean,
+  onRetirement: (member: Member, mayBeRetired: boolean) => void,
 ): Promise<void> {
   const { time, network, members } = cluster;
   const lost = random.pick(members);
@@ -37,7 +38,9 @@ export async function retireForAWhile(
       }
   await time.sleep(NOTICED_MS);
   if (isOver()) return;
+  onRetirement(lost, true);
   const outcome = await retire(random.pick(others), lost);
+  if (outcome === 'LAYOUT_CONFLICT') onRetirement(lost, false);
   tell(`${lost.storeName} is retired: ${outcome}`);
   await time.sleep(random.between(0, AWAY_MS));
   if (isOver()) return;

@@ -26,6 +26,8 @@ export interface Run {
   readonly fail: (error: unknown) => void;
   /** A fault calls it before it destroys a disk. */
   readonly onWipe: (member: Member) => void;
+  /** A fault calls it before it tries to retire a store, and again with `false` if that was rejected. */
+  readonly onRetirement: (member: Member, mayBeRetired: boolean) => void;
 }
 
 /** Clients, and the checks of what they see. The runner calls the functions in this order. */
@@ -47,6 +49,7 @@ export interface Workload {
   /** What it has done. All count `acknowledged` writes and `reads`. */
   counts(): Readonly<Record<string, number>>;
   onWipe?(member: Member): void;
+  onRetirement?(member: Member, mayBeRetired: boolean): void;
   /** Makes requests at the moments that a change of the layout chooses. */
   keysInChange?(random: SeededRandom): KeysInChange;
 }

@@ -85,6 +85,10 @@ class Runner implements Run {
     for (const workload of this.workloads) workload.onWipe?.(member);
   };
 
+  readonly onRetirement = (member: Member, mayBeRetired: boolean): void => {
+    for (const workload of this.workloads) workload.onRetirement?.(member, mayBeRetired);
+  };
+
   get restMs(): number {
     return this.#longest('restMs');
   }

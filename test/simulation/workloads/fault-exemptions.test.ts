@@ -124,6 +124,7 @@ async function objectionTo(example: FaultExemption, without?: FaultExemption): P
       tell: () => undefined,
       fail,
       onWipe: () => undefined,
+      onRetirement: () => undefined,
     };
     new KeyValueWorkload(run, new SeededRandom(1));
   };

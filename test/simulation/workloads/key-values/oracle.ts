@@ -3,7 +3,13 @@ import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { RegisterState } from '@meridian/core/consensus/paxos/register';
 import { type Dot, dotText, sameDot } from '@meridian/core/record/causality/dot';
-import { covers, descends, EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import {
+  covers,
+  descends,
+  EMPTY_VECTOR,
+  join,
+  type VersionVector,
+} from '@meridian/core/record/causality/version-vector';
 import { isLive, type Sibling, type VersionedRecord } from '@meridian/core/record/entries/record';
 import { renewedIn } from '@meridian/core/record/legacy/sibling-kinds';
 import type { Store } from '@meridian/server/ports/store';
@@ -16,6 +22,7 @@ import type { StoreWatcher } from '../../cluster/watched-store.ts';
 import { SimulatedServer } from '../../ports/simulated-database.ts';
 import { isCounter } from './counters.ts';
 import { RegisterOracle } from './register-oracle.ts';
+import { RetiredWrites } from './retired-writes.ts';
 import { isTouch, TouchOracle, withTouches } from './touch-oracle.ts';
 
 /** One write as the oracle knows it, named by its dot. */
@@ -48,6 +55,7 @@ export class Oracle implements StoreWatcher {
   removals = 0;
   /** Stores whose disks were lost. */
   readonly lostStores = new Set<StoreId>();
+  readonly retired = new RetiredWrites();
   /** Called with a broken invariant. Checks run inside the nodes, which would catch an error thrown there. */
   onBroken: (error: unknown) => void = () => undefined;
   readonly #byName = new Map<string, KnownWrite>();
@@ -278,6 +286,7 @@ export class Oracle implements StoreWatcher {
   onWipe(lost: Member, holdersOf: (key: RecordKey) => readonly Member[]): void {
     if (lost.process) for (const id of idsOf(lost.process.store)) this.lostStores.add(id);
     this.registers.onLost(lost);
+    this.retired.onWipe((key) => heldBy(holdersOf(key), lost, key));
     for (const [name, { key, dot }] of this.#byName) {
       const isOn = ({ disk }: Member) => disk.durableRecord(key) !== undefined && covers(vectorOf(disk, key), dot);
       if (holdersOf(key).some((holder) => holder.disk !== lost.disk && isOn(holder))) continue;
@@ -285,6 +294,13 @@ export class Oracle implements StoreWatcher {
       // It was acknowledged, or may be soon: the database's answer can still be on its way.
       if (this.#bodyOfDot.has(name) || isOn(lost)) this.#goneWithDisk.add(name);
     }
+  }
+
+  onRetirement(retired: Member, holdersOf: (key: RecordKey) => readonly Member[]): void {
+    const writers = [...this.#byName.values()].map(({ dot }) => dot.store);
+    const ids = writers.filter((id) => storeNameOf(id) === retired.storeName);
+    const held = [...this.#byKey.keys()].map((key) => [key, heldBy(holdersOf(key), retired, key)] as const);
+    this.retired.add([...ids, ...(retired.process ? [retired.process.store.id] : [])], new Map(held));
   }
 
   /** Invariant 8: enough of the holders would still have the write if they crashed now. */
@@ -416,6 +432,13 @@ function isLww(key: RecordKey): boolean {
 /** The store's id and its former ids, which are among its positions. */
 function idsOf({ id, positions }: Store): readonly StoreId[] {
   return [id, ...positions.keys()].filter((other) => storeNameOf(other) === storeNameOf(id));
+}
+
+/** What the holders of a key have of it on their disks, without the store of `except`. */
+function heldBy(holders: readonly Member[], except: Member, key: RecordKey): VersionVector {
+  return holders
+    .filter(({ storeName, disk }) => storeName !== except.storeName && disk.durableRecord(key) !== undefined)
+    .reduce((all, { disk }) => join(all, vectorOf(disk, key)), EMPTY_VECTOR);
 }
 
 function recordOf(member: Member, key: RecordKey): VersionedRecord {

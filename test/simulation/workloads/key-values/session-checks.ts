@@ -55,9 +55,9 @@ export class SessionChecks {
     for (const [other, seen] of writer) this.#add(other, seen);
   }
 
-  /** What the session must see of a key. Writes of lost stores may be lost. */
+  /** What the session must see of a key. Writes of lost stores may be lost, and so may those that only a retired store had. */
   wanted(key: RecordKey): VersionVector {
-    const seen = this.#mustSee.get(key) ?? EMPTY_VECTOR;
+    const seen = this.#oracle.retired.survivingOf(key, this.#mustSee.get(key) ?? EMPTY_VECTOR);
     return new Map([...seen].filter(([store]) => !this.#oracle.lostStores.has(store)));
   }
 

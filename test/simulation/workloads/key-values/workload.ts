@@ -109,6 +109,11 @@ export class KeyValueWorkload implements Workload {
     this.#counters?.onWipe(member, this.#holdersOf);
   }
 
+  onRetirement(member: Member, mayBeRetired: boolean): void {
+    if (mayBeRetired) this.#oracle.onRetirement(member, this.#holdersOf);
+    else this.#oracle.retired.withdraw();
+  }
+
   keysInChange(random: SeededRandom): QuietKeys {
     return new QuietKeys(this.#run.cluster, random, this.#clients);
   }
