@@ -35,6 +35,11 @@ function keyOn(cluster: TestCluster, ...nodes: string[]): string {
   return key;
 }
 
+/** What the session reads at us-1: the values, or the error's message. */
+function readInSession(cluster: TestCluster, key: string, session: string | undefined): Promise<unknown> {
+  return cluster.get('us-1', key, inSession(session)).catch((error: MeridianError) => error.message);
+}
+
 /** The keys that the session cannot read at us-1. */
 async function blockedKeys(cluster: TestCluster, session: string | undefined): Promise<string[]> {
   const codes = await Promise.all(KEYS.map((key) => codeOf(cluster.get('us-1', key, inSession(session)))));
@@ -123,10 +128,10 @@ export function retirementKeepsWriteOfOneSurvivor(): Promise<void> {
     match(early.message, /retired store ap-1/);
     await cluster.time.sleep(RELEASE_MS);
     deepStrictEqual((await errorOf(cluster.get('us-1', key, inSession(session)))).code, 'SESSION_NOT_COVERED');
-    deepStrictEqual(await cluster.get('us-1', lost, inSession(session)), ['old'], 'other replicas hold up a key');
+    deepStrictEqual(await readInSession(cluster, lost, session), ['old'], 'other replicas hold up a key');
     cluster.passes = () => true;
     await cluster.time.sleep(20_000);
-    deepStrictEqual(await cluster.get('us-1', key, inSession(session)), ['new']);
+    deepStrictEqual(await readInSession(cluster, key, session), ['new']);
     deepStrictEqual(await blockedKeys(cluster, session), []);
   });
 }
@@ -139,7 +144,7 @@ export function retirementReleasesSessionsForGood(): Promise<void> {
     await cluster.settle();
     await retire(cluster, 'ap-1');
     await cluster.time.sleep(RELEASE_MS);
-    deepStrictEqual(await cluster.get('us-1', key, inSession(session)), ['new']);
+    deepStrictEqual(await readInSession(cluster, key, session), ['new']);
     const { message, figures } = await errorOf(cluster.get('us-1', lost, inSession(session)));
     deepStrictEqual(figures, { stores: ['ap-1', 'eu-2'] }, message);
     await cluster.start('eu-2');
@@ -148,7 +153,7 @@ export function retirementReleasesSessionsForGood(): Promise<void> {
     for (const node of ['us-1', 'eu-1']) cluster.crash(node);
     await cluster.start('us-1');
     await cluster.time.sleep(1_000);
-    deepStrictEqual(await cluster.get('us-1', key, inSession(session)), ['new']);
+    deepStrictEqual(await readInSession(cluster, key, session), ['new']);
   });
 }
 
@@ -180,6 +185,6 @@ export function lostDiskBesideRetiredStore(): Promise<void> {
     cluster.heal();
     await cluster.start('ap-1');
     await cluster.time.sleep(30_000);
-    deepStrictEqual(await cluster.get('us-1', key, inSession(session)), ['old']);
+    deepStrictEqual(await readInSession(cluster, key, session), ['old']);
   });
 }
