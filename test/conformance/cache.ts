@@ -50,7 +50,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
     });
 
     const lookAt = async (key: RecordKey, reached = 0, by = cache) =>
-      (await by.look(STORE, at(reached), [key]))[0] ?? {};
+      (await by.lookup(STORE, at(reached), [key]))[0] ?? {};
     /** Converts the record to a Uint8Array, because some caches return a Buffer, which is never equal to one. */
     const found = async (key: RecordKey): Promise<CacheEntry | undefined> => {
       const { entry } = await lookAt(key);
@@ -99,11 +99,11 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
       it('returns many keys in order, with any characters and up to 1,024 bytes', async () => {
         const names = ['', 'x', '\0', '\u{1f600} é', '{tag}', 'a b\r\n*3', 'l'.repeat(1_024)];
         const keys = [...names, ...Array.from({ length: 100 }, (_, i) => `key ${i}`)].map(cacheKey);
-        const looks = await cache.look(STORE, at(0), keys);
+        const looks = await cache.lookup(STORE, at(0), keys);
         const fills = keys.map((key, i) => ({ key, entry: row(i + 1), lease: looks[i]?.lease }));
         expect(new Set(await cache.fill(STORE, fills))).toEqual(new Set(['kept']));
         const shuffled = keys.toReversed();
-        const back = await other.look(STORE, at(0), shuffled);
+        const back = await other.lookup(STORE, at(0), shuffled);
         expect(back.map(({ entry }) => entry?.sequence)).toEqual(shuffled.map((_, i) => keys.length - i));
       });
 
@@ -248,7 +248,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
 
     it('separates the entries of different stores', async () => {
       await fill(A, row(5), await leased(A));
-      const [look] = await cache.look(OTHER_STORE, at(0), [A]);
+      const [look] = await cache.lookup(OTHER_STORE, at(0), [A]);
       expect(look?.entry).toBeUndefined();
       expect(look?.lease).toBeDefined();
       expect(await fill(A, row(9), look?.lease)).toBe('kept');
@@ -270,7 +270,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
     it('fails after it was closed', async () => {
       await cache.probe();
       await cache.close();
-      const calls = [cache.look(STORE, at(0), [A]), cache.fill(STORE, [{ key: A, entry: row(1), lease: undefined }])];
+      const calls = [cache.lookup(STORE, at(0), [A]), cache.fill(STORE, [{ key: A, entry: row(1), lease: undefined }])];
       const more = [cache.write(STORE, [{ key: A, entry: row(1) }]), cache.probe()];
       for (const call of [...calls, ...more]) await expect(call).rejects.toBeInstanceOf(CacheFailedError);
     });

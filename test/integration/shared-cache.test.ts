@@ -43,7 +43,7 @@ async function openNode(database: string, redis: string): Promise<Node> {
   await eventually(() => connected.probe().then(() => true), { what: 'a connected cache', everyMs: 10 });
   const cut = () => Promise.reject(new CacheFailedError('cut'));
   const cache: Cache = {
-    look: (...asked) => (node.isCut ? cut() : connected.look(...asked)),
+    lookup: (...asked) => (node.isCut ? cut() : connected.lookup(...asked)),
     fill: (...asked) => (node.isCut ? cut() : connected.fill(...asked)),
     write: (...asked) => (node.isCut ? cut() : connected.write(...asked)),
     probe: () => (node.isCut ? cut() : connected.probe()),

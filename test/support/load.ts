@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
-import { vectorBeyond } from '@meridian/core/record/causality/context';
+import { coveringVector } from '@meridian/core/record/causality/context';
 import type { Dot } from '@meridian/core/record/causality/dot';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { deriveKey } from '@meridian/server/adapters/system/derive-key';
@@ -120,7 +120,7 @@ export class Load {
       level,
       value,
       outcome: 'unknown',
-      ...(past ? { past: vectorBeyond(past) } : {}),
+      ...(past ? { past: coveringVector(past) } : {}),
     };
     this.attempts.push(attempt);
     try {

@@ -29,10 +29,10 @@ function codeOf(answer: HttpAnswer): unknown {
 }
 
 export function headOf(answer: HttpAnswer): AnswerHead {
-  return filled({}, answer);
+  return fillHead({}, answer);
 }
 
-function filled<Head extends { -readonly [Name in keyof AnswerHead]: AnswerHead[Name] }>(
+function fillHead<Head extends { -readonly [Name in keyof AnswerHead]: AnswerHead[Name] }>(
   head: Head,
   answer: HttpAnswer,
 ): Head {
@@ -53,7 +53,7 @@ function filled<Head extends { -readonly [Name in keyof AnswerHead]: AnswerHead[
 
 /** The head of an answer about a value. A proxy may have removed the tag; an empty one matches no version. */
 export function valueHeadOf(answer: HttpAnswer): ValueHead {
-  return filled({ context: '', etag: '""' }, answer);
+  return fillHead({ context: '', etag: '""' }, answer);
 }
 
 /** `false` also if a proxy has removed the tag, which alone shows the mode. */

@@ -14,7 +14,7 @@ import {
   type KeyProgress,
   leavesDoubt,
   nextStep,
-  sendsCopies,
+  sendsDuplicates,
 } from './internal/retry-policy.ts';
 import { isFrameworkSignal } from './runtimes.ts';
 import type { Slot } from './slots.ts';
@@ -37,7 +37,7 @@ export interface Served<Node extends Receiver = HttpConnection> {
   readonly node: Node;
 }
 
-interface Made extends Attempt {
+interface TrackedAttempt extends Attempt {
   answer?: HttpAnswer;
   error?: unknown;
 }
@@ -48,13 +48,13 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   readonly #request: HttpRequest;
   readonly #call: Call;
   readonly #firstSlot: Slot | undefined;
-  readonly #attempts: Made[] = [];
+  readonly #attempts: TrackedAttempt[] = [];
   /** Ends the attempts that have lost. A call that never has two in flight needs none. */
   readonly #stop: AbortController | undefined;
   #isOver = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** Resolves with `undefined` if no attempt has a final response. */
-  #resolve: (made: Made | undefined) => void = () => {};
+  #resolve: (made: TrackedAttempt | undefined) => void = () => {};
 
   constructor(nodes: readonly Node[], request: HttpRequest, { timeoutMs, patienceMs, slot, retryUnsent }: Pace) {
     const kind = kindOf(request);
@@ -71,7 +71,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
       retriesUnsent: retryUnsent === true,
       settlesDoubts: request.onDoubt !== undefined,
     };
-    this.#stop = sendsCopies(this.#call) ? new AbortController() : undefined;
+    this.#stop = sendsDuplicates(this.#call) ? new AbortController() : undefined;
   }
 
   /** @throws like `HttpConnection.attempt`; if no node responded, one error that names them all */
@@ -80,7 +80,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     signal?.throwIfAborted();
     const abort = (): void => this.#end(undefined);
     signal?.addEventListener('abort', abort);
-    const made = await new Promise<Made | undefined>((resolve) => {
+    const made = await new Promise<TrackedAttempt | undefined>((resolve) => {
       this.#resolve = resolve;
       this.#advance();
     });
@@ -108,13 +108,13 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   readonly #progressAt = (node: number): KeyProgress | undefined =>
     this.#request.keyProgress?.get((this.#nodes[node] as Node).endpoint);
 
-  #onKeyServed({ node }: Made, sentAtMs: number): void {
+  #onKeyServed({ node }: TrackedAttempt, sentAtMs: number): void {
     const latestMs = Math.max(sentAtMs, this.#progressAt(node)?.sentAtMs ?? sentAtMs);
     const progress = { servedAtMs: performance.now(), sentAtMs: latestMs };
     this.#request.keyProgress?.set((this.#nodes[node] as Node).endpoint, progress);
   }
 
-  #send(made: Made, nowMs: number): void {
+  #send(made: TrackedAttempt, nowMs: number): void {
     const { isRetry, isLookup } = made;
     const isFirst = this.#attempts.push(made) === 1;
     const slot = isFirst ? this.#firstSlot : undefined;
@@ -150,13 +150,13 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     );
   }
 
-  #onEnded(made: Made, ending: Ending): void {
+  #onEnded(made: TrackedAttempt, ending: Ending): void {
     made.ending = ending;
     made.endedAtMs = performance.now();
     this.#advance();
   }
 
-  #end(made: Made | undefined): void {
+  #end(made: TrackedAttempt | undefined): void {
     this.#isOver = true;
     clearTimeout(this.#timer);
     // An abort creates an exception, which costs as much as the rest of a call.
@@ -164,7 +164,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     this.#resolve(made);
   }
 
-  #served({ answer, node }: Made): Served<Node> {
+  #served({ answer, node }: TrackedAttempt): Served<Node> {
     return { answer: answer as HttpAnswer, node: this.#nodes[node] as Node };
   }
 
@@ -188,7 +188,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
 
   /** A denied retry does not settle the outcome, but the caller has to fix its credentials before anything else can. */
   #denial(): string | undefined {
-    const isDenied = ({ answer, isLookup }: Made): boolean =>
+    const isDenied = ({ answer, isLookup }: TrackedAttempt): boolean =>
       answer?.status === 401 || (answer?.status === 403 && !isLookup);
     const answer = this.#attempts.findLast(isDenied)?.answer;
     return answer && `The next attempt was rejected with ${answer.status} ${problemOf(answer).message}`;

@@ -10,7 +10,7 @@ import { withText } from './values.ts';
 /** Operations of a batch may queue this long before their own timeout begins. */
 export const BATCH_WAIT_MS = 30_000;
 
-interface Placed extends Pick<BatchOperation, 'op' | 'key'> {
+interface IndexedOperation extends Pick<BatchOperation, 'op' | 'key'> {
   readonly at: number;
 }
 
@@ -70,11 +70,11 @@ export async function sendBatch(
 }
 
 /** Operations on a key run in order, so one is repeated only together with all later ones on its key. */
-function repeatable(operations: readonly string[], results: readonly BatchResult[]): readonly Placed[] {
+function repeatable(operations: readonly string[], results: readonly BatchResult[]): readonly IndexedOperation[] {
   const outcomes = results.map(({ status, code = '' }) => (Number(status) < 500 ? 'decided' : outcomeOfCode(code)));
   if (results.length !== operations.length || outcomes.every((outcome) => outcome === 'decided')) return [];
   const settledKeys = new Set<string>();
-  const left: Placed[] = [];
+  const left: IndexedOperation[] = [];
   for (let at = operations.length - 1; at >= 0; at--) {
     const { op, key } = JSON.parse(operations[at] as string) as BatchOperation;
     const isHarmless = outcomes[at] === 'not-applied' || (outcomes[at] === 'unknown' && op === 'get');

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../../core/src/base/ids.ts';
 import { deriveKey } from '../../server/src/adapters/system/derive-key.ts';
 import { keyedSeal } from '../../server/src/adapters/system/keyed-seal.ts';
-import { toUsualForm } from '../../server/src/http/request/proxy-safe-form.ts';
+import { toStandardForm } from '../../server/src/http/request/proxy-safe-form.ts';
 import { Tokens } from '../../server/src/node/kv/tokens.ts';
 import { MeridianClient } from './client.ts';
 import type { MeridianRequestError, MeridianUnreachableError } from './errors.ts';
@@ -28,7 +28,7 @@ beforeEach(async () => {
   seen = [];
   answer = (_request, response) => response.end('{}');
   server = createServer((request, response) => {
-    toUsualForm(request);
+    toStandardForm(request);
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {

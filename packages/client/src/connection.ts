@@ -154,18 +154,23 @@ export class HttpConnection implements Sender {
     const timeoutMs = request.timeoutMs ?? this.#timeoutMs;
     const startedMs = performance.now();
     const claim = claimOf(request, startedMs, timeoutMs);
-    const atOnce = taken ?? (claim && this.slots.takeNow(claim));
-    const slot = atOnce ?? (claim && (await this.slots.wait(claim)));
+    const immediateSlot = taken ?? (claim && this.slots.takeNow(claim));
+    const slot = immediateSlot ?? (claim && (await this.slots.wait(claim)));
     try {
       request.signal?.throwIfAborted();
       request.onSent?.();
-      return await this.#inAcceptedForm(request, startedMs + timeoutMs, slot === atOnce ? timeoutMs : undefined, slot);
+      return await this.#sendWithFormatFallback(
+        request,
+        startedMs + timeoutMs,
+        slot === immediateSlot ? timeoutMs : undefined,
+        slot,
+      );
     } finally {
       slot?.release();
     }
   }
 
-  async #inAcceptedForm(
+  async #sendWithFormatFallback(
     request: HttpRequest,
     endMs: number,
     firstTimeoutMs: number | undefined,
@@ -183,7 +188,8 @@ export class HttpConnection implements Sender {
       // The gateway may forbid this request in any form. That must not expose other writes to a proxy's retries.
       if (answer.status >= 200 && answer.status < 300) this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
     }
-    if (isRedirect(answer)) throw foreign(this.endpoint, answer.status, `it redirects to ${this.#targetOf(answer)}`);
+    if (isRedirect(answer))
+      throw foreign(this.endpoint, answer.status, `it redirects to ${this.#redirectTargetOf(answer)}`);
     return answer;
   }
 
@@ -232,7 +238,7 @@ export class HttpConnection implements Sender {
   }
 
   /** Only the origin: the rest of a redirect's URL often contains a secret. */
-  #targetOf({ headers }: HttpAnswer): string {
+  #redirectTargetOf({ headers }: HttpAnswer): string {
     const location = headers.get('location');
     const target =
       location !== null && URL.canParse(location, this.endpoint) && new URL(location, this.endpoint).origin;

@@ -15,7 +15,7 @@ const COMPARE_AGAIN_MS = 1_000;
 /** The longest that a request waits for a comparison. */
 const COMPARE_MS_MAX = 1_000;
 /** Requests leave the comparison to one that has begun less than this long ago, and look at these intervals whether it has ended. */
-const [SHARED_MS, LOOK_EVERY_MS] = [50, 2];
+const [SHARED_MS, POLL_INTERVAL_MS] = [50, 2];
 /**
  * The default bound on the requests in flight to each node. Each takes a connection, and many systems let a process open 1,024 files. A
  * client of several nodes may hold connections to three of them after failovers. A lower bound would cost bursts another round trip.
@@ -86,7 +86,7 @@ export class Endpoints implements Sender {
   #nodes: readonly HttpConnection[];
   #comparisonBeganAtMs = Number.NEGATIVE_INFINITY;
   #comparedAtMs = Number.NEGATIVE_INFINITY;
-  #isDueAtMs = Number.NEGATIVE_INFINITY;
+  #nextComparisonAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(nodes: readonly HttpConnection[], timeoutMs: number, retryUnsent = false) {
     this.#retryUnsent = retryUnsent;
@@ -109,7 +109,7 @@ export class Endpoints implements Sender {
   async send(request: HttpRequest): Promise<HttpAnswer> {
     const { timeoutMs = this.#timeoutMs, waitMs = 0, holdMs = 0 } = request;
     const startedMs = performance.now();
-    if (startedMs >= this.#isDueAtMs)
+    if (startedMs >= this.#nextComparisonAtMs)
       await this.#untilCompared(Math.min(COMPARE_MS_MAX, timeoutMs / 2), request.signal);
     const isQuick = request.method === 'GET' || (request.routedLike !== undefined && request.repeated === 'none');
     const patienceMs = patienceMsOf(isQuick, timeoutMs + waitMs, holdMs);
@@ -128,12 +128,12 @@ export class Endpoints implements Sender {
         retryUnsent: this.#retryUnsent,
       };
       if (request.signal?.aborted) slot?.release();
-      return isForHolder ? this.#askHolder(nodes, request, pace) : this.#askPreferred(nodes, request, pace);
+      return isForHolder ? this.#sendToHolder(nodes, request, pace) : this.#sendToPreferred(nodes, request, pace);
     }
   }
 
   /** What happens here says nothing about which node is the nearest. */
-  async #askHolder(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
+  async #sendToHolder(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const holder = nodes[0] as HttpConnection;
     const forget = (): void => {
       this.#holders.forget(holder);
@@ -154,7 +154,7 @@ export class Endpoints implements Sender {
     }
   }
 
-  async #askPreferred(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
+  async #sendToPreferred(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const [preferred] = this.#nodes;
     const askedMs = performance.now();
     const signs = nodes[0]?.liveness.signs ?? 0;
@@ -164,7 +164,7 @@ export class Endpoints implements Sender {
       const { answer, node } = await new Attempts(nodes, request, pace).run();
       request.onServed?.(nodes.slice(nodes.indexOf(node) + 1).map(({ endpoint }) => endpoint));
       if (node !== preferred || answer.status >= 500) this.#compareSoon();
-      else if (performance.now() - askedMs <= NEAR_MS) this.#isDueAtMs = askedMs + COMPARE_EVERY_MS;
+      else if (performance.now() - askedMs <= NEAR_MS) this.#nextComparisonAtMs = askedMs + COMPARE_EVERY_MS;
       if (node !== nodes[0]) nodes[0]?.liveness.onOverdue(signs);
       if (node !== preferred && answer.status < 500) this.#prefer(node);
       this.#holders.onAnswer(this.#nodes, request, answer);
@@ -187,7 +187,7 @@ export class Endpoints implements Sender {
       nowMs = performance.now()
     ) {
       if (nowMs - this.#comparisonBeganAtMs >= SHARED_MS) return this.#compare(endMs - nowMs, signal);
-      await pause(LOOK_EVERY_MS, signal);
+      await pause(POLL_INTERVAL_MS, signal);
     }
   }
 
@@ -210,7 +210,7 @@ export class Endpoints implements Sender {
     signal?.removeEventListener('abort', abort);
     signal?.throwIfAborted();
     this.#comparedAtMs = performance.now();
-    this.#isDueAtMs = this.#comparedAtMs + COMPARE_EVERY_MS;
+    this.#nextComparisonAtMs = this.#comparedAtMs + COMPARE_EVERY_MS;
   }
 
   /** Watches, and the requests in the queue, have passed the point at which they would compare the nodes, and no new request may come. */
@@ -223,7 +223,7 @@ export class Endpoints implements Sender {
   }
 
   #compareSoon(): void {
-    this.#isDueAtMs = Math.min(this.#isDueAtMs, this.#comparedAtMs + COMPARE_AGAIN_MS);
+    this.#nextComparisonAtMs = Math.min(this.#nextComparisonAtMs, this.#comparedAtMs + COMPARE_AGAIN_MS);
   }
 
   /** Moves the nodes before this one to the end, because they failed or were slower. */

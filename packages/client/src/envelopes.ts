@@ -10,7 +10,7 @@ import { TextEncoder } from './platform.ts';
 import type { BatchOperation } from './types.ts';
 import { contextOfWinner } from './values.ts';
 
-const PART_BYTES = 8_192;
+const CHUNK_BYTES = 8_192;
 
 const BYTES_MEDIA = 'application/octet-stream';
 const BYTES_WARNING =
@@ -137,10 +137,10 @@ export function bytesFields(bytes: Uint8Array, contentType: string): JsonMembers
 
 /** Like `toBase64` of newer platforms. Works in parts, because a call takes a limited number of arguments. */
 function base64Of(bytes: Uint8Array): string {
-  const parts: string[] = [];
-  for (let at = 0; at < bytes.length; at += PART_BYTES)
-    parts.push(String.fromCharCode(...bytes.subarray(at, at + PART_BYTES)));
-  return btoa(parts.join(''));
+  const chunks: string[] = [];
+  for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
+    chunks.push(String.fromCharCode(...bytes.subarray(at, at + CHUNK_BYTES)));
+  return btoa(chunks.join(''));
 }
 
 /** @deprecated Use `JsonMembers`. */

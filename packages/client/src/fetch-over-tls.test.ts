@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Authority } from '../../../test/support/certificates.ts';
-import { toUsualForm } from '../../server/src/http/request/proxy-safe-form.ts';
+import { toStandardForm } from '../../server/src/http/request/proxy-safe-form.ts';
 import { MeridianClient } from './client.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
@@ -33,7 +33,7 @@ async function serve(names: string, days?: number): Promise<string> {
 }
 
 function answer(request: IncomingMessage, response: ServerResponse, body: string): void {
-  toUsualForm(request);
+  toStandardForm(request);
   response.setHeader('meridian-region', 'us-east');
   requests.push(`${request.method} ${request.url} ${body}`);
   if (request.url?.endsWith('/broken')) response.writeHead(200, { 'content-length': 9 }).write('{"a":');

@@ -48,7 +48,7 @@ export function fetchOverTls(options: TlsOptions): typeof fetch {
   };
 }
 
-function responseOf(answer: IncomingMessage, unpacker: (() => Transform) | undefined): Response {
+function responseOf(answer: IncomingMessage, createDecompressor: (() => Transform) | undefined): Response {
   const headers = new Headers();
   for (let at = 0; at < answer.rawHeaders.length; at += 2)
     headers.append(answer.rawHeaders[at] as string, answer.rawHeaders[at + 1] as string);
@@ -57,8 +57,8 @@ function responseOf(answer: IncomingMessage, unpacker: (() => Transform) | undef
     answer.resume();
     return new Response(null, { status, headers });
   }
-  const unpacking = headers.get('content-encoding') === 'zstd' ? unpacker?.() : undefined;
-  return new Response(bodyOf(answer, unpacking ? answer.pipe(unpacking) : answer), { status, headers });
+  const decompressor = headers.get('content-encoding') === 'zstd' ? createDecompressor?.() : undefined;
+  return new Response(bodyOf(answer, decompressor ? answer.pipe(decompressor) : answer), { status, headers });
 }
 
 /** Fails like the body of Node's own `fetch` if the connection breaks. */

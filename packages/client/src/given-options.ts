@@ -81,9 +81,9 @@ function withOthersChecked(method: string, given: Given, names: readonly string[
   const options = withOwnTtl(given, names);
   const isAnswer = 'value' in options || ('context' in options && names.includes('context'));
   for (const [name, value] of Object.entries(options)) {
-    if (value === false && CREATING.test(plain(name)) && !names.includes(name)) warnOfCreating(method, name);
+    if (value === false && CREATING.test(normalizedName(name)) && !names.includes(name)) warnOfCreating(method, name);
     if (names.includes(name) || isUnset(name, value) || (isAnswer && ANSWER_FIELDS.has(name))) continue;
-    const meant = names.find((known) => plain(known) === plain(name));
+    const meant = names.find((known) => normalizedName(known) === normalizedName(name));
     const instead = meant === undefined ? adviceFor(name, refused) : `Use \`${meant}\`.`;
     if (instead !== undefined) throw refusal(name, `\`${method}\` has no option \`${name}\`. ${instead}`);
     warnOnce(name, `\`${method}\` ignores the option \`${name}\`. ${adviceFor(name, HINTS) ?? ''}`.trimEnd());
@@ -98,7 +98,7 @@ function withOthersChecked(method: string, given: Given, names: readonly string[
 export function withOwnTtl<Options extends object>(given: Options, names: readonly string[]): Options {
   let options = given as Given;
   for (const [name, value] of Object.entries(given)) {
-    const [option = '', unitMs = 0] = TTLS.get(plain(name)) ?? [];
+    const [option = '', unitMs = 0] = TTLS.get(normalizedName(name)) ?? [];
     if (!names.includes(option)) continue;
     const { [name]: _replaced, ...others } = options;
     options = others;
@@ -155,12 +155,12 @@ function isUnset(name: string, value: unknown): boolean {
   return value === undefined || value === false || (name === 'db' && value === 0);
 }
 
-function plain(name: string): string {
+function normalizedName(name: string): string {
   return name.toLowerCase().replaceAll(/[-_]/g, '');
 }
 
 function adviceFor(name: string, advice: Advice): string | undefined {
-  return advice.find(([names]) => names.test(plain(name)))?.[1];
+  return advice.find(([names]) => names.test(normalizedName(name)))?.[1];
 }
 
 /** Warns once in a process for each `subject`. */

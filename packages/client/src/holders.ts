@@ -6,10 +6,10 @@ import { DEFAULT_NAMESPACE } from './paths.ts';
 import { TextDecoder } from './platform.ts';
 
 /** The endpoints are asked about a namespace at most once in this time. */
-const ASK_AGAIN_MS = 2_000;
+const REFRESH_INTERVAL_MS = 2_000;
 /** A node that has not answered for so long may have stopped. The preferred node would know by now, so its keys go there. */
 const TRUSTED_MS = 2_000;
-const ASK_MS_MAX = 2_000;
+const QUERY_TIMEOUT_MS = 2_000;
 const NAMESPACES_MAX = 1_000;
 const KEY_PATH = /^(?:\/namespaces\/([^/]+))?\/kv\/([^/]+)$/;
 
@@ -21,7 +21,7 @@ interface Partitions {
   readonly held: string;
 }
 
-interface Known {
+interface NamespaceRouting {
   readonly askedAtMs: number;
   readonly ofNodes: Map<HttpConnection, Partitions>;
 }
@@ -31,8 +31,8 @@ interface Known {
  * so what is outdated here costs only that hop. The endpoints are asked only after one of them has said that it forwarded a request.
  */
 export class Holders {
-  readonly #namespaces = new BoundedMap<string, Known>(NAMESPACES_MAX);
-  readonly #heardAtMs = new Map<HttpConnection, number>();
+  readonly #namespaces = new BoundedMap<string, NamespaceRouting>(NAMESPACES_MAX);
+  readonly #respondedAtMs = new Map<HttpConnection, number>();
 
   /** Moves a node that holds the request's key to the front, if there is one in the region of the first. */
   inOrder(nodes: readonly HttpConnection[], request: HttpRequest): readonly HttpConnection[] {
@@ -46,13 +46,13 @@ export class Holders {
     const holder = nodes.find((node) => {
       const its = known?.get(node);
       if (its?.region !== first.region || its.held[partition] !== '1') return false;
-      return node === nodes[0] || (this.#heardAtMs.get(node) ?? 0) > trustedFromMs;
+      return node === nodes[0] || (this.#respondedAtMs.get(node) ?? 0) > trustedFromMs;
     });
     return holder && holder !== nodes[0] ? [holder, ...nodes.filter((node) => node !== holder)] : nodes;
   }
 
   onHeard(node: HttpConnection): void {
-    this.#heardAtMs.set(node, performance.now());
+    this.#respondedAtMs.set(node, performance.now());
   }
 
   /** Asks the endpoints in the background, if this answer shows that it would help. */
@@ -61,7 +61,7 @@ export class Holders {
     if (namespace === undefined) return;
     const before = this.#namespaces.get(namespace);
     const askedAtMs = performance.now();
-    if (before && askedAtMs - before.askedAtMs < ASK_AGAIN_MS) return;
+    if (before && askedAtMs - before.askedAtMs < REFRESH_INTERVAL_MS) return;
     const ofNodes = before?.ofNodes ?? new Map<HttpConnection, Partitions>();
     this.#namespaces.set(namespace, { askedAtMs, ofNodes });
     const headers = { authorization: request.headers?.authorization };
@@ -69,7 +69,7 @@ export class Holders {
       method: 'GET',
       path: `/namespaces/${namespace}/partitions`,
       headers,
-      timeoutMs: ASK_MS_MAX,
+      timeoutMs: QUERY_TIMEOUT_MS,
       skipsQueue: true,
     } as const;
     for (const node of nodes)

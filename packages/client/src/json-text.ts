@@ -69,12 +69,12 @@ function textOf(given: unknown): string | undefined {
  * `NaN`, a promise, a map, a set, bytes inside of a value
  */
 export function jsonText(value: unknown, digits?: Digits, isStored = false, name = 'value'): Json {
-  return written(value, { name, digits, isStored, isArgument: false, isPlain: true });
+  return serialize(value, { name, digits, isStored, isArgument: false, isPlain: true });
 }
 
 /** Like `jsonText`, for what is never read back, such as settings. It refuses a member that would be left out. */
 export function argumentText(name: string, value: unknown): Json {
-  return written(value, { name, digits: undefined, isStored: false, isArgument: true, isPlain: true });
+  return serialize(value, { name, digits: undefined, isStored: false, isArgument: true, isPlain: true });
 }
 
 /** The `argumentText` of each member that is not `undefined`. */
@@ -83,7 +83,7 @@ export function argumentTexts(members: object): JsonMembers {
   return Object.fromEntries(given.map(([name, value]) => [name, argumentText(name, value)]));
 }
 
-interface Writing {
+interface SerializeState {
   /** That of the argument. */
   readonly name: string;
   readonly digits: Digits | undefined;
@@ -93,68 +93,68 @@ interface Writing {
   isPlain: boolean;
 }
 
-function written(value: unknown, writing: Writing): Json {
-  check(value, '', 0, writing);
-  const text = writing.isPlain ? JSON.stringify(value) : stringifyWithCare(value, writing);
-  return (text ?? refuse(writing, '', 'undefined')) as Json;
+function serialize(value: unknown, state: SerializeState): Json {
+  check(value, '', 0, state);
+  const text = state.isPlain ? JSON.stringify(value) : stringifyExact(value, state);
+  return (text ?? refuse(state, '', 'undefined')) as Json;
 }
 
-function check(value: unknown, path: string, depth: number, writing: Writing): void {
+function check(value: unknown, path: string, depth: number, state: SerializeState): void {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return;
-  if (typeof value === 'number') checkNumber(value, path, writing);
+  if (typeof value === 'number') checkNumber(value, path, state);
   else if (typeof value === 'bigint' || value instanceof BigInt || value instanceof ExactNumber) {
-    if (typeof value === 'bigint' && writing.isStored) warn(writing, path, BIGINT);
-    writing.isPlain = false;
-  } else if (typeof value !== 'object') refuse(writing, path, value === undefined ? 'undefined' : `a ${typeof value}`);
-  else if (depth > DEPTH_MAX) checkDeep(value, path, writing);
-  else checkObject(value, path, depth, writing);
+    if (typeof value === 'bigint' && state.isStored) warn(state, path, BIGINT);
+    state.isPlain = false;
+  } else if (typeof value !== 'object') refuse(state, path, value === undefined ? 'undefined' : `a ${typeof value}`);
+  else if (depth > DEPTH_MAX) checkDeep(value, path, state);
+  else checkObject(value, path, depth, state);
 }
 
-function checkNumber(value: number, path: string, writing: Writing): void {
-  if (!Number.isFinite(value)) refuse(writing, path, String(value));
-  if (Math.abs(value) <= Number.MAX_SAFE_INTEGER || !writing.digits?.has(value)) return;
-  if (writing.digits.get(value) === undefined)
-    refuse(writing, path, `${value}, to which several integers of this key were rounded`, ROUNDED);
-  writing.isPlain = false;
+function checkNumber(value: number, path: string, state: SerializeState): void {
+  if (!Number.isFinite(value)) refuse(state, path, String(value));
+  if (Math.abs(value) <= Number.MAX_SAFE_INTEGER || !state.digits?.has(value)) return;
+  if (state.digits.get(value) === undefined)
+    refuse(state, path, `${value}, to which several integers of this key were rounded`, ROUNDED);
+  state.isPlain = false;
 }
 
 /** At once, because a walk through an object that contains itself twice would never end. */
-function checkDeep(value: object, path: string, writing: Writing): void {
-  writing.isPlain = false;
+function checkDeep(value: object, path: string, state: SerializeState): void {
+  state.isPlain = false;
   try {
-    stringifyWithCare(value, writing);
+    stringifyExact(value, state);
   } catch (error) {
     if (error instanceof MeridianRequestError) throw error;
-    refuse(writing, path.replace(/[.[].*/s, ''), 'circular, or nested too deeply');
+    refuse(state, path.replace(/[.[].*/s, ''), 'circular, or nested too deeply');
   }
 }
 
-function checkObject(value: object, path: string, depth: number, writing: Writing): void {
-  const lost = lostBy(value);
-  if (lost !== undefined) refuse(writing, path, lost);
+function checkObject(value: object, path: string, depth: number, state: SerializeState): void {
+  const lost = describeDroppedContent(value);
+  if (lost !== undefined) refuse(state, path, lost);
   const hasOwnForm = typeof (value as { toJSON?: unknown }).toJSON === 'function';
-  const change = writing.isArgument && hasOwnForm ? undefined : changeOf(value);
-  if (change !== undefined) warn(writing, path, change);
+  const change = state.isArgument && hasOwnForm ? undefined : describeAlteration(value);
+  if (change !== undefined) warn(state, path, change);
   if (hasOwnForm) {
-    writing.isPlain &&= value instanceof Date;
+    state.isPlain &&= value instanceof Date;
     return;
   }
   if (Array.isArray(value)) {
-    for (let at = 0; at < value.length; at++) check(value[at], `${path}[${at}]`, depth + 1, writing);
+    for (let at = 0; at < value.length; at++) check(value[at], `${path}[${at}]`, depth + 1, state);
     return;
   }
   for (const name of Object.keys(value)) {
     const member = (value as Record<string, unknown>)[name];
     if (member === undefined) continue;
     const inner = path === '' ? name : `${path}.${name}`;
-    if (!writing.isArgument && (typeof member === 'function' || typeof member === 'symbol'))
-      warn(writing, inner, `a ${typeof member}, which is left out.`);
-    else check(member, inner, depth + 1, writing);
+    if (!state.isArgument && (typeof member === 'function' || typeof member === 'symbol'))
+      warn(state, inner, `a ${typeof member}, which is left out.`);
+    else check(member, inner, depth + 1, state);
   }
 }
 
 /** The name of an object whose content `JSON.stringify` would drop. */
-function lostBy(value: object): string | undefined {
+function describeDroppedContent(value: object): string | undefined {
   if (typeof (value as { then?: unknown }).then === 'function') return 'a promise: use `await` before it';
   const kind = tagOf(value);
   if (kind === 'Object' || kind === 'Array') return undefined;
@@ -167,7 +167,7 @@ function lostBy(value: object): string | undefined {
 }
 
 /** What JSON makes of an object that it can write, if the caller may not expect that. A program's own `toJSON` says what it wants. */
-function changeOf(value: object): string | undefined {
+function describeAlteration(value: object): string | undefined {
   const prototype: unknown = Object.getPrototypeOf(value);
   // Not a comparison with `Object.prototype`, because sandboxes have their own.
   if (Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null) return undefined;
@@ -182,20 +182,20 @@ function changeOf(value: object): string | undefined {
   return 'an object with getters or hidden content, of which only the public fields are stored. Give its class a `toJSON` method.';
 }
 
-function placeOf({ name }: Writing, path: string): string {
+function placeOf({ name }: SerializeState, path: string): string {
   if (name !== 'value') return path === '' ? `\`${name}\`` : `"${path}" in \`${name}\``;
   return path === '' ? 'The value' : `"${path}" in the value`;
 }
 
-function warn(writing: Writing, path: string, what: string): void {
-  warnOnce(what, `${placeOf(writing, path)} is ${what}`);
+function warn(state: SerializeState, path: string, what: string): void {
+  warnOnce(what, `${placeOf(state, path)} is ${what}`);
 }
 
 const BIGINT = 'a bigint, which is read back as a number, and rounded beyond 2^53. Store `toString()` of it.';
 const ROUNDED = 'Read with the option `parse: parseExact` to tell them apart.';
 
-function refuse(writing: Writing, path: string, what: string, advice = 'JSON cannot hold that.'): never {
-  throw invalid(writing.name, `${placeOf(writing, path)} is ${what}. ${advice}`);
+function refuse(state: SerializeState, path: string, what: string, advice = 'JSON cannot hold that.'): never {
+  throw invalid(state.name, `${placeOf(state, path)} is ${what}. ${advice}`);
 }
 
 /** With the code that a node has for such a body. */
@@ -207,18 +207,18 @@ export function invalid(parameter: string, problem: string): MeridianRequestErro
  * Writes exact numbers as strings with a mark, and then removes the mark and the quotes. It also sees what a `toJSON` returns, and refuses
  * what would become `null` there.
  */
-function stringifyWithCare(value: unknown, writing: Writing): string | undefined {
-  const { digits } = writing;
+function stringifyExact(value: unknown, state: SerializeState): string | undefined {
+  const { digits } = state;
   const mark = `${Math.random()}:`;
   const text = JSON.stringify(value, function (this: Record<string, unknown>, name, member: unknown) {
     const original = this[name];
     if (original instanceof ExactNumber) return mark + original.rawJSON;
     if (typeof member === 'bigint' || member instanceof BigInt) return mark + String(member);
-    if (typeof member === 'number' && !Number.isFinite(member)) refuse(writing, name, String(member));
-    if (member === null && original instanceof Date) refuse(writing, name, 'an invalid date');
+    if (typeof member === 'number' && !Number.isFinite(member)) refuse(state, name, String(member));
+    if (member === null && original instanceof Date) refuse(state, name, 'an invalid date');
     const isLeftOut = member === undefined || typeof member === 'function' || typeof member === 'symbol';
-    if (isLeftOut && (Array.isArray(this) || (writing.isArgument && original !== undefined)))
-      refuse(writing, name, 'undefined in JSON');
+    if (isLeftOut && (Array.isArray(this) || (state.isArgument && original !== undefined)))
+      refuse(state, name, 'undefined in JSON');
     const source = typeof member === 'number' ? digits?.get(member) : undefined;
     return source === undefined ? member : mark + source;
   }) as string | undefined;

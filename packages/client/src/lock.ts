@@ -17,7 +17,7 @@ const MARGIN_MS_MAX = 2_000;
 const HOLD_MS = 5_000;
 const RETRY_MS = 250;
 /** Timers stand still while the machine sleeps, so a holder looks this often whether its time is over. */
-const LOOK_MS = 250;
+const EXPIRY_CHECK_MS = 250;
 const REQUEST_MS_MAX = 10_000;
 /** The pause after a refusal that needs a fix, and between the tries to remove a lock in the background. */
 const SLOW_RETRY_MS = 1_000;
@@ -154,7 +154,7 @@ class Lock {
     for (let hasAnswered = false; ; ) {
       try {
         signal?.throwIfAborted();
-        const fence = await this.#take(signal);
+        const fence = await this.#tryAcquire(signal);
         if (fence !== undefined) return fence;
         [hasAnswered, failing] = [true, undefined];
         if (waited() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
@@ -165,7 +165,7 @@ class Lock {
         });
       } catch (error) {
         hasAnswered ||= error instanceof MeridianRequestError || wasQueued(error) || this.#age !== undefined;
-        if (!isPassing(error) || !hasAnswered || waited() >= waitMs) throw error;
+        if (!isTransient(error) || !hasAnswered || waited() >= waitMs) throw error;
         failing ??= stopwatch();
         if (failing() >= SILENT_MS_MAX) this.#warn('cannot be taken, and is tried again', error);
         await pause(RETRY_MS * (1 + Math.random()), signal);
@@ -173,7 +173,7 @@ class Lock {
     }
   }
 
-  async #take(signal: AbortSignal | undefined): Promise<number | undefined> {
+  async #tryAcquire(signal: AbortSignal | undefined): Promise<number | undefined> {
     const [age, wasInDoubt] = [stopwatch(), this.#age !== undefined];
     let head: Written['head'] | undefined;
     try {
@@ -220,8 +220,8 @@ class Lock {
 
   #watchTtl(): void {
     clearTimeout(this.#lossTimer);
-    const look = (): void => (this.#leftMs() > 0 ? this.#watchTtl() : this.#loseByTime());
-    this.#lossTimer = setTimeout(look, timerDelayMs(Math.min(LOOK_MS, this.#leftMs())));
+    const checkExpiry = (): void => (this.#leftMs() > 0 ? this.#watchTtl() : this.#loseByTime());
+    this.#lossTimer = setTimeout(checkExpiry, timerDelayMs(Math.min(EXPIRY_CHECK_MS, this.#leftMs())));
   }
 
   async #keepRenewing(): Promise<void> {
@@ -243,7 +243,7 @@ class Lock {
   /** The lock stays valid after a refusal, and a token may be renewed meanwhile. So the renewal is tried until the lock is lost. */
   async #afterFailedRenewal(error: unknown, signal: AbortSignal): Promise<void> {
     this.#failure = error;
-    if (isPassing(error)) return;
+    if (isTransient(error)) return;
     if (error instanceof MeridianRequestError && error.code === 'NAMESPACE_NOT_FOUND')
       return this.#lose('Its namespace is gone.');
     this.#warn('cannot be renewed, and will be lost', error);
@@ -301,7 +301,7 @@ class Lock {
     const [since, lateMs] = [stopwatch(), this.#requestMs + TRAVEL_MS];
     const mayAppear = (): boolean => (this.#sinceDoubt?.() ?? lateMs) < lateMs;
     let failure = first;
-    for (let isInDoubt = mayAppear(); failure ? isPassing(failure.error) && since() < lateMs : isInDoubt; ) {
+    for (let isInDoubt = mayAppear(); failure ? isTransient(failure.error) && since() < lateMs : isInDoubt; ) {
       await pause(SLOW_RETRY_MS, undefined);
       isInDoubt = mayAppear();
       failure = await this.#remove();
@@ -348,7 +348,7 @@ function unlessRefusal(error: unknown): undefined {
 }
 
 /** Whether the same request may succeed later without a fix. A full quota has the status 507, but stays until somebody makes room. */
-function isPassing(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   if (!(error instanceof MeridianRequestError)) return error instanceof MeridianUnreachableError;
   return error.retry === 'retry' || error.retry === 'later' || (error.retry === 'check' && error.status >= 500);
 }

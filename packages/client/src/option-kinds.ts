@@ -31,7 +31,9 @@ const SCHEMA = fitting('a Standard Schema, as Zod and Valibot make them.', (give
   isFunction(Object(given)['~standard']?.validate),
 );
 const isPem = (given: unknown): boolean => typeof given === 'string' || ArrayBuffer.isView(given);
-const ROOTS = fitting('the PEM text of a certificate, or an array of them.', (given) => [given].flat().every(isPem));
+const CA_CERTIFICATES = fitting('the PEM text of a certificate, or an array of them.', (given) =>
+  [given].flat().every(isPem),
+);
 /** The one place that uses it refuses it by its name, with an error of its own. */
 const CHECKED_IN_USE = fitting('anything.', () => true);
 
@@ -50,7 +52,7 @@ const KINDS = {
   receipt: optional(RECEIPT),
   parse: optional(FUNCTION),
   fetch: optional(FUNCTION),
-  ca: optional(ROOTS),
+  ca: optional(CA_CERTIFICATES),
   clientCertificate: optional(fitting('`{ certificate, key }`, both as PEM text.', isRecord), false),
 
   namespace: CHECKED_IN_USE,

@@ -18,7 +18,7 @@ export async function* pagesOf<Value>(
     } catch (error) {
       const isOwnCursor = listing.cursor !== undefined && listing.cursor !== first.cursor;
       if (!isOwnCursor || !(error instanceof MeridianRequestError) || error.code !== 'INVALID_CURSOR') throw error;
-      listing = lastKey === undefined ? first : from(lastKey, listing);
+      listing = lastKey === undefined ? first : resumedFrom(lastKey, listing);
       const again = await read(listing);
       // The start of a range belongs to it.
       page = { ...again, items: again.items.filter(({ key }) => key !== lastKey) };
@@ -30,7 +30,7 @@ export async function* pagesOf<Value>(
   }
 }
 
-function from(key: string, listing: Listing): Listing {
+function resumedFrom(key: string, listing: Listing): Listing {
   const { range } = listing;
   return { ...listing, cursor: undefined, range: { ...range, ...(range.reverse ? { end: key } : { start: key }) } };
 }

@@ -24,11 +24,11 @@ export function partitionOf(namespaceId: string, key: string): number | undefine
   const bytes = new TextEncoder().encode(`${namespaceId}\0${key}`);
   if (bytes.length < 4 || bytes.length > BYTES_MAX) return undefined;
   const input = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  const hashOf = bytes.length <= 8 ? hashOfFew : bytes.length <= 16 ? hashOfSome : hashOfMany;
+  const hashOf = bytes.length <= 8 ? hash4To8Bytes : bytes.length <= 16 ? hash9To16Bytes : hash17To240Bytes;
   return Number(hashOf(input, bytes.length) >> 54n);
 }
 
-function hashOfFew(input: DataView, length: number): bigint {
+function hash4To8Bytes(input: DataView, length: number): bigint {
   const joined = (BigInt(input.getUint32(0, true)) << 32n) | BigInt(input.getUint32(length - 4, true));
   let hash = joined ^ secret(8) ^ secret(16);
   hash = low((hash ^ rotated(hash, 49n) ^ rotated(hash, 24n)) * MIX_2);
@@ -36,14 +36,14 @@ function hashOfFew(input: DataView, length: number): bigint {
   return hash ^ (hash >> 28n);
 }
 
-function hashOfSome(input: DataView, length: number): bigint {
+function hash9To16Bytes(input: DataView, length: number): bigint {
   const first = input.getBigUint64(0, true) ^ secret(24) ^ secret(32);
   const last = input.getBigUint64(length - 8, true) ^ secret(40) ^ secret(48);
   const swapped = input.getBigUint64(0) ^ SECRET.getBigUint64(24) ^ SECRET.getBigUint64(32);
   return avalanche(BigInt(length) + swapped + last + folded(first, last));
 }
 
-function hashOfMany(input: DataView, length: number): bigint {
+function hash17To240Bytes(input: DataView, length: number): bigint {
   const mixed = (at: number, secretAt: number): bigint =>
     folded(input.getBigUint64(at, true) ^ secret(secretAt), input.getBigUint64(at + 8, true) ^ secret(secretAt + 8));
   let sum = BigInt(length) * PRIME;

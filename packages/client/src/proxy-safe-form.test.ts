@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { MeridianError } from '../../core/src/base/errors.ts';
-import { toUsualForm } from '../../server/src/http/request/proxy-safe-form.ts';
+import { toStandardForm } from '../../server/src/http/request/proxy-safe-form.ts';
 import { renderProblem } from '../../server/src/http/response/problem.ts';
 import { MeridianClient } from './client.ts';
 
@@ -48,7 +48,7 @@ it('names each key so that it arrives, although a proxy decodes the path and tid
         const sentPath = url.split('?')[0] as string;
         expect(sentPath).not.toMatch(/%2F|%5C|%00|\/\/|\/\.\.?(\/|$)|\/$/);
         const request = { method, url };
-        toUsualForm(request);
+        toStandardForm(request);
         return `${request.method} ${decodeURIComponent(request.url)}`;
       });
       expect(arrived.sort()).toEqual(['DELETE', 'GET', 'PATCH', 'PUT'].map((method) => `${method} /kv/${key}`));

@@ -24,15 +24,15 @@ const ALTERED_IN_PATHS = /(?:^|\/)\.{0,2}(?:\/|$)|[\\\p{Cc}]/u;
  */
 export function proxySafeForm(request: Target): Form {
   const { method, query } = request;
-  const isRepeated = method === 'PUT' || method === 'DELETE';
+  const isRetriedByProxies = method === 'PUT' || method === 'DELETE';
   const { keys, key } = keyIn(request) ?? {};
-  if (key !== undefined && (ALTERED_IN_PATHS.test(key) || (isRepeated && key === 'batch'))) {
+  if (key !== undefined && (ALTERED_IN_PATHS.test(key) || (isRetriedByProxies && key === 'batch'))) {
     const path = `${keys}-`;
     if (method === 'GET') return { method, path, query: { ...query, key }, isNew: true };
     return { method: 'POST', path, query: { ...query, key, method }, isNew: true };
   }
   const form = olderForm(request);
-  return isRepeated ? { method: 'POST', path: form.path, query: { ...query, method }, isNew: true } : form;
+  return isRetriedByProxies ? { method: 'POST', path: form.path, query: { ...query, method }, isNew: true } : form;
 }
 
 /** The form that all nodes take. A key has plain slashes unless they could change it. */

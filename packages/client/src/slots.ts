@@ -10,7 +10,7 @@ export interface WithSkipsQueue {
 /** The share of its timeout that a request may spend in the queue. If it were sent later, the outcome of a write could stay unknown. */
 const QUEUED_SHARE = 0.9;
 /** How often a waiting request looks for slots that nobody has handed on. */
-const LOOK_EVERY_MS = 500;
+const EXPIRY_CHECK_MS = 500;
 /** How often a waiting request looks for its slot in Cloudflare Workers. */
 const POLL_MS = 5;
 /** Reads always get this share of the bound, on top of it if necessary. A full second bound would exceed common limits on open files. */
@@ -63,7 +63,7 @@ export class Slots {
   readonly #where: string;
   readonly #reads: Queue = { taken: new Map(), waiters: new Set() };
   readonly #writes: Queue = { taken: new Map(), waiters: new Set() };
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #reclaimedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(endpoint: string, max: number, where = 'there (`maxInFlight`)', advice = ADVICE) {
     this.#where = `${where}. ${advice}`;
@@ -77,7 +77,7 @@ export class Slots {
 
   /** `undefined` if the request has to wait. */
   takeNow(claim: Claim): Slot | undefined {
-    this.#look();
+    this.#reclaimExpired();
     const queue = this.#queueOf(claim);
     return this.#hasRoom(queue) && queue.waiters.size === 0 ? this.#take(claim) : undefined;
   }
@@ -124,11 +124,11 @@ export class Slots {
         };
         const waiter = { claim, mayMove, resolve: polls ? handOver : resolve, reject };
         const wake = (): void => {
-          const leftMs = lastChanceMs(claim) - performance.now();
+          const leftMs = queueDeadlineMs(claim) - performance.now();
           if (resume) resume();
           else if (leftMs <= 0) this.#fail(waiter, this.#notSent(claim));
-          else timer = setTimeout(wake, Math.min(polls ? POLL_MS : LOOK_EVERY_MS, leftMs));
-          this.#look();
+          else timer = setTimeout(wake, Math.min(polls ? POLL_MS : EXPIRY_CHECK_MS, leftMs));
+          this.#reclaimExpired();
         };
         abort = () => (resume ? resume() : this.#fail(waiter, signal?.reason));
         signal?.addEventListener('abort', abort);
@@ -149,8 +149,8 @@ export class Slots {
         // Node's `fetch` frees a connection only in the next turn of the event loop. A request that came sooner would open another.
         if (taken.has(slot) && this.hasWaiters) {
           // The timer may be dropped too.
-          taken.set(slot, performance.now() + LOOK_EVERY_MS);
-          setTimeout(() => this.#handOn(slot, claim), 0);
+          taken.set(slot, performance.now() + EXPIRY_CHECK_MS);
+          setTimeout(() => this.#releaseAndAdmit(slot, claim), 0);
         } else taken.delete(slot);
       },
       prolong: (ms) => {
@@ -162,15 +162,15 @@ export class Slots {
     return slot;
   }
 
-  #handOn(slot: Slot, claim: Claim): void {
+  #releaseAndAdmit(slot: Slot, claim: Claim): void {
     this.#queueOf(claim).taken.delete(slot);
     this.#admit();
   }
 
-  #look(): void {
+  #reclaimExpired(): void {
     const nowMs = performance.now();
-    if (nowMs - this.#lookedAtMs < LOOK_EVERY_MS / 2) return;
-    this.#lookedAtMs = nowMs;
+    if (nowMs - this.#reclaimedAtMs < EXPIRY_CHECK_MS / 2) return;
+    this.#reclaimedAtMs = nowMs;
     for (const { taken } of [this.#reads, this.#writes])
       for (const [slot, lapsesAtMs] of taken) if (lapsesAtMs <= nowMs) taken.delete(slot);
     this.#admit();
@@ -178,7 +178,7 @@ export class Slots {
 
   #admit(): void {
     for (let waiter = this.#next(); waiter; waiter = this.#next()) {
-      if (performance.now() < lastChanceMs(waiter.claim)) this.#end(waiter, this.#take(waiter.claim));
+      if (performance.now() < queueDeadlineMs(waiter.claim)) this.#end(waiter, this.#take(waiter.claim));
       // Its own timer fails it.
       else this.#queueOf(waiter.claim).waiters.delete(waiter);
     }
@@ -217,6 +217,6 @@ function resumesInOtherRequests(): boolean {
   return (globalThis as { navigator?: { userAgent?: string } }).navigator?.userAgent === 'Cloudflare-Workers';
 }
 
-function lastChanceMs({ startedMs, timeoutMs }: Claim): number {
+function queueDeadlineMs({ startedMs, timeoutMs }: Claim): number {
   return startedMs + QUEUED_SHARE * timeoutMs;
 }

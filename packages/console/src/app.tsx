@@ -13,15 +13,15 @@ import { VIEWS, type View } from './place.ts';
 import { type Rights, rightsOf } from './rights.ts';
 import { SlowRequests } from './slow-requests.tsx';
 import { usePlace } from './use-place.ts';
-import { useRepeated } from './use-repeated.ts';
+import { usePolling } from './use-repeated.ts';
 
 const EVERY_MS = 5_000;
 
 export function App({ endpoint }: { readonly endpoint: string }): VNode {
   const [token, setToken] = useState<string>();
   const connection = useMemo(() => new Connection(endpoint, token), [endpoint, token]);
-  const ask = useCallback(() => askAccess(connection), [connection]);
-  const { value: access, error } = useRepeated(ask, EVERY_MS);
+  const ask = useCallback(() => fetchAccess(connection), [connection]);
+  const { value: access, error } = usePolling(ask, EVERY_MS);
   const isLocked = needsToken(error);
   return (
     <>
@@ -45,7 +45,7 @@ interface Access {
   readonly namespaces: readonly NamespaceInfo[];
 }
 
-async function askAccess(connection: Connection): Promise<Access> {
+async function fetchAccess(connection: Connection): Promise<Access> {
   const client = connection.client();
   // During an upgrade, a load balancer may lead to a node of the release before, which refuses by itself what is not allowed.
   const granted = client.grants().catch((error: unknown) => {

@@ -4,13 +4,13 @@ import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from './connection.ts';
 import { failureText } from './failure.ts';
-import { useRepeated } from './use-repeated.ts';
+import { usePolling } from './use-repeated.ts';
 
 const EVERY_MS = 2_000;
 
 export function Backups({ connection }: { readonly connection: Connection }): VNode {
   const ask = useCallback(() => connection.client().backups(), [connection]);
-  const { value: backups, error } = useRepeated(ask, EVERY_MS);
+  const { value: backups, error } = usePolling(ask, EVERY_MS);
   if (!backups) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Querying all stores…'}</p>;
   const { stores, missing, uncovered } = backups;
   const isNone = stores.every(({ state }) => state === 'none');

@@ -2,7 +2,7 @@ import { countText } from '@meridian/client/reports/figures';
 import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from './connection.ts';
-import { useRepeated } from './use-repeated.ts';
+import { usePolling } from './use-repeated.ts';
 
 const EVERY_MS = 3_000;
 const SHOWN_MAX = 10;
@@ -10,7 +10,7 @@ const SHOWN_MAX = 10;
 /** It shows nothing while no key stands out, or the client may list none. */
 export function BusyKeys({ connection }: { readonly connection: Connection }): VNode | null {
   const ask = useCallback(() => connection.client().busiestKeys(), [connection]);
-  const { value: keys } = useRepeated(ask, EVERY_MS);
+  const { value: keys } = usePolling(ask, EVERY_MS);
   if (!keys?.length) return null;
   return (
     <section>

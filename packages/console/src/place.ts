@@ -13,24 +13,24 @@ export interface Place {
   readonly key?: string | undefined;
 }
 
-const PARTS = ['namespace', 'region', 'prefix', 'key'] as const;
+const PARAMETER_NAMES = ['namespace', 'region', 'prefix', 'key'] as const;
 
 /** Returns a URL fragment such as `#Keys?namespace=default&key=cart:7`. */
 export function fragmentOf(place: Place): string {
-  const parts = PARTS.flatMap((name) => (place[name] === undefined ? [] : [[name, place[name]]]));
+  const parameters = PARAMETER_NAMES.flatMap((name) => (place[name] === undefined ? [] : [[name, place[name]]]));
   // Colons and slashes are legal in a fragment, and keys are easier to read if these are not escaped.
-  const query = new URLSearchParams(parts).toString().replaceAll('%3A', ':').replaceAll('%2F', '/');
+  const query = new URLSearchParams(parameters).toString().replaceAll('%3A', ':').replaceAll('%2F', '/');
   return `#${place.view ?? ''}${query === '' ? '' : `?${query}`}`;
 }
 
 export function placeOf(fragment: string): Place {
   const [, name, query] = /^#([^?]*)(.*)$/s.exec(fragment) ?? [];
-  const parts = new URLSearchParams(query);
+  const parameters = new URLSearchParams(query);
   return {
     view: VIEWS.find((view) => view === name),
-    namespace: parts.get('namespace') || undefined,
-    region: parts.get('region') || undefined,
-    prefix: parts.get('prefix') ?? undefined,
-    key: parts.get('key') || undefined,
+    namespace: parameters.get('namespace') || undefined,
+    region: parameters.get('region') || undefined,
+    prefix: parameters.get('prefix') ?? undefined,
+    key: parameters.get('key') || undefined,
   };
 }

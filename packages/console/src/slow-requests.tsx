@@ -4,13 +4,13 @@ import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from './connection.ts';
 import { failureText } from './failure.ts';
-import { useRepeated } from './use-repeated.ts';
+import { usePolling } from './use-repeated.ts';
 
 const EVERY_MS = 3_000;
 
 export function SlowRequests({ connection }: { readonly connection: Connection }): VNode {
   const ask = useCallback(() => connection.client().slowRequests(), [connection]);
-  const { value: requests, error } = useRepeated(ask, EVERY_MS);
+  const { value: requests, error } = usePolling(ask, EVERY_MS);
   if (!requests) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Loading…'}</p>;
   return (
     <section>

@@ -1,14 +1,14 @@
 import { MeridianRequestError } from '@meridian/client/errors';
 import { expect, it, vi } from 'vitest';
 import { mounted } from './hooks.testing.ts';
-import { useRepeated } from './use-repeated.ts';
+import { usePolling } from './use-repeated.ts';
 
 const MINUTE = 60_000;
 
 function repeating() {
   let count = 0;
   const ask = vi.fn(async () => ++count);
-  return { ask, ...mounted(() => useRepeated(ask, MINUTE)) };
+  return { ask, ...mounted(() => usePolling(ask, MINUTE)) };
 }
 
 it('asks after each pause, but not while the page is hidden or once it is left', async () => {

@@ -4,7 +4,7 @@ import { needsToken } from './failure.ts';
 /** After a failure, the pause is never longer than this. */
 const RETRY_MS = 10_000;
 
-export interface Repeated<Value> {
+export interface Polled<Value> {
   /** The last answer. It stays when a later request fails. */
   readonly value: Value | undefined;
   /** Why the last request failed. */
@@ -19,20 +19,20 @@ export interface Repeated<Value> {
  * Asks again and again while the page is visible: `everyMs` after each answer. Starts anew if `ask` changes. Stops when the node wants
  * another token.
  */
-export function useRepeated<Value>(ask: () => Promise<Value>, everyMs: number): Repeated<Value> {
+export function usePolling<Value>(ask: () => Promise<Value>, everyMs: number): Polled<Value> {
   const [state, setState] = useState<Outcome<Value>>({});
-  const current = useRef<Repetition<Value>>(undefined);
+  const current = useRef<Poller<Value>>(undefined);
   useEffect(() => {
-    const repetition = new Repetition(ask, (outcome) => setState((before) => ({ ...before, ...outcome })));
+    const poller = new Poller(ask, (outcome) => setState((before) => ({ ...before, ...outcome })));
     const onVisibility = (): void => {
-      if (!document.hidden) void repetition.run();
+      if (!document.hidden) void poller.run();
     };
-    current.current = repetition;
+    current.current = poller;
     setState({});
-    void repetition.run();
+    void poller.run();
     document.addEventListener('visibilitychange', onVisibility);
     return () => {
-      repetition.stop();
+      poller.stop();
       document.removeEventListener('visibilitychange', onVisibility);
     };
   }, [ask]);
@@ -47,7 +47,7 @@ interface Outcome<Value> {
   readonly error?: unknown;
 }
 
-class Repetition<Value> {
+class Poller<Value> {
   readonly #ask: () => Promise<Value>;
   readonly #onOutcome: (outcome: Outcome<Value>) => void;
   #everyMs = RETRY_MS;

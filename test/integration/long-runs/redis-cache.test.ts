@@ -5,7 +5,7 @@ import type { Sequence } from '@meridian/core/base/ids';
 import { RedisCache, type RedisCacheOptions } from '@meridian/server/adapters/redis/redis-cache';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { parseRedisUrl } from '@meridian/server/config/redis-url';
-import type { Cache, CacheLook } from '@meridian/server/ports/cache';
+import type { Cache, CacheLookup } from '@meridian/server/ports/cache';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { CACHE_TTL_MS, cacheKey, describeCache, none, row, type SharedCache, STORE } from '../../conformance/cache.ts';
 import { SeededRandom } from '../../simulation/ports/seeded-random.ts';
@@ -28,7 +28,7 @@ async function refusals(url: (login: string) => string, servers: readonly RedisS
     await server.command('ACL', 'SETUSER', LOGIN, 'reset', 'on', '>password', ...RIGHTS.split(' '));
   const cache = await connect(url(`${LOGIN}:password@`));
   const keys = ['a', 'b', 'c'].map(cacheKey);
-  const looks = await cache.look(STORE, 0 as Sequence, keys);
+  const looks = await cache.lookup(STORE, 0 as Sequence, keys);
   const fills = keys.map((key, at) => ({ key, entry: row(1), lease: looks[at]?.lease }));
   expect(await cache.fill(STORE, fills)).toEqual(['kept', 'kept', 'kept']);
   const writes = keys.map((key, at) => ({ key, entry: at === 0 ? undefined : row(2) }));
@@ -98,8 +98,8 @@ describe('one Redis', () => {
     for (let round = 0; round < 4_000; round++) {
       const key = cacheKey(`${round >> 5}`);
       const reached = random.below(8) as Sequence;
-      const [ofModel] = await model.look(STORE, reached, [key]);
-      const [ofCache] = await cache.look(STORE, reached, [key]);
+      const [ofModel] = await model.lookup(STORE, reached, [key]);
+      const [ofCache] = await cache.lookup(STORE, reached, [key]);
       expect([ofCache?.entry?.sequence, ofCache?.lease === undefined]).toEqual([
         ofModel?.entry?.sequence,
         ofModel?.lease === undefined,
@@ -109,7 +109,7 @@ describe('one Redis', () => {
         ? none(random.below(9), random.below(3))
         : row(random.below(9), random.below(9), random.below(3));
       const isBootstrap = random.chance(0.5);
-      const tell = async (one: Cache, look: CacheLook | undefined) =>
+      const tell = async (one: Cache, look: CacheLookup | undefined) =>
         isBootstrap
           ? (await one.fill(STORE, [{ key, entry, lease: look?.lease }]))[0]
           : (await one.write(STORE, [{ key, entry }]))[0];

@@ -250,11 +250,11 @@ describe('data in Redis', () => {
     const cache = openCache(server.url);
     await eventually(() => cache.probe().then(() => true), { what: 'a connected cache', everyMs: 10 });
     const [a, b] = KEYS as [RecordKey, RecordKey];
-    const [look] = await cache.look(STORE, 0 as Sequence, [a]);
+    const [look] = await cache.lookup(STORE, 0 as Sequence, [a]);
     await cache.fill(STORE, [{ key: a, entry: row(5), lease: look?.lease }]);
     const placeOf = (key: RecordKey) => `meridian:2:${STORE}:${key}`;
     await server.command('COPY', placeOf(a), placeOf(b));
-    expect((await cache.look(STORE, 0 as Sequence, [b]))[0]).toEqual({});
+    expect((await cache.lookup(STORE, 0 as Sequence, [b]))[0]).toEqual({});
     const whole = String(await server.command('GET', placeOf(a)));
     const damaged = [
       '',
@@ -267,9 +267,9 @@ describe('data in Redis', () => {
     ];
     for (const value of damaged) {
       await server.command('SET', placeOf(a), value);
-      expect((await cache.look(STORE, 0 as Sequence, [a]))[0]?.entry).toBeUndefined();
+      expect((await cache.lookup(STORE, 0 as Sequence, [a]))[0]?.entry).toBeUndefined();
       await cache.write(STORE, [{ key: a, entry: row(6) }]);
-      const [again] = await cache.look(STORE, 0 as Sequence, [a]);
+      const [again] = await cache.lookup(STORE, 0 as Sequence, [a]);
       expect(again?.entry === undefined || again.entry.sequence === 6).toBe(true);
     }
   });

@@ -9,7 +9,7 @@ import { NO_SEQUENCE, type StoreName } from '@meridian/core/base/ids';
 import { Batch } from '@meridian/server/adapters/leveldb/batch';
 import { Database } from '@meridian/server/adapters/leveldb/database';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
-import { ReleasedStore } from '@meridian/server/adapters/lmdb/released-store';
+import { LegacyLmdbStore } from '@meridian/server/adapters/lmdb/released-store';
 import type { Store } from '@meridian/server/ports/store';
 import { open as openLmdb } from 'lmdb';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -171,14 +171,14 @@ describe('an embedded store in LMDB', () => {
 
   it('keeps what was written to LevelDB each time before the previous release went on', async () => {
     const folders: string[] = [];
-    const openReleased = ReleasedStore.open.bind(ReleasedStore);
+    const openReleased = LegacyLmdbStore.open.bind(LegacyLmdbStore);
     for (let turn = 0; turn < 3; turn++) {
-      vi.spyOn(ReleasedStore, 'open').mockImplementation(async (at) => {
+      vi.spyOn(LegacyLmdbStore, 'open').mockImplementation(async (at) => {
         const released = await openReleased(at);
         return released && Object.assign(released, { lastCommit: `commit ${turn}` });
       });
-      const onPutAside = (folder: string) => folders.push(folder);
-      await (await openEmbeddedStore({ path, storeName, random: systemRandom, onPutAside })).close();
+      const onMovedAside = (folder: string) => folders.push(folder);
+      await (await openEmbeddedStore({ path, storeName, random: systemRandom, onMovedAside })).close();
     }
     expect(new Set(folders).size).toBe(2);
     for (const folder of folders) expect(await readdir(folder)).toContain('rows');
@@ -201,8 +201,8 @@ describe('an embedded store in LMDB', () => {
   it('is like a copy where the previous release went on, because peers may have seen more of it', async () => {
     const first = await open();
     await first.close();
-    const openReleased = ReleasedStore.open.bind(ReleasedStore);
-    vi.spyOn(ReleasedStore, 'open').mockImplementation(async (at) => {
+    const openReleased = LegacyLmdbStore.open.bind(LegacyLmdbStore);
+    vi.spyOn(LegacyLmdbStore, 'open').mockImplementation(async (at) => {
       const released = await openReleased(at);
       return released && Object.assign(released, { lastCommit: 'another commit' });
     });

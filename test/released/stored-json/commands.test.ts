@@ -5,7 +5,7 @@ import { temporaryFolder } from '@meridian/server/adapters/temporary-folder.test
 import { WanNetwork } from '@meridian/server/adapters/wan/wan-network';
 import { type Control, readControl } from '@meridian/server/cli/demo/control';
 import { parseRow, rowText } from '@meridian/server/cli/transfer/row';
-import { Bookmark, type Reached } from '@meridian/server/cli/transfer/servers/bookmark';
+import { Bookmark, type ImportCheckpoint } from '@meridian/server/cli/transfer/servers/bookmark';
 import { expect, it } from 'vitest';
 import { complete, expectText, textOf } from './fixtures.ts';
 
@@ -19,7 +19,7 @@ it('an import keeps every field of an exported row', () => {
 });
 
 it('the bookmark of an import is read and written', () => {
-  const reached = complete<Reached>({ place: '17', written: 40 });
+  const reached = complete<ImportCheckpoint>({ place: '17', written: 40 });
   const directory = temporaryFolder();
   const bookmark = new Bookmark(directory, ['source']);
   writeFileSync(join(directory, bookmark.name), textOf('import-bookmark'));

@@ -6,7 +6,7 @@ import {
   asOwn,
   type CopyPlace,
   isAheadOfDisk,
-  remember,
+  recordSegments,
   unfinishedCopies,
 } from '@meridian/server/node/backup/own-segments';
 import { Upgrade } from '@meridian/server/node/cluster/upgrade';
@@ -171,7 +171,7 @@ describe("a store's own backup segments", () => {
 
   it('are written', () =>
     onStore(async ({ store }) => {
-      await remember(store, 'nightly', [own]);
+      await recordSegments(store, 'nightly', [own]);
       expectNote(store, 'backup-segments');
     }));
 });

@@ -1,5 +1,5 @@
 import { fail } from 'node:assert';
-import { explained, warningText } from '@meridian/server/cli/backup/backup-reports';
+import { explainBackupErrors, warningText } from '@meridian/server/cli/backup/backup-reports';
 import { RestoreRefused } from '@meridian/server/restore/contract/restore-errors';
 import type { RestoreCluster, Warning } from '@meridian/server/restore/contract/surroundings';
 import { planOrAdvise } from '@meridian/server/restore/plan/alternatives';
@@ -38,7 +38,7 @@ export async function ask({ source, wanted, cluster }: Command): Promise<Answer>
     if (warnings.includes('cut-behind') || warnings.includes('disks-lost'))
       throw new InvariantBroken(11, `the command says what it restores (${warnings.join()}), and then refuses`);
     const error = await Promise.reject(refused)
-      .catch(explained('main', {}))
+      .catch(explainBackupErrors('main', {}))
       .catch((failure: Error) => failure.message);
     return { error, warnings };
   }

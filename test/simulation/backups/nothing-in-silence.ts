@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
-import { explained } from '@meridian/server/cli/backup/backup-reports';
+import { explainBackupErrors } from '@meridian/server/cli/backup/backup-reports';
 import { renderNamespace } from '@meridian/server/http/routes/namespaces/render-namespace';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
 import { RestoreInterrupted, RestoreRefused } from '@meridian/server/restore/contract/restore-errors';
@@ -99,7 +99,7 @@ async function followAdvice(
 ): Promise<void> {
   try {
     await restoreAndJudge(operator, source, wanted).catch((error: unknown) => {
-      if (error instanceof RestoreRefused) explained('main', {})(error);
+      if (error instanceof RestoreRefused) explainBackupErrors('main', {})(error);
       throw error;
     });
   } catch (error) {

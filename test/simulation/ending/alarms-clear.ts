@@ -1,5 +1,5 @@
 import { type ClusterStatus, concernsOf } from '@meridian/client/reports/attention';
-import { isClusterWell } from '@meridian/server/cli/operator/status';
+import { isClusterHealthy } from '@meridian/server/cli/operator/status';
 import type { MeridianNode } from '@meridian/server/node/node';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
@@ -52,7 +52,7 @@ async function statusCheck(service: Service): Promise<FailedCheck | undefined> {
   const [health, regions] = await Promise.all([service.status.health(), service.status.regions()]);
   // A namespace that a workload has filled is still full, so the cause of that alarm is not gone.
   const seen: ClusterStatus = { health: { ...health, nearQuota: [] }, regions };
-  if (isClusterWell(seen)) return undefined;
+  if (isClusterHealthy(seen)) return undefined;
   const down = health.peers.filter(({ reachable }) => !reachable).map(({ node }) => `${node} is down`);
   const failures = concernsOf(seen, 0).flatMap(({ severity, text }) => (severity === 'failure' ? text : []));
   return { service, output: `status --check fails at ${health.node}: ${[...down, ...failures].join(' | ')}` };

@@ -43,7 +43,7 @@ export class Route {
 class Connection {
   echoes = 0;
   isClosed = false;
-  heardAtMs: number;
+  receivedAtMs: number;
   readonly isAwaitingData = true;
   readonly #time: VirtualTime;
   readonly #route: Route;
@@ -51,7 +51,7 @@ class Connection {
   constructor(time: VirtualTime, route: Route) {
     this.#time = time;
     this.#route = route;
-    this.heardAtMs = time.nowMs;
+    this.receivedAtMs = time.nowMs;
   }
 
   get pongs(): number {
@@ -61,7 +61,7 @@ class Connection {
   askForEcho(): void {
     const onAnswer = (): void => {
       this.echoes += 1;
-      this.heardAtMs = this.#time.nowMs;
+      this.receivedAtMs = this.#time.nowMs;
     };
     this.#route.roundTrips(1, onAnswer, () => this.close());
   }

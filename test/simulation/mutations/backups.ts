@@ -171,7 +171,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/restore/losses/before-loss.ts',
-        find: 'await doubtWritesSinceCut(id, rows, before, found.disks);',
+        find: 'await flagWritesSinceCut(id, rows, before, found.disks);',
         replacement: '',
       },
     ],

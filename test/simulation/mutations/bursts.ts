@@ -68,8 +68,8 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: BATCH,
-        find: 'const writes = writesOf(ending);',
-        replacement: 'const writes = writesOf(ending);\nlastWrites.clear();',
+        find: 'const writes = writesOf(outcome);',
+        replacement: 'const writes = writesOf(outcome);\nlastWrites.clear();',
       },
     ],
     foundBy: scenario('bursts', 'aScriptThatFailsOnItsSecondKey'),
@@ -89,9 +89,9 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: BATCH,
-        find: 'endings.push(ending);',
+        find: 'outcomes.push(outcome);',
         replacement:
-          "endings.push(ending);\nif ('result' in ending && writes.length === 0) update.resolve(ending.result);",
+          "outcomes.push(outcome);\nif ('result' in outcome && writes.length === 0) update.resolve(outcome.result);",
       },
     ],
     foundBy: seeds('bursts+calm+plain'),
@@ -133,7 +133,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-retries-overdue-update': {
     rule: 'an update takes part in no further attempt after its own deadline',
-    edits: [{ file: BATCH, find: 'if (this.#lastEndings) this.#rejectOverdue();', replacement: '' }],
+    edits: [{ file: BATCH, find: 'if (this.#lastOutcomes) this.#rejectOverdue();', replacement: '' }],
     foundBy: scenario('bursts', 'eachUpdateHasItsOwnDeadline'),
   },
   'batch-waits-for-long-script': {

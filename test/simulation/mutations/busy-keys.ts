@@ -34,7 +34,7 @@ export const BUSY_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'users-not-told': {
     rule: 'a node says which hot keys it uses',
     edits: [
-      { file: `${STRONG}/busy-keys/hot-keys.ts`, find: 'this.#notices.tellUsed(key, sharedMs);', replacement: '' },
+      { file: `${STRONG}/busy-keys/hot-keys.ts`, find: 'this.#notices.announceUsed(key, sharedMs);', replacement: '' },
     ],
     foundBy: scenario('busy-keys-by-region', 'regionJoinsAndLeavesUpdates'),
   },
@@ -67,7 +67,7 @@ export const BUSY_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${STRONG}/busy-keys/hot-keys.ts`,
-        find: 'this.#notices.tellUsed(key, heat.users.sharedMs(nowMs));',
+        find: 'this.#notices.announceUsed(key, heat.users.sharedMs(nowMs));',
         replacement: ';',
       },
     ],
@@ -76,7 +76,7 @@ export const BUSY_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'waiting-region-forgotten': {
     rule: 'a region whose request waits for a turn counts as a user',
     edits: [
-      { file: `${STRONG}/busy-keys/hot-keys.ts`, find: 'new Set(this.#turns.nodesInLine(key))', replacement: '[]' },
+      { file: `${STRONG}/busy-keys/hot-keys.ts`, find: 'new Set(this.#turns.nodesInQueue(key))', replacement: '[]' },
     ],
     foundBy: scenario('busy-keys-by-region', 'regionThatWaitsCountsAsAUser'),
   },
@@ -157,7 +157,7 @@ export const BUSY_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${STRONG}/busy-keys/hot-keys.ts`,
-        find: 'if (heat.toldUse?.isShared && !isShared) this.mark(key);',
+        find: 'if (heat.sentUse?.isShared && !isShared) this.mark(key);',
         replacement: '',
       },
     ],

@@ -30,7 +30,7 @@ export const CLIENT_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'client-waits-for-frozen-node': {
     rule: 'a read or retryable write without a response goes to the next node',
-    edits: inPolicy('waitsSinceMs === undefined || !sendsCopies(call)', 'true'),
+    edits: inPolicy('waitsSinceMs === undefined || !sendsDuplicates(call)', 'true'),
     foundBy: BY_AVAILABILITY,
   },
   'client-repeats-batched-writes': {

@@ -8,7 +8,7 @@ const TRANSACTIONS = 'packages/server/src/node/kv/strong-transactions.ts';
 export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'guess-trusted-without-write': {
     rule: 'an update that writes nothing checks its guess',
-    edits: [{ file: UPDATE, find: 'ending = { result };', replacement: 'return { result };' }],
+    edits: [{ file: UPDATE, find: 'outcome = { result };', replacement: 'return { result };' }],
     foundBy: seeds('strong-steps+calm+plain'),
   },
   'guess-trusted-after-throw': {
@@ -45,7 +45,7 @@ export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'guess-while-cut-off': {
     rule: 'a replica that is cut off makes no guess',
-    edits: [{ file: GUESSES, find: ' || !this.#isInTouch(key)', replacement: '' }],
+    edits: [{ file: GUESSES, find: ' || !this.#isSteadilyConnected(key)', replacement: '' }],
     foundBy: scenario('guesses', 'aReplicaThatIsCutOff'),
   },
   'guess-near-majority': {

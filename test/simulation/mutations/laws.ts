@@ -78,7 +78,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/record/entries/early-marks.ts',
-        find: 'return isNews ?',
+        find: 'return isNewer ?',
         replacement: 'return false ?',
       },
     ],

@@ -7,7 +7,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
-        find: ' && isFenced(reply, proposal.ballot, accepts)',
+        find: ' && haveReadersAccepted(reply, proposal.ballot, accepts)',
         replacement: '',
       },
     ],
@@ -18,7 +18,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/register-read.ts',
-        find: 'isFenced(reply, ballot, replies)',
+        find: 'haveReadersAccepted(reply, ballot, replies)',
         replacement: 'true',
       },
     ],
@@ -29,7 +29,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/reading.ts',
-        find: ' && isFenced(reply, proposal.ballot, accepts, queries)',
+        find: ' && haveReadersAccepted(reply, proposal.ballot, accepts, queries)',
         replacement: '',
       },
     ],
@@ -231,8 +231,8 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/replication/sender.ts',
-        find: 'this.#parts.learn(follower.storeId).then(',
-        replacement: 'Promise.race([this.#parts.learn(follower.storeId), undefined]).then(',
+        find: 'this.#collaborators.learn(follower.storeId).then(',
+        replacement: 'Promise.race([this.#collaborators.learn(follower.storeId), undefined]).then(',
       },
     ],
     foundBy: seeds('lease-scenarios', 120),

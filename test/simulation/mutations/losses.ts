@@ -12,7 +12,9 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'filled-across-files': {
     rule: 'a store is not bootstrapped by nodes that place keys otherwise',
-    edits: [{ file: `${NODE}/heartbeat/heartbeat.ts`, find: 'this.#placesOtherwise(peer)', replacement: 'false' }],
+    edits: [
+      { file: `${NODE}/heartbeat/heartbeat.ts`, find: 'this.#hasDifferentPlacement(peer)', replacement: 'false' },
+    ],
     foundBy: scenario('cluster-files', 'allNodesGetAnotherFileInTurn'),
   },
   'lost-majority-unnoticed': {

@@ -178,7 +178,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'untouched-field-competes': {
     rule: 'a put competes only for the fields that it has changed',
-    edits: [{ file: 'packages/core/src/record/objects/shown-object.ts', find: 'isLeftAlone || ', replacement: '' }],
+    edits: [{ file: 'packages/core/src/record/objects/shown-object.ts', find: 'isUnchanged || ', replacement: '' }],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
   'put-never-competes': {

@@ -123,8 +123,8 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/busy-keys/lock-waiters.ts',
-        find: '      line.get(name)?.wake();',
-        replacement: '      line.delete(name);',
+        find: '      queue.get(name)?.wake();',
+        replacement: '      queue.delete(name);',
       },
     ],
     foundBy: scenario('busy-keys', 'lockGoesToWaitersInOrder'),

@@ -117,7 +117,7 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/local-store.ts',
-        find: 'if (write.permit?.leftMs() === 0) throw givenUp();',
+        find: 'if (write.permit?.leftMs() === 0) throw permitExpired();',
         replacement: '',
       },
     ],
@@ -139,7 +139,7 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/transactions/coordinator.ts',
-        find: 'if (group.hasGivenUp?.()) throw new GaveWay();',
+        find: 'if (group.hasGivenUp?.()) throw new MustReroute();',
         replacement: '',
       },
     ],

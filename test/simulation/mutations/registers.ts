@@ -327,7 +327,9 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'erasure-ignores-chosen-flags': {
     rule: 'an erasure waits until registers have dropped their former values',
-    edits: [{ file: 'packages/server/src/node/gc/erasure.ts', find: ', this.#parts.chosenFlags]', replacement: ']' }],
+    edits: [
+      { file: 'packages/server/src/node/gc/erasure.ts', find: ', this.#collaborators.chosenFlags]', replacement: ']' },
+    ],
     foundBy: scenario('erasure', 'replacedValuesAreErased'),
   },
   'erasure-keeps-ledgers': {

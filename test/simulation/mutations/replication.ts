@@ -73,7 +73,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/replication/merge-changes.ts',
-        find: 'if (from <= mergedTo && joinsOn(position, batch)) {',
+        find: 'if (from <= mergedTo && isContiguous(position, batch)) {',
         replacement: 'if (from <= upTo) {',
       },
     ],

@@ -73,7 +73,7 @@ export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/transactions/transaction-routing.ts',
-        find: 'if (this.#forwarded.has(key)) this.#hotKeys.onTold(key, false);',
+        find: 'if (this.#forwarded.has(key)) this.#hotKeys.onHotNotice(key, false);',
         replacement: '',
       },
     ],
@@ -95,7 +95,7 @@ export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/proposing/distances.ts',
-        find: ' + (peer?.told.commitMs ?? 0)',
+        find: ' + (peer?.reportedGrades.commitMs ?? 0)',
         replacement: '',
       },
     ],

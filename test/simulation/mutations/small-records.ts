@@ -74,7 +74,7 @@ export const SMALL_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/store/freshness/applied-sequences.ts`,
-        find: 'this.#parts.deferredClaims.positionOf(store)',
+        find: 'this.#dependencies.deferredClaims.positionOf(store)',
         replacement: 'this.#store.positions.get(store)',
       },
     ],

@@ -162,7 +162,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/transactions/coordinator.ts',
-        find: 'const snapshot = await (earlySnapshot ?? this.#parts.snapshots.take(keys, group));',
+        find: 'const snapshot = await (earlySnapshot ?? this.#collaborators.snapshots.take(keys, group));',
         replacement: 'const snapshot = before;',
       },
     ],

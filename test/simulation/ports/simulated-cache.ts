@@ -5,7 +5,7 @@ import {
   CacheFailedError,
   type CacheFill,
   type CacheLease,
-  type CacheLook,
+  type CacheLookup,
   type CacheOutcome,
   type CacheWrite,
 } from '@meridian/server/ports/cache';
@@ -82,7 +82,7 @@ export class SimulatedCacheServer {
     else act();
   }
 
-  look(store: StoreId, reached: Sequence, key: RecordKey): CacheLook {
+  look(store: StoreId, reached: Sequence, key: RecordKey): CacheLookup {
     const name = nameOf(store, key);
     let held = this.#at(name);
     if (!held) {
@@ -145,7 +145,7 @@ export class SimulatedCache implements Cache {
     this.#clock = clock;
   }
 
-  look(store: StoreId, reached: Sequence, keys: readonly RecordKey[]): Promise<readonly CacheLook[]> {
+  lookup(store: StoreId, reached: Sequence, keys: readonly RecordKey[]): Promise<readonly CacheLookup[]> {
     this.calls.look += 1;
     return this.#exchange(() => keys.map((key) => this.#server.look(store, reached, key)));
   }

@@ -9,8 +9,8 @@ import {
   storeIdFor,
 } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import { noted, noteReplaced, renewed, withoutPositions } from '@meridian/server/adapters/amendments';
-import { type CommitChanges, makesRoom, type StoreState } from '@meridian/server/adapters/commit-batch';
+import { noted, noteReplaced, withoutPositions, withRenewedId } from '@meridian/server/adapters/amendments';
+import { type CommitChanges, freesSpace, type StoreState } from '@meridian/server/adapters/commit-batch';
 import { GroupCommit } from '@meridian/server/adapters/group-commit';
 import type { CancelTimer, Clock } from '@meridian/server/ports/clock';
 import type { Random } from '@meridian/server/ports/random';
@@ -267,7 +267,7 @@ export class SimulatedStore implements Store {
   }
 
   renewId(): Promise<void> {
-    return this.#group.amend(renewed(this.id, this.#newId()));
+    return this.#group.amend(withRenewedId(this.id, this.#newId()));
   }
 
   forgetPositions(): Promise<void> {
@@ -348,7 +348,7 @@ export class SimulatedStore implements Store {
   }
 
   #failure(changes: CommitChanges): Error | undefined {
-    if (this.#disk.isFull && !makesRoom(changes)) return new StoreFullError('the simulated disk is full');
+    if (this.#disk.isFull && !freesSpace(changes)) return new StoreFullError('the simulated disk is full');
     if (this.#disk.failureShare > 0 && this.#share() < this.#disk.failureShare) {
       const isDoubtful = this.#disk.doubtShare > 0 && this.#share() < this.#disk.doubtShare;
       return new StoreFailedError('a simulated sync failed', { isDoubtful });

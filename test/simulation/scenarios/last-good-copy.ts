@@ -15,7 +15,7 @@ async function makeUsIncomplete(cluster: TestCluster): Promise<void> {
   await compareAt(cluster, 'eu-1');
 }
 
-function passing({ simulated }: TestCluster, check: 'isReady' | 'isReadyWithData' | 'isClusterWell'): string[] {
+function passing({ simulated }: TestCluster, check: 'isReady' | 'isReadyWithData' | 'isClusterHealthy'): string[] {
   return simulated.alive.filter(({ process }) => process?.node.service.status[check]()).map(({ name }) => name);
 }
 
@@ -24,7 +24,7 @@ export function incompleteStoreHoldsUpReplacements(): Promise<void> {
   return onCluster(TWO_REGIONS, async (cluster) => {
     await makeUsIncomplete(cluster);
     deepStrictEqual(passing(cluster, 'isReadyWithData'), ['eu-1']);
-    deepStrictEqual(passing(cluster, 'isClusterWell'), []);
+    deepStrictEqual(passing(cluster, 'isClusterHealthy'), []);
     await cluster.settle();
     cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
     let hasBegun = false;
@@ -37,7 +37,7 @@ export function incompleteStoreHoldsUpReplacements(): Promise<void> {
     deepStrictEqual(passing(cluster, 'isReadyWithData'), ['us-1', 'eu-1']);
     cluster.passes = () => true;
     await cluster.time.sleep(COMPARED_MS);
-    deepStrictEqual(passing(cluster, 'isClusterWell'), ['us-1', 'eu-1']);
+    deepStrictEqual(passing(cluster, 'isClusterHealthy'), ['us-1', 'eu-1']);
   });
 }
 

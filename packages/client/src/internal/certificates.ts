@@ -25,12 +25,12 @@ export function certificatesOf({ ca, clientCertificate }: TlsOptions): Certifica
     throw new TypeError(
       '`ca` and `clientCertificate` need Node 20.16 or newer. Browsers only trust the certificates that they know themselves, and ask their user which one to show.',
     );
-  const roots = ca === undefined ? undefined : ([ca].flat() as readonly string[]);
-  if (roots?.every((text) => String(text).includes(CERTIFICATE)) === false)
+  const caCertificates = ca === undefined ? undefined : ([ca].flat() as readonly string[]);
+  if (caCertificates?.every((text) => String(text).includes(CERTIFICATE)) === false)
     throw new TypeError('`ca` must be the text of a certificate in the PEM format, not the path of a file.');
   const own = clientCertificate && [clientCertificate.certificate, clientCertificate.key];
-  const identity = JSON.stringify([roots?.map(String), own?.map(String)]);
-  const certificates = known.get(identity) ?? created(contextOf(tls, roots, clientCertificate));
+  const identity = JSON.stringify([caCertificates?.map(String), own?.map(String)]);
+  const certificates = known.get(identity) ?? created(contextOf(tls, caCertificates, clientCertificate));
   known.set(identity, certificates);
   return certificates;
 }
@@ -44,11 +44,11 @@ function created(secureContext: SecureContext): Certificates {
 
 function contextOf(
   { createSecureContext }: typeof import('node:tls'),
-  roots: readonly string[] | undefined,
+  caCertificates: readonly string[] | undefined,
   own: ClientCertificate | undefined,
 ): SecureContext {
   try {
-    return createSecureContext({ ...(roots && { ca: [...roots] }), ...(own && checked(own)) });
+    return createSecureContext({ ...(caCertificates && { ca: [...caCertificates] }), ...(own && checked(own)) });
   } catch (error) {
     if (error instanceof TypeError) throw error;
     const [option, problem] = own

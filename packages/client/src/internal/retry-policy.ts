@@ -103,7 +103,7 @@ export function leavesDoubt(ending: Ending | undefined): boolean {
 }
 
 /** Whether a call can have several attempts in flight. */
-export function sendsCopies({ kind, nodeCount }: Call): boolean {
+export function sendsDuplicates({ kind, nodeCount }: Call): boolean {
   return kind === 'retryable' || (nodeCount > 1 && kind !== 'identified' && kind !== 'plain');
 }
 
@@ -129,7 +129,7 @@ export function nextStep(
   if (nowMs >= call.deadlineMs || attempts.some(({ ending }) => ending === 'rejected')) return idle;
   if (isInDoubt && (call.kind === 'identified' || call.kind === 'plain')) return lookup(call, attempts, last) ?? idle;
 
-  const dueMs = last.endedAtMs ?? copyDueMs(call, last, progressAt);
+  const dueMs = last.endedAtMs ?? duplicateDueMs(call, last, progressAt);
   if (dueMs === undefined) return idle;
   const send = (node: number, round: number, atMs: number): Step =>
     atMs > nowMs
@@ -156,12 +156,12 @@ function lookup({ kind }: Call, attempts: readonly Attempt[], last: Attempt): St
  *
  * The exception is a queue that is still moving, and has not reached this attempt yet. Copies of all its writes would make them all late.
  */
-function copyDueMs(
+function duplicateDueMs(
   call: Call,
   { node, waitsSinceMs }: Attempt,
   progressAt: (node: number) => KeyProgress | undefined,
 ): number | undefined {
-  if (waitsSinceMs === undefined || !sendsCopies(call)) return undefined;
+  if (waitsSinceMs === undefined || !sendsDuplicates(call)) return undefined;
   const { timeoutMs, deadlineMs, patienceMs } = call;
   const dueMs = waitsSinceMs + patienceMs;
   const progress = call.kind === 'retryable' ? progressAt(node) : undefined;
@@ -235,6 +235,6 @@ export function afterBatchedCall(
 ): 'alone' | 'in-doubt' | 'return' {
   if (!isRead && leavesDoubt(ending)) return 'in-doubt';
   // A single call renews its session, and does not share the size limit of the response.
-  const isOfBatch = code === 'INVALID_SESSION' || (isRead && code === 'VALUE_TOO_LARGE');
-  return (ending !== 'rejected' || isOfBatch) && leftMs > 0 ? 'alone' : 'return';
+  const isCausedByBatching = code === 'INVALID_SESSION' || (isRead && code === 'VALUE_TOO_LARGE');
+  return (ending !== 'rejected' || isCausedByBatching) && leftMs > 0 ? 'alone' : 'return';
 }

@@ -102,7 +102,7 @@ export class WriteIds implements Sender {
     const deadlineMs = performance.now() + timeoutMs;
     const ticket = call.id ? undefined : this.#tickets.get(namespace);
     const identify = (isRetry: boolean): string => {
-      call.id ??= this.#draw(key.freeLanes.pop() ?? key.lanes++, ticket?.());
+      call.id ??= this.#newWriteId(key.freeLanes.pop() ?? key.lanes++, ticket?.());
       call.ageMs ??= stopwatch();
       return acceptHeaderOf({ ...call.id, isRetry });
     };
@@ -122,12 +122,12 @@ export class WriteIds implements Sender {
             wasSent: true,
           });
         if (step === 'new-id') this.#client = undefined;
-        call.id = step === 'new-id' ? this.#draw(call.id.lane, undefined) : { ...call.id, ticket: undefined };
+        call.id = step === 'new-id' ? this.#newWriteId(call.id.lane, undefined) : { ...call.id, ticket: undefined };
         return this.#send(call, deadlineMs - performance.now(), rejections + 1);
       });
   }
 
-  #draw(lane: number, ticket: WriteId['ticket']): WriteId {
+  #newWriteId(lane: number, ticket: WriteId['ticket']): WriteId {
     this.#client ??= randomHex(8);
     // A memory snapshot can include the state of the random generator, so the clock takes part.
     const nonce = Math.floor((crypto.getRandomValues(RANDOM)[0] as number) + performance.now() * 1_000) % NONCES;

@@ -36,7 +36,7 @@ export function concernsOf({ health, regions }: ClusterStatus, nowMs: number): C
   return [
     ...problemConcerns({ health, regions }),
     ...warningLines(regions).map((line) => concern('warning', line)),
-    ...splitConcerns(regions),
+    ...networkPartitionConcerns(regions),
     ...linkConcerns(regions),
     ...upgradeConcerns(health),
     ...layoutConcerns(health),
@@ -79,7 +79,7 @@ export function warningLines(regions: readonly RegionStatus[]): string[] {
 }
 
 /** Two regions may have lost each other while the node that was asked reaches both. */
-function splitConcerns(regions: readonly RegionStatus[]): Concern[] {
+function networkPartitionConcerns(regions: readonly RegionStatus[]): Concern[] {
   const answering = regions.filter(({ reachable }) => reachable);
   const misses = ({ nodes }: RegionStatus, other: RegionStatus): boolean =>
     nodes.every(
@@ -144,13 +144,13 @@ function layoutConcerns(health: Health): Concern[] {
 }
 
 /** Every deleted key waits for some seconds. */
-const WAIT_WORTH_A_LINE_MS = 120_000;
+const REPORTED_WAIT_MS_MIN = 120_000;
 
 function removalConcerns({ health, regions }: ClusterStatus, nowMs: number): Concern[] {
   const { removal, node } = health;
   const isReachable = (store: string) =>
     regions.some(({ nodes }) => nodes.some((one) => one.store === store && one.reachable));
-  const waiting = removal?.waitingFor.filter(({ sinceMs }) => nowMs - sinceMs >= WAIT_WORTH_A_LINE_MS) ?? [];
+  const waiting = removal?.waitingFor.filter(({ sinceMs }) => nowMs - sinceMs >= REPORTED_WAIT_MS_MIN) ?? [];
   return waiting.map(({ store, keys, bytes, sinceMs }) => {
     const advice = isReachable(store) ? '' : `; if it is lost: meridian layout retire ${store}`;
     const what = `${countText(keys)} deleted or expired keys (${bytesText(bytes)})`;

@@ -12,7 +12,7 @@ const PHASE_TEXTS: Readonly<Record<string, string>> = {
 };
 
 /** Where the way back differs: the new stores are the former ones then. */
-const BACK_TEXTS: Readonly<Record<string, string>> = {
+const CANCELLED_PHASE_TEXTS: Readonly<Record<string, string>> = {
   switched: 'the former stores take over',
   cleaning: 'deleting what was copied',
 };
@@ -22,7 +22,7 @@ type ChangeState = Pick<LayoutChange, 'phase' | 'isPaused' | 'isCancelled' | 'wa
 
 export function phaseText(change: ChangeState): string {
   const { phase, isPaused, isCancelled } = change;
-  const text = (isCancelled ? BACK_TEXTS[phase] : undefined) ?? PHASE_TEXTS[phase] ?? phase;
+  const text = (isCancelled ? CANCELLED_PHASE_TEXTS[phase] : undefined) ?? PHASE_TEXTS[phase] ?? phase;
   const copied = phase === 'copying' ? copiedText(change) : '';
   return `${isPaused ? 'paused while ' : ''}${isCancelled ? 'going back: ' : ''}${text}${copied}`;
 }

@@ -55,11 +55,11 @@ export class Run {
     return {
       get: <Value>(key: string, given?: unknown) => {
         warnOfOptions('tx.get', given);
-        return this.#handled(this.#read([key]).then(([value]) => value as Value | undefined));
+        return this.#trackRead(this.#read([key]).then(([value]) => value as Value | undefined));
       },
       getMany: <Value>(keys: readonly string[], given?: unknown) => {
         warnOfOptions('tx.getMany', given);
-        return this.#handled(this.#read(keys) as Promise<(Value | undefined)[]>);
+        return this.#trackRead(this.#read(keys) as Promise<(Value | undefined)[]>);
       },
       put: (key, value, given) => {
         const options = optionsOf('tx.put', given, Accepted.TRANSACTION_PUT);
@@ -87,7 +87,7 @@ export class Run {
    * Counts a read as pending, and keeps its failure from becoming an unhandled rejection. A conflict fails all reads in flight. A function
    * that awaits them one by one throws at the first, and the rejections of the others would otherwise end the process.
    */
-  #handled<Value>(read: Promise<Value>): Promise<Value> {
+  #trackRead<Value>(read: Promise<Value>): Promise<Value> {
     if (this.#hasEnded) return read;
     const onEnd = (): void => {
       this.#pendingReads -= 1;

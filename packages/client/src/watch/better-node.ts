@@ -19,7 +19,7 @@ export class BetterNode {
   #search: AbortController | undefined;
   #found: HttpAnswer | undefined;
   #reach = 1;
-  #tries = 0;
+  #failedSearches = 0;
   #dueAtMs = 0;
 
   constructor(connect: (reachAbove: number, signal: AbortSignal) => Promise<HttpAnswer>, onFound: () => void) {
@@ -33,7 +33,7 @@ export class BetterNode {
 
   onFreshness(freshness: Freshness): void {
     const { reach = 1 } = freshness;
-    if (reach !== this.#reach) [this.#reach, this.#tries, this.#dueAtMs] = [reach, 0, 0];
+    if (reach !== this.#reach) [this.#reach, this.#failedSearches, this.#dueAtMs] = [reach, 0, 0];
     if (!isLeftBehind(freshness) || this.#search || performance.now() < this.#dueAtMs) return;
     const search = new AbortController();
     this.#search = search;
@@ -46,7 +46,7 @@ export class BetterNode {
       () => {
         if (search.signal.aborted) return;
         this.#search = undefined;
-        this.#dueAtMs = performance.now() + backoffMs(this.#tries++, PAUSE_MS_MIN, PAUSE_MS_MAX);
+        this.#dueAtMs = performance.now() + backoffMs(this.#failedSearches++, PAUSE_MS_MIN, PAUSE_MS_MAX);
       },
     );
   }

@@ -23,13 +23,14 @@ export class Delays {
 
   corrected(event: SentEvent): readonly [SentEvent, Freshness | undefined] {
     if (event.type !== 'ready' && event.type !== 'progress') return [event, undefined];
-    const { elapsedMs, ...said } = JSON.parse(event.data) as Freshness;
-    if (elapsedMs === undefined) return [event, said];
+    const { elapsedMs, ...reported } = JSON.parse(event.data) as Freshness;
+    if (elapsedMs === undefined) return [event, reported];
     const nowMs = performance.now();
     this.#sentAtMs = Math.min(nowMs, this.#sentAtMs - this.#sleptMs(nowMs) + DRIFT * (elapsedMs - this.#elapsedMs));
     this.#elapsedMs = elapsedMs;
-    const stalenessMs = said.stalenessMs === null ? null : said.stalenessMs + Math.round(nowMs - this.#sentAtMs);
-    return [{ ...event, data: JSON.stringify({ ...said, stalenessMs }) }, said];
+    const stalenessMs =
+      reported.stalenessMs === null ? null : reported.stalenessMs + Math.round(nowMs - this.#sentAtMs);
+    return [{ ...event, data: JSON.stringify({ ...reported, stalenessMs }) }, reported];
   }
 
   #sleptMs(nowMs: number): number {

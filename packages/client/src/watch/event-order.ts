@@ -9,7 +9,7 @@ const DELETED_MAX = 100_000;
 /** After a reset, the longest wait for a node that may only lack the keys that it has not named. */
 const DOUBT_MS_MAX = 30_000;
 
-interface Last extends Versioned {
+interface LastEvent extends Versioned {
   /** A hash of the event. The same version shows something else once a part of it has expired. */
   readonly digest: number;
   readonly seenAtMs: number;
@@ -22,10 +22,10 @@ interface Last extends Versioned {
 export class EventOrder<Value = unknown> {
   readonly #parse: (text: string) => unknown;
   readonly #nowMs: () => number;
-  #live = new Map<string, Last>();
-  #deleted = new Map<string, Last>();
+  #live = new Map<string, LastEvent>();
+  #deleted = new Map<string, LastEvent>();
   /** From a reset until `ready`: the keys that were live before it, and that it has not named yet, with the time of their last event. */
-  #unnamed: Map<string, number> | undefined;
+  #notYetResent: Map<string, number> | undefined;
   /** Whether the keys that are unnamed were those of a namespace that is gone. */
   #isNewNamespace = false;
   /** When the node said `ready`, if the consumer has not been told yet. */
@@ -52,7 +52,7 @@ export class EventOrder<Value = unknown> {
     const { type, data, id } = this.#withReadyHeld(sent);
     if (type === 'reset') this.#reset(JSON.parse(data).reason);
     const gone = type === 'ready' ? this.#goneKeys() : [];
-    this.#cursor = this.#unnamed ? undefined : (id ?? this.#cursor);
+    this.#cursor = this.#notYetResent ? undefined : (id ?? this.#cursor);
     const isOfKey = type === 'put' || type === 'delete';
     const event = {
       type,
@@ -60,7 +60,7 @@ export class EventOrder<Value = unknown> {
       cursor: this.#cursor,
     } as WatchEvent<Value>;
     if (event.key !== undefined)
-      return this.#isNews(event, digestOf(data)) ? [event.type === 'put' ? withText(event) : event] : [];
+      return this.#recordIfNew(event, digestOf(data)) ? [event.type === 'put' ? withText(event) : event] : [];
     // Each connection says when it has caught up. For the consumer, that is only progress.
     if (event.type === 'ready' && this.#isReady) return [{ ...event, type: 'progress' }];
     this.#isReady ||= type === 'ready';
@@ -71,18 +71,18 @@ export class EventOrder<Value = unknown> {
   /** A node that lags would make keys look deleted. So its `ready` counts only once it has had them, or all that was written before them. */
   #withReadyHeld(sent: SentEvent): SentEvent {
     const isDue = sent.type === 'ready' || (sent.type === 'progress' && this.#heldSinceMs !== undefined);
-    if (!isDue || !this.#unnamed || this.#isNewNamespace) return sent;
+    if (!isDue || !this.#notYetResent || this.#isNewNamespace) return sent;
     const [freshness, nowMs] = [JSON.parse(sent.data) as Freshness, this.#nowMs()];
     const freshAtMs = nowMs - (freshness.stalenessMs ?? Number.POSITIVE_INFINITY);
-    const isInDoubt = [...this.#unnamed.values()].some((seenAtMs) => seenAtMs > freshAtMs);
+    const isInDoubt = [...this.#notYetResent.values()].some((seenAtMs) => seenAtMs > freshAtMs);
     this.#heldSinceMs ??= nowMs;
     if (!isInDoubt || nowMs - this.#heldSinceMs >= DOUBT_MS_MAX) return { ...sent, type: 'ready' };
     return { ...sent, type: 'progress', data: JSON.stringify({ ...freshness, stalenessMs: null }) };
   }
 
   #reset(reason: string): void {
-    this.#unnamed ??= new Map();
-    for (const [key, { seenAtMs }] of this.#live) this.#unnamed.set(key, seenAtMs);
+    this.#notYetResent ??= new Map();
+    for (const [key, { seenAtMs }] of this.#live) this.#notYetResent.set(key, seenAtMs);
     this.#live = new Map();
     this.#deleted = new Map();
     this.#isReady = false;
@@ -91,19 +91,19 @@ export class EventOrder<Value = unknown> {
   }
 
   #goneKeys(): readonly DeleteEvent[] {
-    const keys = [...(this.#unnamed?.keys() ?? [])];
-    this.#unnamed = undefined;
+    const keys = [...(this.#notYetResent?.keys() ?? [])];
+    this.#notYetResent = undefined;
     this.#heldSinceMs = undefined;
     return keys.map((key) => ({ type: 'delete', key, expired: false, cursor: undefined }));
   }
 
-  #isNews({ type, key, context = '', version }: KeyEvent<Value>, digest: number): boolean {
+  #recordIfNew({ type, key, context = '', version }: KeyEvent<Value>, digest: number): boolean {
     const now = { context, version, digest, seenAtMs: this.#nowMs() };
     const [live, deleted] = [this.#live.get(key), this.#deleted.get(key)];
     const last = live ?? deleted;
     // An expiry has the version of its value.
     if (last && includes(last, now) && (deleted || last.digest === digest || !includes(now, last))) return false;
-    const wasUnnamed = this.#unnamed?.delete(key) ?? false;
+    const wasUnnamed = this.#notYetResent?.delete(key) ?? false;
     this.#deleted.delete(key);
     if (type === 'put') {
       this.#live.set(key, now);
@@ -113,7 +113,7 @@ export class EventOrder<Value = unknown> {
     this.#deleted.set(key, now);
     if (this.#deleted.size > 2 * DELETED_MAX) this.#deleted = new Map([...this.#deleted].slice(-DELETED_MAX));
     // The state has the keys that were deleted lately, which mean nothing to a consumer that never had them.
-    return live !== undefined || wasUnnamed || (!deleted && (this.#isResumed || !this.#unnamed));
+    return live !== undefined || wasUnnamed || (!deleted && (this.#isResumed || !this.#notYetResent));
   }
 }
 

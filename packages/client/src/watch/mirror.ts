@@ -89,7 +89,7 @@ class WatchedCopy<Value> implements Mirror<Value> {
   #connection: Connected | undefined;
   #isReady = false;
   #clockAheadMs = 0;
-  #heardAtMs = 0;
+  #lastEventAtMs = 0;
   /** By both clocks: one can be set back, and the other stands still while the machine sleeps. */
   #freshAt = { wallMs: Number.NEGATIVE_INFINITY, monotonicMs: Number.NEGATIVE_INFINITY };
 
@@ -190,7 +190,7 @@ class WatchedCopy<Value> implements Mirror<Value> {
   #apply(event: WatchEvent<Value>): void {
     if (event.key !== undefined) this.#change(event);
     this.#isReady ||= event.type === 'ready';
-    this.#heardAtMs = performance.now();
+    this.#lastEventAtMs = performance.now();
     if (!('stalenessMs' in event) || event.stalenessMs === null) return;
     this.#freshAt = { wallMs: Date.now() - event.stalenessMs, monotonicMs: performance.now() - event.stalenessMs };
   }
@@ -198,7 +198,7 @@ class WatchedCopy<Value> implements Mirror<Value> {
   #change(event: KeyEvent<Value>): void {
     const before = this.#held.get(event.key)?.entry;
     if (event.type === 'delete') this.#held.delete(event.key);
-    else this.#held.set(event.key, { entry: frozen(event), changesAtMs: Math.min(...valuesIn(event).map(endOf)) });
+    else this.#held.set(event.key, { entry: frozen(event), changesAtMs: Math.min(...valuesIn(event).map(expiryMsOf)) });
     // A reset brings all keys again.
     if (event.type === 'delete' ? !before : before?.context === event.context && isSameValue(before, event)) return;
     for (const listener of this.#listeners) {
@@ -234,7 +234,7 @@ class WatchedCopy<Value> implements Mirror<Value> {
         }
       };
       const check = (): void => void (this.#order.has(key, write) && end(true));
-      const isSilent = performance.now() - this.#heardAtMs > SILENT_MS_MAX;
+      const isSilent = performance.now() - this.#lastEventAtMs > SILENT_MS_MAX;
       const timer = setTimeout(() => end(false), isSilent ? 0 : SHOWN_WITHIN_MS);
       this.#checks.add(check);
       check();
@@ -246,7 +246,7 @@ function valuesIn<Value>(entry: Entry<Value>): readonly ValueSeen<Value>[] {
   return entry.siblings ?? [entry];
 }
 
-function endOf({ expiresAt }: ValueSeen): number {
+function expiryMsOf({ expiresAt }: ValueSeen): number {
   return expiresAt ? Date.parse(expiresAt) : Number.POSITIVE_INFINITY;
 }
 
@@ -262,7 +262,7 @@ function withoutExpired<Value>(
   { key, context, siblings = [], overruled }: Entry<Value>,
   nowMs: number,
 ): Entry<Value> | undefined {
-  const live = siblings.filter((sibling) => endOf(sibling) > nowMs);
+  const live = siblings.filter((sibling) => expiryMsOf(sibling) > nowMs);
   const [winner, another] = live;
   return (
     winner && {

@@ -1,7 +1,7 @@
 import { parseExact } from '@meridian/client/exact-json';
 import type { ReadEntry } from '@meridian/client/types';
 import type { VNode } from 'preact';
-import { About, Download, Value } from './value.tsx';
+import { Download, Value, ValueMetadata } from './value.tsx';
 import { draftProblem, SHOWN_MAX, shownValue } from './value-text.ts';
 
 interface EditorProps {
@@ -22,7 +22,7 @@ export function Editor({ entry, draft, isOutdated, onDraft, onSave }: EditorProp
   if (!onSave || shown.kind === 'bytes' || shown.text.length > SHOWN_MAX)
     return (
       <>
-        <About seen={entry} shown={shown} />
+        <ValueMetadata seen={entry} shown={shown} />
         <Value shown={shown} />
         <Download seen={entry} />
       </>
@@ -36,7 +36,7 @@ export function Editor({ entry, draft, isOutdated, onDraft, onSave }: EditorProp
         if (draft !== undefined && problem === undefined) onSave(shown.kind === 'json' ? parseExact(draft) : draft);
       }}
     >
-      {!entry.siblings && <About seen={entry} shown={shown} />}
+      {!entry.siblings && <ValueMetadata seen={entry} shown={shown} />}
       <textarea
         aria-label="Value"
         spellcheck={false}

@@ -119,12 +119,12 @@ function Folder({ tree, branch: { path, keys, conflict }, name, isChanged, isAlo
           {!keys?.isExact && '+'}
         </span>
       </button>
-      {isOpen && <Inside tree={tree} path={path} />}
+      {isOpen && <DirectoryContents tree={tree} path={path} />}
     </li>
   );
 }
 
-function Inside({ tree, path }: { readonly tree: Tree; readonly path: string }): VNode {
+function DirectoryContents({ tree, path }: { readonly tree: Tree; readonly path: string }): VNode {
   const listing = useListing(tree.client, { prefix: path, withSizes: tree.withSizes }, tree.changes);
   return (
     <div class="inside">

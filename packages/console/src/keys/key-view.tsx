@@ -5,7 +5,7 @@ import type { Finding, ReadEntry, ValueSeen } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';
-import { type Repeated, useRepeated } from '../use-repeated.ts';
+import { type Polled, usePolling } from '../use-repeated.ts';
 import { type Combination, lastExpiryOf } from './combine.ts';
 import { Editor } from './editor.tsx';
 import { NewKey } from './new-key.tsx';
@@ -146,7 +146,7 @@ function useKey(
   name: string,
   isWatched: boolean,
   changedAtMs: number | undefined,
-): Omit<Repeated<Finding>, 'refreshSoon'> {
+): Omit<Polled<Finding>, 'refreshSoon'> {
   const changes = useRef(0);
   const large = useRef<{ readonly found: Finding; readonly changes: number }>(undefined);
   const ask = useCallback(async () => {
@@ -156,7 +156,7 @@ function useKey(
     large.current = found.entry && shownValue(found.entry).bytes > SHOWN_MAX ? { found, changes: before } : undefined;
     return found;
   }, [client, name]);
-  const { value, error, refresh, refreshSoon } = useRepeated(ask, isWatched ? WATCHED_EVERY_MS : EVERY_MS);
+  const { value, error, refresh, refreshSoon } = usePolling(ask, isWatched ? WATCHED_EVERY_MS : EVERY_MS);
   const readSoon = (): void => {
     changes.current++;
     refreshSoon(large.current ? LARGE_PAUSE_MS : PAUSE_MS);
@@ -188,10 +188,10 @@ function formOf({
 
 /** Asks once more. */
 function Deletion({ onDelete }: { readonly onDelete: () => void }): VNode {
-  const [isAsked, setIsAsked] = useState(false);
-  if (!isAsked)
+  const [isConfirming, setIsConfirming] = useState(false);
+  if (!isConfirming)
     return (
-      <button type="button" class="plain danger" onClick={() => setIsAsked(true)}>
+      <button type="button" class="plain danger" onClick={() => setIsConfirming(true)}>
         Delete this key
       </button>
     );
@@ -201,7 +201,7 @@ function Deletion({ onDelete }: { readonly onDelete: () => void }): VNode {
       <button type="button" class="danger" onClick={onDelete}>
         Delete
       </button>
-      <button type="button" onClick={() => setIsAsked(false)}>
+      <button type="button" onClick={() => setIsConfirming(false)}>
         Cancel
       </button>
     </p>

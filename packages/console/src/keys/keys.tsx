@@ -62,10 +62,10 @@ function RegionKeys({
     setWantsNew(isNew);
     go({ ...place, key });
   };
-  const fragmentThen = location.hash;
+  const fragmentAtRender = location.hash;
   const changed = (key?: string): void => {
     // A change can end after somebody has gone elsewhere.
-    if (location.hash === fragmentThen) show(key);
+    if (location.hash === fragmentAtRender) show(key);
     setOwnChanges((count) => count + 1);
   };
   const linkTo = (key: string): string => fragmentOf({ ...place, key });

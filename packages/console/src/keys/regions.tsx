@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
 import { fragmentOf, type Place } from '../place.ts';
-import { useRepeated } from '../use-repeated.ts';
+import { usePolling } from '../use-repeated.ts';
 
 const EVERY_MS = 30_000;
 
@@ -17,7 +17,7 @@ export interface Region {
 /** Returns `undefined` while the regions load, and none without the permission `monitor`. */
 export function useRegions(connection: Connection, mayMonitor: boolean): readonly Region[] | undefined {
   const ask = useCallback(async () => (mayMonitor ? regionsOf(connection) : []), [connection, mayMonitor]);
-  const { value, error } = useRepeated(ask, EVERY_MS);
+  const { value, error } = usePolling(ask, EVERY_MS);
   return value ?? (error === undefined ? undefined : []);
 }
 

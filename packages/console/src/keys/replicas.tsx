@@ -15,7 +15,7 @@ import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
 import { failureText } from '../failure.ts';
 import { Rings } from '../ring/rings.tsx';
-import { useRepeated } from '../use-repeated.ts';
+import { usePolling } from '../use-repeated.ts';
 import type { Region } from './regions.tsx';
 import { SHOWN_MAX } from './value-text.ts';
 
@@ -40,8 +40,11 @@ export function Replicas({ connection, namespace, name, hasRings, others }: Repl
   const regions = useRef(others);
   regions.current = others;
   const [everyMs, setEveryMs] = useState(EVERY_MS);
-  const ask = useCallback(async () => completed(await client.inspectKey(name), regions.current), [client, name]);
-  const { value: found, error } = useRepeated(ask, everyMs);
+  const ask = useCallback(
+    async () => withUnreachableReplicas(await client.inspectKey(name), regions.current),
+    [client, name],
+  );
+  const { value: found, error } = usePolling(ask, everyMs);
   const isLarge = found?.replicas.some(({ copy }) => copy?.values.some(({ bytes }) => bytes > SHOWN_MAX));
   useEffect(() => setEveryMs(isLarge ? LARGE_EVERY_MS : EVERY_MS), [isLarge]);
   return (
@@ -67,7 +70,7 @@ export function Replicas({ connection, namespace, name, hasRings, others }: Repl
 }
 
 /** During a network partition, the browser may still reach the other side. */
-async function completed(found: KeyInspection, regions: readonly Region[]): Promise<KeyInspection> {
+async function withUnreachableReplicas(found: KeyInspection, regions: readonly Region[]): Promise<KeyInspection> {
   const missing = regions.filter(({ name }) => found.replicas.some(({ region, copy }) => region === name && !copy));
   const asked = missing.map(({ connection }) =>
     Promise.race([

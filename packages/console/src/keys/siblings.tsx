@@ -3,7 +3,7 @@ import type { Entry, SiblingSeen } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { type Combination, combinationOf } from './combine.ts';
-import { About, Value } from './value.tsx';
+import { Value, ValueMetadata } from './value.tsx';
 import { SHOWN_MAX, type ShownValue, shownValue } from './value-text.ts';
 
 interface SiblingsProps {
@@ -33,7 +33,7 @@ export function Siblings({ siblings, conflicts, onKeep, onCombine }: SiblingsPro
         {siblings.map((sibling, at) => (
           <section key={at}>
             <h3>{at === 0 ? <span class="badge good">Winner</span> : <span class="badge">Other value</span>}</h3>
-            <About seen={sibling} shown={shown[at] as ShownValue} />
+            <ValueMetadata seen={sibling} shown={shown[at] as ShownValue} />
             <Value
               shown={shown[at] as ShownValue}
               isMarked={(line) => !lines.every((others) => others.has(withoutComma(line)))}

@@ -13,12 +13,12 @@ interface TtlProps {
 }
 
 export function Ttl({ expiresAt, onChange }: TtlProps): VNode {
-  const [isAsked, setIsAsked] = useState(false);
-  if (isAsked && onChange)
+  const [isEditing, setIsEditing] = useState(false);
+  if (isEditing && onChange)
     return (
       <TtlForm
         onDone={(seconds) => {
-          setIsAsked(false);
+          setIsEditing(false);
           if (seconds !== undefined) onChange(seconds);
         }}
       />
@@ -27,7 +27,7 @@ export function Ttl({ expiresAt, onChange }: TtlProps): VNode {
     <p class="buttons">
       {expiresAt ? <Countdown expiresAt={expiresAt} /> : <span>Never expires.</span>}
       {onChange && (
-        <button type="button" class="plain" onClick={() => setIsAsked(true)}>
+        <button type="button" class="plain" onClick={() => setIsEditing(true)}>
           Change the TTL
         </button>
       )}

@@ -1,6 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { useCallback, useEffect, useMemo, useRef } from 'preact/hooks';
-import { type Repeated, useRepeated } from '../use-repeated.ts';
+import { type Polled, usePolling } from '../use-repeated.ts';
 import { type Branches, branchesPage, matchesPage, type Position } from './branches.ts';
 import type { Search } from './search.ts';
 import { type Changes, WATCHED_EVERY_MS } from './use-changes.ts';
@@ -10,7 +10,7 @@ const LIST = { pageSize: 200, everyMs: 3_000, pauseMs: 1_000 };
 /** A search reads far more keys than it shows. */
 const SEARCH = { pageSize: 200, everyMs: 10_000, pauseMs: 10_000 };
 
-export interface Listing extends Repeated<Branches> {
+export interface Listing extends Polled<Branches> {
   /** The region that served it. */
   readonly region: string | undefined;
   /** Shows one more page. */
@@ -47,7 +47,7 @@ export function useListing(client: MeridianClient, query: ListingQuery, changes:
     );
   }, [shown, sizes]);
   const isLive = changes.liveness === 'live';
-  const listing = useRepeated(ask, Math.max(isLive ? WATCHED_EVERY_MS : 0, everyMs * shown.pages));
+  const listing = usePolling(ask, Math.max(isLive ? WATCHED_EVERY_MS : 0, everyMs * shown.pages));
   const { refresh, refreshSoon } = listing;
   const changedAtMs = useRef(0);
   for (const [key, atMs] of changes.recent)

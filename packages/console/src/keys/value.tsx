@@ -11,24 +11,24 @@ interface ValueProps {
 
 export function Value({ shown: { text, isWhole }, isMarked }: ValueProps): VNode {
   const part = text.slice(0, SHOWN_MAX);
-  const isCut = !isWhole || part.length < text.length;
+  const isTruncated = !isWhole || part.length < text.length;
   return (
     <>
       <pre>
-        {isMarked && !isCut
+        {isMarked && !isTruncated
           ? part
               .split('\n')
               .map((line, at) => (isMarked(line) ? <mark key={`${at}`}>{`${line}\n`}</mark> : `${line}\n`))
           : part}
       </pre>
-      {isCut && <p class="hint">The value is truncated for display.</p>}
+      {isTruncated && <p class="hint">The value is truncated for display.</p>}
     </>
   );
 }
 
 const KINDS = { json: 'JSON', text: 'text', bytes: 'bytes' } as const;
 
-export function About({ seen, shown }: { readonly seen: ValueSeen; readonly shown: ShownValue }): VNode {
+export function ValueMetadata({ seen, shown }: { readonly seen: ValueSeen; readonly shown: ShownValue }): VNode {
   const collection = collectionKindOf(seen);
   const json = collection ? `Redis ${collection}, as JSON` : KINDS.json;
   const parts = [

@@ -11,7 +11,7 @@ export interface Ability {
 }
 
 /** The stores of one region, and how many of them hold each key of a namespace. */
-interface Share {
+interface RegionStores {
   readonly isHere: boolean;
   readonly stores: number;
   /** How many of the stores are usable from the node that the console is connected to. */
@@ -35,24 +35,24 @@ export function abilitiesOf(
     usable: new Set(nodes.filter((node) => node.reachable && !isWithoutStore(node)).map(({ store }) => store)).size,
   }));
   if (counted.every(({ stores, usable }) => usable === stores)) return [];
-  const sharesOf = ({ placement = 'all' }: NamespaceInfo): readonly Share[] =>
+  const sharesOf = ({ placement = 'all' }: NamespaceInfo): readonly RegionStores[] =>
     counted.map((region) => {
       const wanted = placement === 'all' ? 1 : (new Map(Object.entries(placement)).get(region.name) ?? 0);
       return { ...region, replicas: Math.min(wanted, region.stores) };
     });
-  const outcomeOf = (among: readonly NamespaceInfo[], stateOf: (shares: readonly Share[]) => State): Ability =>
+  const outcomeOf = (among: readonly NamespaceInfo[], stateOf: (shares: readonly RegionStores[]) => State): Ability =>
     outcomeBy(Map.groupBy(among, (namespace) => stateOf(sharesOf(namespace))));
   const eventual = namespaces.filter(({ mode }) => mode !== 'strong');
   const [reads, writes] = [outcomeOf(eventual, stateOfReads), outcomeOf(eventual, stateOfWrites)];
   const ofEventual =
     reads.text === writes.text
-      ? [named('Eventual reads and writes', reads)]
-      : [named('Eventual reads', reads), named('Eventual writes', writes)];
-  const ofQuorums = named('Quorum and strong requests', outcomeOf(namespaces, stateOfQuorums));
+      ? [withSubject('Eventual reads and writes', reads)]
+      : [withSubject('Eventual reads', reads), withSubject('Eventual writes', writes)];
+  const ofQuorums = withSubject('Quorum and strong requests', outcomeOf(namespaces, stateOfQuorums));
   return [...(eventual.length > 0 ? ofEventual : []), ...(namespaces.length > 0 ? [ofQuorums] : [])];
 }
 
-function named(subject: string, { state, text }: Ability): Ability {
+function withSubject(subject: string, { state, text }: Ability): Ability {
   return { state, text: `${subject} ${text}.` };
 }
 
@@ -72,29 +72,29 @@ function outcomeBy(byState: ReadonlyMap<State, readonly NamespaceInfo[]>): Abili
 }
 
 /** Whether all, some or no keys have `needed` usable replicas. In the worst case, a key has its replicas on the unusable stores. */
-function stateWith(needed: number, shares: readonly Share[]): State {
+function stateWith(needed: number, shares: readonly RegionStores[]): State {
   const fewest = sumOf(shares, ({ stores, usable, replicas }) => Math.max(0, replicas - (stores - usable)));
   const most = sumOf(shares, ({ usable, replicas }) => Math.min(replicas, usable));
   if (fewest >= needed) return 'works';
   return most >= needed ? 'partly' : 'fails';
 }
 
-function stateOfReads(shares: readonly Share[]): State {
+function stateOfReads(shares: readonly RegionStores[]): State {
   return stateWith(1, shares);
 }
 
-function stateOfQuorums(shares: readonly Share[]): State {
+function stateOfQuorums(shares: readonly RegionStores[]): State {
   return stateWith(Math.floor(sumOf(shares, ({ replicas }) => replicas) / 2) + 1, shares);
 }
 
 /** A write needs a majority of the replicas in its own region. It goes to another region only if none of these replicas is usable. */
-function stateOfWrites(shares: readonly Share[]): State {
+function stateOfWrites(shares: readonly RegionStores[]): State {
   const own = shares.find(({ isHere }) => isHere);
   if (!own || own.replicas < 2 || own.usable === 0) return stateOfReads(shares);
   const state = stateOfQuorums([own]);
   return state === 'fails' && own.stores - own.usable >= own.replicas ? 'partly' : state;
 }
 
-function sumOf(shares: readonly Share[], count: (share: Share) => number): number {
+function sumOf(shares: readonly RegionStores[], count: (share: RegionStores) => number): number {
   return shares.reduce((sum, share) => sum + count(share), 0);
 }

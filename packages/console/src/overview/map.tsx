@@ -17,7 +17,7 @@ interface MapProps {
   readonly isolation?: Isolation | undefined;
 }
 
-const WIDTH_FIRST = 900;
+const INITIAL_WIDTH = 900;
 /** Of a wide and of a narrow page. */
 const [SHAPE_WIDE, SHAPE_NARROW] = [0.44, 0.7];
 const NARROW = 560;
@@ -30,7 +30,7 @@ export function WorldMap({ regions: given, links: between, here, onToggle, isola
   const placed = (end: RegionStatus): RegionStatus => regions.find(({ name }) => name === end.name) ?? end;
   const links = between.map((link): Link => ({ ...link, ends: [placed(link.ends[0]), placed(link.ends[1])] }));
   const box = useRef<HTMLElement>(null);
-  const [width, setWidth] = useState(WIDTH_FIRST);
+  const [width, setWidth] = useState(INITIAL_WIDTH);
   useLayoutEffect(() => {
     const element = box.current;
     if (!element) return;

@@ -7,7 +7,7 @@ import { failureText, isRefused } from '../failure.ts';
 import { Charts } from '../history/charts.tsx';
 import { Events } from '../history/events.tsx';
 import { RingSection } from '../ring/ring-section.tsx';
-import { useRepeated } from '../use-repeated.ts';
+import { usePolling } from '../use-repeated.ts';
 import { type Ability, abilitiesOf } from './abilities.ts';
 import { linksOf } from './links.ts';
 import { WorldMap } from './map.tsx';
@@ -35,10 +35,10 @@ interface OverviewProps {
 }
 
 export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewProps): VNode {
-  const ask = useCallback(() => askCluster(connection, mayCut), [connection, mayCut]);
-  const { value: cluster, error, refresh } = useRepeated(ask, EVERY_MS);
+  const ask = useCallback(() => fetchCluster(connection, mayCut), [connection, mayCut]);
+  const { value: cluster, error, refresh } = usePolling(ask, EVERY_MS);
   const askHistory = useCallback(() => connection.client().history(), [connection]);
-  const { value: history } = useRepeated(askHistory, HISTORY_EVERY_MS);
+  const { value: history } = usePolling(askHistory, HISTORY_EVERY_MS);
   const [failure, setFailure] = useState('');
   if (!cluster) return <p class={error ? 'summary bad' : 'summary'}>{error ? failureText(error) : 'Loading…'}</p>;
   const { health, regions, wan } = cluster;
@@ -151,7 +151,7 @@ function Notes({
   );
 }
 
-async function askCluster(connection: Connection, mayCut: boolean): Promise<Cluster> {
+async function fetchCluster(connection: Connection, mayCut: boolean): Promise<Cluster> {
   const client = connection.client();
   const [health, regions, wan] = await Promise.all([
     client.health(),

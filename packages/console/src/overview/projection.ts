@@ -42,8 +42,8 @@ export function viewOf(places: readonly GeoPoint[], width: number, shape: number
   return {
     scale,
     height,
-    left: within((west + east - span) / 2, -180, 180 - span),
-    top: within((north + south + degreesHigh) / 2, SOUTH + degreesHigh, NORTH),
+    left: clamp((west + east - span) / 2, -180, 180 - span),
+    top: clamp((north + south + degreesHigh) / 2, SOUTH + degreesHigh, NORTH),
   };
 }
 
@@ -55,7 +55,7 @@ export function inCircle<Region extends GeoPoint>(regions: readonly Region[]): r
   });
 }
 
-function within(value: number, least: number, most: number): number {
+function clamp(value: number, least: number, most: number): number {
   return Math.max(least, Math.min(most, value));
 }
 

@@ -32,7 +32,7 @@ export function summaryOf(
   if (isLate) return { tone: 'warn', text: `All regions are connected, but ${behind.name} is behind.`, detail };
   const relayed = links.filter(isRelayed);
   if (relayed.length > 0) return { tone: 'warn', text: relayText(relayed), detail };
-  return { tone: 'good', text: wellText(regions, hasNotes), detail };
+  return { tone: 'good', text: healthyText(regions, hasNotes), detail };
 }
 
 /** Names cut links and silent regions. From outside, a region that is down looks like one that is cut off from all, and `doubt` says so. */
@@ -65,7 +65,7 @@ function noAnswerText(names: readonly string[]): string {
   return `${listText(names)} ${names.length === 1 ? 'is' : 'are'} not responding.`;
 }
 
-function wellText({ length }: readonly RegionStatus[], hasNotes: boolean): string {
+function healthyText({ length }: readonly RegionStatus[], hasNotes: boolean): string {
   if (length === 1) return hasNotes ? 'All nodes are responding.' : 'Healthy: all nodes are responding.';
   return `${hasNotes ? '' : 'Healthy: '}${length} regions are connected and up to date.`;
 }

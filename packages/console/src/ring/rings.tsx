@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useCallback, useMemo } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
 import { failureText } from '../failure.ts';
-import { useRepeated } from '../use-repeated.ts';
+import { usePolling } from '../use-repeated.ts';
 import { RegionRing } from './region-ring.tsx';
 
 const EVERY_MS = 3_000;
@@ -20,7 +20,7 @@ interface RingsProps {
 /** Loads and draws the ring of each region. Needs the `monitor` permission. */
 export function Rings({ connection, namespace, partition, isChanging }: RingsProps): VNode {
   const ask = useCallback(() => connection.client(namespace).rings(), [connection, namespace]);
-  const { value, error } = useRepeated(ask, isChanging ? CHANGING_EVERY_MS : EVERY_MS);
+  const { value, error } = usePolling(ask, isChanging ? CHANGING_EVERY_MS : EVERY_MS);
   // The page around the rings renders more often, and they have thousands of arcs.
   const rings = useMemo(
     () =>

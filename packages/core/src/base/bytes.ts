@@ -244,7 +244,7 @@ export class ByteReader {
   }
 
   /** Skips a text without any check. If it is cut off, the next call throws. */
-  passText(): void {
+  skipTextUnchecked(): void {
     this.#at += 1 + (this.#bytes[this.#at] ?? 0);
   }
 

@@ -2,7 +2,7 @@
 export type Coroutine<Result> = Generator<void, Result, void>;
 
 /** Runs all steps without pausing, and returns the result. */
-export function completed<Result>(steps: Coroutine<Result>): Result {
+export function runToCompletion<Result>(steps: Coroutine<Result>): Result {
   let step = steps.next();
   while (!step.done) step = steps.next();
   return step.value;

@@ -245,13 +245,13 @@ const RULES = {
 } satisfies Record<string, Rule>;
 
 /** Any state but `serving`, in which nothing is the matter. */
-export type Trouble = keyof typeof RULES;
-export type NodeState = Trouble | 'serving';
+export type AbnormalState = keyof typeof RULES;
+export type NodeState = AbnormalState | 'serving';
 
-type NamedRule = Rule & { readonly state: Trouble };
+type NamedRule = Rule & { readonly state: AbnormalState };
 
 export const STATE_RULES = Object.entries<Rule>(RULES).map(
-  ([state, rule]): NamedRule => ({ ...rule, state: state as Trouble }),
+  ([state, rule]): NamedRule => ({ ...rule, state: state as AbnormalState }),
 );
 const forbidding = (activity: Activity) => STATE_RULES.filter(({ forbids }) => forbids.includes(activity));
 const NO_READS = forbidding('read');
@@ -278,17 +278,17 @@ class NodeStatus {
 
   /** Whether the node may answer clients about keys and channels. If not, it is outside the cluster, and refuses their writes too. */
   get mayRead(): boolean {
-    return this.#isInNone(NO_READS);
+    return this.#noRuleApplies(NO_READS);
   }
 
   /** Whether its store may take a client's write now. While the node may read, such a write waits instead of being refused. */
   get mayWrite(): boolean {
-    return this.#isInNone(NO_WRITES);
+    return this.#noRuleApplies(NO_WRITES);
   }
 
   /** Whether its store may tell others of its changes. Peers that got a sequence a second time would believe that they had the lost write. */
   get mayReplicate(): boolean {
-    return this.#isInNone(NO_REPLICATION);
+    return this.#noRuleApplies(NO_REPLICATION);
   }
 
   /**
@@ -306,7 +306,7 @@ class NodeStatus {
    * A proposal meets these checks on its way from `node/dispatch/peer-messages.ts` through `peer-calls.ts` and `DurableAcceptor` to the store.
    */
   get mayVote(): boolean {
-    return this.#isInNone(NO_VOTES);
+    return this.#noRuleApplies(NO_VOTES);
   }
 
   /**
@@ -382,7 +382,7 @@ class NodeStatus {
   }
 
   /** The states to tell operators of. Those in which the node is not ready come first. */
-  get troubles(): readonly Trouble[] {
+  get troubles(): readonly AbnormalState[] {
     return STATE_RULES.filter(({ when }) => when(this.#facts))
       .sort((one, other) => Number(this.#isReadyIn(one)) - Number(this.#isReadyIn(other)))
       .filter((rule, _at, holding) => rule === holding.find(({ subject }) => subject === rule.subject))
@@ -400,7 +400,7 @@ class NodeStatus {
     return rule && reasonFor(rule.state);
   }
 
-  #isInNone(rules: readonly Rule[]): boolean {
+  #noRuleApplies(rules: readonly Rule[]): boolean {
     for (const { when } of rules) if (when(this.#facts)) return false;
     return true;
   }
@@ -411,6 +411,6 @@ class NodeStatus {
 }
 
 /** A state in words, as a phrase to follow the name of the node. `names` are those of the files or stores that it concerns. */
-export function reasonFor(state: Trouble, names = ''): string {
+export function reasonFor(state: AbnormalState, names = ''): string {
   return RULES[state].reason.replace('{}', () => names && ` (${names})`);
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../base/ids.ts';
-import { covers, needlessSince, parseSegmentName, type SegmentName, segmentName } from './backup-names.ts';
+import { covers, obsoleteSegments, parseSegmentName, type SegmentName, segmentName } from './backup-names.ts';
 
 const SEGMENT: SegmentName = {
   store: 'us-east-1.abc' as StoreId,
@@ -48,7 +48,7 @@ describe('to restore any moment since 100', () => {
         isEnd: kind === 'end',
       };
     });
-    return needlessSince(segments, 100).map(({ text }) => text);
+    return obsoleteSegments(segments, 100).map(({ text }) => text);
   }
 
   it('a copy that was replaced by then is needless, from its last segment to its first', () => {

@@ -117,7 +117,7 @@ export function parseSegmentName(name: string): SegmentName | undefined {
  * The backup segments that are not needed to restore any moment since `fromMs`. Delete them in the order returned, which is last first, so
  * that an interrupted deletion leaves no gap in the remaining segments of a backup.
  */
-export function needlessSince<Segment extends SegmentName>(
+export function obsoleteSegments<Segment extends SegmentName>(
   segments: readonly Segment[],
   fromMs: number,
 ): readonly Segment[] {

@@ -212,13 +212,13 @@ const renewLeases = tuple(
 const endLease = tuple({ kind: only(END_LEASE) }, { reader: storeId }, { namespace: text<NamespaceId>(200) });
 
 /** How many reads or writes one call may carry. */
-export const SHARED_MAX = 256;
+export const BATCHED_CALLS_MAX = 256;
 /** Several READ calls without session tokens. Result: `readManyResult`. */
-const readMany = tuple({ kind: only(READ_MANY) }, { keys: list(recordKey, SHARED_MAX) });
+const readMany = tuple({ kind: only(READ_MANY) }, { keys: list(recordKey, BATCHED_CALLS_MAX) });
 /** Several WRITE calls. Result: `writeManyResult`. */
 const writeMany = tuple(
   { kind: only(WRITE_MANY) },
-  { writes: list(tuple({ call: write }, { extraFields }), SHARED_MAX) },
+  { writes: list(tuple({ call: write }, { extraFields }), BATCHED_CALLS_MAX) },
 );
 
 /** The most keys and prefixes that one WATCH call names. */
@@ -399,10 +399,10 @@ export const scanResult = tuple(
 export const registerResult = tuple({ storeId }, { replies: bytes });
 /** Appended to the result of a REGISTER call: which stores hold read leases on the register of a reply. */
 const namedReaders = list(tuple({ replyIndex: whole }, { readers: list(storeId, 4096) }), REGISTERS_MAX);
-export const fencedRegisterResult = extended(registerResult, namedReaders) as Shape<
+export const registerResultWithReaders = extended(registerResult, namedReaders) as Shape<
   readonly [...RegisterResult, ValueOf<typeof namedReaders>?]
 >;
-export type FencedRegisterResult = ValueOf<typeof fencedRegisterResult>;
+export type RegisterResultWithReaders = ValueOf<typeof registerResultWithReaders>;
 /** The result of a REGISTER call that names known values. */
 export const shortRegisterResult = tuple(
   { storeId },
@@ -517,8 +517,8 @@ export const editedWriteResult = extended(writeResult, counted, sentIncarnation)
 >;
 export type EditedWriteResult = ValueOf<typeof editedWriteResult>;
 /** The result of each call in a READ_MANY or WRITE_MANY. `null` says that nothing was done, and that this call must be sent alone. */
-export const readManyResult = list(nullable(readResult), SHARED_MAX);
-export const writeManyResult = list(nullable(editedWriteResult), SHARED_MAX);
+export const readManyResult = list(nullable(readResult), BATCHED_CALLS_MAX);
+export const writeManyResult = list(nullable(editedWriteResult), BATCHED_CALLS_MAX);
 /** `null` says that the records are too large together. */
 export const readStepResult = nullable(
   tuple({ storeId }, { stalenessMs: nullable(whole) }, { records: list(nullable(bytes), STEP_KEYS_MAX) }),

@@ -26,7 +26,7 @@ class Exchange {
   }
 
   tell(): ClaimUpdate {
-    this.#told.take(this.claims);
+    this.#told.recordClaims(this.claims);
     const update = this.#told.updateSince(this.#confirmed);
     this.#updates.push([update, this.claims]);
     return update;

@@ -31,7 +31,7 @@ export class SentClaims {
   #changedIn: number[] = [];
 
   /** Records the store's current claims. Call it before `updateSince`. */
-  take(claims: VersionVector): void {
+  recordClaims(claims: VersionVector): void {
     const number = this.#number + 1;
     const isSameList = claims.size === this.#claims.length && this.#claims.every(([id]) => claims.has(id));
     if (this.#number === 0 || !isSameList) {
@@ -76,18 +76,18 @@ export interface ReceivedClaims {
  * sequence, which is valid only together with claims from the same moment.
  */
 export function afterUpdate(
-  heard: ReceivedClaims | undefined,
+  received: ReceivedClaims | undefined,
   { number, since, all, changes }: ClaimUpdate,
 ): ReceivedClaims | undefined {
   if (since === 0)
-    return { number, places: all.map(([id]) => id), claims: vectorSince(heard?.claims ?? EMPTY_VECTOR, all) };
-  if (!heard || heard.number < since || heard.number > number) return undefined;
-  if (changes.length === 0) return heard;
-  const claims = new Map(heard.claims);
+    return { number, places: all.map(([id]) => id), claims: vectorSince(received?.claims ?? EMPTY_VECTOR, all) };
+  if (!received || received.number < since || received.number > number) return undefined;
+  if (changes.length === 0) return received;
+  const claims = new Map(received.claims);
   for (let at = 0; at < changes.length; at += 2) {
-    const id = heard.places[changes[at] as number];
+    const id = received.places[changes[at] as number];
     if (id === undefined) return undefined;
     claims.set(id, changes[at + 1] as Sequence);
   }
-  return { ...heard, number, claims };
+  return { ...received, number, claims };
 }

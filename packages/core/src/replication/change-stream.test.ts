@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../base/ids.ts';
 import { encodeRecord } from '../record/codec/record-codec.ts';
 import {
-  isWanted,
-  joinsOn,
+  isContiguous,
+  mustSend,
   positionAfter,
   START_POSITION,
   type StreamBatch,
@@ -30,30 +30,30 @@ describe('isWanted', () => {
   const row = rowWith([origin, at(7)], [other, at(90)]);
 
   it("sends a row whose record has a dot of the origin's above the claim", () => {
-    expect(isWanted(origin, row, at(6), false)).toBe(true);
-    expect(isWanted(origin, row, at(7), false)).toBe(false);
+    expect(mustSend(origin, row, at(6), false)).toBe(true);
+    expect(mustSend(origin, row, at(7), false)).toBe(false);
   });
 
   it("leaves dots of other stores to those stores' own streams", () => {
-    expect(isWanted(origin, rowWith([other, at(90)]), at(0), false)).toBe(false);
+    expect(mustSend(origin, rowWith([other, at(90)]), at(0), false)).toBe(false);
   });
 
   it('sends a store that is being bootstrapped everything', () => {
-    expect(isWanted(origin, rowWith([other, at(90)]), at(0), true)).toBe(true);
-    expect(isWanted(origin, row, at(7), true)).toBe(true);
+    expect(mustSend(origin, rowWith([other, at(90)]), at(0), true)).toBe(true);
+    expect(mustSend(origin, row, at(7), true)).toBe(true);
   });
 });
 
 describe('joinsOn', () => {
   it('takes the next batch, and any that begins below the cursor', () => {
-    expect(joinsOn(position(5, 0), batch(5, 9))).toBe(true);
-    expect(joinsOn(position(5, 0), batch(2, 9))).toBe(true);
-    expect(joinsOn(position(5, 0), batch(0, 3))).toBe(true);
+    expect(isContiguous(position(5, 0), batch(5, 9))).toBe(true);
+    expect(isContiguous(position(5, 0), batch(2, 9))).toBe(true);
+    expect(isContiguous(position(5, 0), batch(0, 3))).toBe(true);
   });
 
   it('refuses one that leaves a gap', () => {
-    expect(joinsOn(position(5, 0), batch(6, 9))).toBe(false);
-    expect(joinsOn(START_POSITION, batch(1, 2, true))).toBe(false);
+    expect(isContiguous(position(5, 0), batch(6, 9))).toBe(false);
+    expect(isContiguous(START_POSITION, batch(1, 2, true))).toBe(false);
   });
 });
 

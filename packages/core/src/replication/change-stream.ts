@@ -42,7 +42,7 @@ export interface StreamBatch {
  *
  * A bootstrapping follower gets every record, because the writes of lost stores reach it in no other way.
  */
-export function isWanted(origin: StoreId, record: Uint8Array, applied: Sequence, isBootstrap: boolean): boolean {
+export function mustSend(origin: StoreId, record: Uint8Array, applied: Sequence, isBootstrap: boolean): boolean {
   return isBootstrap || decodeSequence(record, origin) > applied;
 }
 
@@ -50,7 +50,7 @@ export function isWanted(origin: StoreId, record: Uint8Array, applied: Sequence,
  * Whether a batch may be merged (rule 3 of a change stream). It must begin at or below the follower's cursor. So duplicates and old batches
  * are accepted, but a batch that follows a lost one is not.
  */
-export function joinsOn(position: StreamPosition, batch: StreamBatch): boolean {
+export function isContiguous(position: StreamPosition, batch: StreamBatch): boolean {
   return position.cursor >= batch.from;
 }
 

@@ -19,7 +19,7 @@ const INDEXED_MAX = 1_024;
 export function deltaOf(base: Uint8Array, target: Uint8Array, hash: Hash): Uint8Array | undefined {
   const writer = new DeltaWriter(target);
   let newBytesLeft = target.length / 2;
-  let places: Map<number, number> | undefined;
+  let offsets: Map<number, number> | undefined;
   /** How much further on the last match stood in the base. After a change in place, the next match is there too. */
   let shift = 0;
   let misses = 0;
@@ -27,8 +27,8 @@ export function deltaOf(base: Uint8Array, target: Uint8Array, hash: Hash): Uint8
     let from = at + shift;
     let length = commonLength(base, from, target, at);
     if (length < MATCH_BYTES_MIN) {
-      places ??= indexOf(base);
-      from = places.get(keyAt(target, at)) ?? base.length;
+      offsets ??= indexOf(base);
+      from = offsets.get(keyAt(target, at)) ?? base.length;
       length = commonLength(base, from, target, at);
     }
     if (length < MATCH_BYTES_MIN) {
@@ -121,10 +121,10 @@ function strideOf(base: Uint8Array): number {
 
 /** Where the base has which bytes, at regular places. A match that begins between two of them is found at the next, and extended back. */
 function indexOf(base: Uint8Array): Map<number, number> {
-  const places = new Map<number, number>();
+  const offsets = new Map<number, number>();
   const stride = strideOf(base);
-  for (let at = 0; at + MATCH_BYTES_MIN <= base.length; at += stride) places.set(keyAt(base, at), at);
-  return places;
+  for (let at = 0; at + MATCH_BYTES_MIN <= base.length; at += stride) offsets.set(keyAt(base, at), at);
+  return offsets;
 }
 
 /** A hash of the next bytes, small enough for V8 to keep without allocating. */

@@ -13,7 +13,7 @@ import {
 } from '../consensus/codec/register-codec.ts';
 import { registerRecord } from '../consensus/paxos/register.ts';
 import { isIdempotencyRecordKey } from '../consensus/transactions/idempotency-records.ts';
-import { decodeInFull, decodeRecord, mayHaveKinds, recordDeadFromMs } from '../record/codec/record-codec.ts';
+import { decodeInFull, decodeRecord, mayHaveInternalTypes, recordDeadFromMs } from '../record/codec/record-codec.ts';
 import type { Sibling, VersionedRecord } from '../record/entries/record.ts';
 import { plainOf } from '../record/legacy/sibling-kinds.ts';
 import { plainBytesOf } from '../record/values/compressed-value.ts';
@@ -86,7 +86,7 @@ function valuesIn(bytes: Uint8Array): readonly Pick<Sibling, 'body' | 'contentTy
     const { accepted, committed } = decodeRegister(bytes);
     return [...new Set([accepted, committed])].flatMap((proposal) => proposal?.value ?? []);
   }
-  if (!mayHaveKinds(bytes)) return [];
+  if (!mayHaveInternalTypes(bytes)) return [];
   const { siblings, ledger } = decodeRecord(bytes);
   return [...siblings.map(plainOf), ...ledger.map(({ sibling }) => sibling)];
 }

@@ -6,8 +6,8 @@ import type { VersionedRecord } from '../record/entries/record.ts';
 import { mergeRecords } from '../record/merge/merge.ts';
 import { updateRecord } from '../record/merge/update.ts';
 import {
-  isWanted,
-  joinsOn,
+  isContiguous,
+  mustSend,
   positionAfter,
   START_POSITION,
   type StreamBatch,
@@ -205,7 +205,7 @@ export class ModelStore {
     const taken = above.slice(0, rowsMax);
     const isWhole = taken.length === above.length;
     const bound = this.#without.has('filter-by-claim') ? from : follower.claim;
-    const wanted = taken.filter(([, { bytes }]) => isWanted(this.id, bytes, bound, follower.isBootstrap));
+    const wanted = taken.filter(([, { bytes }]) => mustSend(this.id, bytes, bound, follower.isBootstrap));
     follower.sentTo = isWhole ? this.#sequence : (taken.at(-1)?.[1].sequence ?? from);
     if (isWhole) follower.isBootstrap = false;
     return {
@@ -221,7 +221,7 @@ export class ModelStore {
   onBatch(origin: StoreId, batch: Batch): boolean {
     const position = this.position(origin);
     if (batch.stream !== this.#streams.get(origin)) return false;
-    if (!this.#without.has('no-gaps') && !joinsOn(position, batch)) return false;
+    if (!this.#without.has('no-gaps') && !isContiguous(position, batch)) return false;
     const claims = this.claims();
     for (const [key, bytes] of batch.rows) this.merge(key, bytes, claims);
     const isWhole = batch.isWhole || this.#without.has('claim-apart-from-cursor');

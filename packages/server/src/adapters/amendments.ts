@@ -8,7 +8,7 @@ export type Amendment<Result = unknown> = (draft: CommitDraft) => Result;
  * Gives the store a new id, and records a replication position which says that it has all writes made under the old id. It does nothing if
  * the store's id is no longer `former`.
  */
-export function renewed(former: StoreId, id: StoreId): Amendment<void> {
+export function withRenewedId(former: StoreId, id: StoreId): Amendment<void> {
   return (draft) => {
     if (draft.id !== former) return;
     const sequence = draft.sequence as Sequence;

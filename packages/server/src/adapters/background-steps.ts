@@ -1,6 +1,6 @@
 /** The pause after a step is this many times as long as the step took, so that requests get most of the time. */
-const REST_FACTOR = 9;
-const REST_MS_MIN = 10;
+const PAUSE_FACTOR = 9;
+const PAUSE_MS_MIN = 10;
 
 /** Runs background work in small steps, one at a time, with a pause after each. */
 export class BackgroundSteps {
@@ -8,7 +8,7 @@ export class BackgroundSteps {
   readonly #step: () => Promise<boolean>;
   #running: Promise<void> | undefined;
   #isStopped = false;
-  #endRest: () => void = () => undefined;
+  #endPause: () => void = () => undefined;
 
   constructor(step: () => Promise<boolean>) {
     this.#step = step;
@@ -31,15 +31,15 @@ export class BackgroundSteps {
     for (;;) {
       const startedAtMs = performance.now();
       if (!(await this.#step()) || this.#isStopped) return;
-      await this.#rest(Math.max(REST_MS_MIN, REST_FACTOR * (performance.now() - startedAtMs)));
+      await this.#pause(Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * (performance.now() - startedAtMs)));
       if (this.#isStopped) return;
     }
   }
 
-  #rest(delayMs: number): Promise<void> {
+  #pause(delayMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, delayMs);
-      this.#endRest = () => {
+      this.#endPause = () => {
         clearTimeout(timer);
         resolve();
       };
@@ -49,7 +49,7 @@ export class BackgroundSteps {
   /** Stops the work for good. Resolves once the current step has finished. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.#endRest();
+    this.#endPause();
     await this.#running;
   }
 }

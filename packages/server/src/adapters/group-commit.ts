@@ -96,7 +96,7 @@ export class GroupCommit implements UpdateQueue {
   }
 
   update<Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result> {
-    return this.#ask(keys, decide, undefined);
+    return this.#enqueue(keys, decide, undefined);
   }
 
   setPaused(isPaused: boolean): void {
@@ -105,12 +105,12 @@ export class GroupCommit implements UpdateQueue {
   }
 
   updateFirst(decide: Decide<void>): Promise<void> {
-    return this.#ask(NO_KEYS, decide, undefined, true);
+    return this.#enqueue(NO_KEYS, decide, undefined, true);
   }
 
   /** Queues a change of metadata. Resolves with the amendment's result once the change is durable. */
   amend<Result>(amendment: Amendment<Result>): Promise<Result> {
-    return this.#ask(NO_KEYS, undefined, amendment);
+    return this.#enqueue(NO_KEYS, undefined, amendment);
   }
 
   /** Refuses new updates, and resolves once all earlier ones have succeeded or failed. */
@@ -128,7 +128,7 @@ export class GroupCommit implements UpdateQueue {
     this.#queue = [];
   }
 
-  #ask<Result>(
+  #enqueue<Result>(
     keys: readonly RecordKey[],
     decide: Decide<Result> | undefined,
     amend: Amendment | undefined,
@@ -255,16 +255,16 @@ export class GroupCommit implements UpdateQueue {
   }
 
   #announce({ before, after, rows, removed }: CommitChanges): void {
-    if (removed.length > 0) this.#tell(this.#rowListeners, removed);
+    if (removed.length > 0) this.#notify(this.#rowListeners, removed);
     if (after.sequence === before.sequence) return;
-    this.#tell(this.#rowListeners, rows);
-    this.#tell(this.#listeners, { from: before.sequence, upTo: after.sequence, rows, isWhole: true });
+    this.#notify(this.#rowListeners, rows);
+    this.#notify(this.#listeners, { from: before.sequence, upTo: after.sequence, rows, isWhole: true });
   }
 
-  #tell<News>(listeners: readonly ((news: News) => void)[], news: News): void {
+  #notify<Change>(listeners: readonly ((change: Change) => void)[], change: Change): void {
     for (const listener of listeners) {
       try {
-        listener(news);
+        listener(change);
       } catch (error) {
         this.#onError(error);
       }

@@ -22,11 +22,11 @@ export interface LimitedConnection {
  */
 export class ConnectionLimits {
   readonly #perAddressMax: number;
-  readonly #all: Group;
-  readonly #byAddress = new Map<string, Group>();
+  readonly #all: ConnectionGroup;
+  readonly #byAddress = new Map<string, ConnectionGroup>();
 
   constructor(connectionsMax: number, perAddressMax: number) {
-    this.#all = new Group(connectionsMax);
+    this.#all = new ConnectionGroup(connectionsMax);
     this.#perAddressMax = perAddressMax;
   }
 
@@ -38,14 +38,14 @@ export class ConnectionLimits {
   };
 
   /** Leaves a connection out of the count, because another limit applies to it. Returns what counts it again, while it is still open. */
-  setAside(connection: LimitedConnection): () => void {
+  exempt(connection: LimitedConnection): () => void {
     const { address } = connection;
     this.#forget(connection, address);
     return () => this.#count(connection, address);
   }
 
   #count(connection: LimitedConnection, address: string): void {
-    const ofAddress = this.#byAddress.get(address) ?? new Group(this.#perAddressMax);
+    const ofAddress = this.#byAddress.get(address) ?? new ConnectionGroup(this.#perAddressMax);
     this.#byAddress.set(address, ofAddress);
     for (const group of [ofAddress, this.#all]) group.members.add(connection);
     for (const group of [ofAddress, this.#all]) {
@@ -65,7 +65,7 @@ export class ConnectionLimits {
   }
 }
 
-class Group {
+class ConnectionGroup {
   readonly max: number;
   readonly members = new Set<LimitedConnection>();
   /** The result of the last search: idle connections, the one that was idle longest at the end. */

@@ -13,7 +13,7 @@ export const CLIENT_SOCKETS = {
   keepAliveInitialDelay: 60_000,
 } as const satisfies ServerOpts;
 
-interface Listening {
+interface ListenAddress {
   readonly host: string;
   readonly port: number;
   readonly reusePort: boolean;
@@ -33,7 +33,7 @@ export class ListeningSockets {
   }
 
   /** `listen` starts the server itself. Port 0 chooses a free port. @throws Node's error if the address cannot be used */
-  async open(host: string, port: number, listen: (options: Listening) => Promise<unknown>): Promise<AddressInfo> {
+  async open(host: string, port: number, listen: (options: ListenAddress) => Promise<unknown>): Promise<AddressInfo> {
     const reusePort = process.platform === 'linux';
     await listen({ host, port: reusePort ? await unusedPort(host, port) : port, reusePort });
     const bound = this.#server.address() as AddressInfo;

@@ -50,7 +50,7 @@ export class RequestQueue<Request> {
   #startedAtMs = 0;
   /** Since when requests wait longer than `waitMsMax`. */
   #lateSinceMs: number | undefined;
-  #isShort = false;
+  #isShedding = false;
   #checkedAtMs = 0;
   /** Time without requests since then. */
   #idleMs = 0;
@@ -78,7 +78,7 @@ export class RequestQueue<Request> {
 
   /** Whether the next request must be refused. */
   get isFull(): boolean {
-    return this.#isShort && this.#waiting.length >= WAITING_MAX;
+    return this.#isShedding && this.#waiting.length >= WAITING_MAX;
   }
 
   add(request: Request): void {
@@ -99,13 +99,13 @@ export class RequestQueue<Request> {
     this.#isInTurn = true;
     this.#startedAtMs = nowMs;
     this.#idleMs += nowMs - this.#endedAtMs;
-    if (this.#isShort && nowMs - this.#checkedAtMs >= CHECK_MS) this.#checkIdle(nowMs);
+    if (this.#isShedding && nowMs - this.#checkedAtMs >= CHECK_MS) this.#checkIdle(nowMs);
     this.#atEndOfTurn(this.#endTurn);
   }
 
   readonly #endTurn = (): void => {
     let nowMs = this.#clock.now();
-    this.#watch(nowMs);
+    this.#checkOverload(nowMs);
     const turnMs = this.#turnMs;
     this.#turnMs = TURN_MS;
     // The rest of the turn went into work that earlier requests have caused.
@@ -123,13 +123,13 @@ export class RequestQueue<Request> {
   };
 
   #checkIdle(nowMs: number): void {
-    this.#isShort = this.#idleMs < (nowMs - this.#checkedAtMs) * IDLE_SHARE;
+    this.#isShedding = this.#idleMs < (nowMs - this.#checkedAtMs) * IDLE_SHARE;
     this.#checkedAtMs = nowMs;
     this.#idleMs = 0;
   }
 
-  #watch(nowMs: number): void {
-    if (this.#isShort) {
+  #checkOverload(nowMs: number): void {
+    if (this.#isShedding) {
       const isOverdue = (at: number): boolean => nowMs - (this.#waiting[at]?.sinceMs ?? nowMs) > OVERDUE.ms;
       let count = 0;
       while (this.#waiting.length - count > OVERDUE.waitingMin && isOverdue(count)) count += 1;
@@ -143,7 +143,7 @@ export class RequestQueue<Request> {
     }
     this.#lateSinceMs ??= nowMs;
     if (nowMs - this.#lateSinceMs < OVERLOAD_AFTER_MS) return;
-    this.#isShort = true;
+    this.#isShedding = true;
     this.#lateSinceMs = undefined;
     this.#checkedAtMs = nowMs;
     this.#idleMs = 0;

@@ -17,10 +17,10 @@ const waiting: Slice[] = [];
  */
 export function inTimeSlices<Result>(work: Coroutine<Result>): Result | Promise<Result> {
   const first = work.next();
-  return first.done ? first.value : later(work, wait);
+  return first.done ? first.value : runDeferred(work, wait);
 }
 
-function later<Result>(work: Pick<Coroutine<Result>, 'next'>, enqueue: (step: Slice) => void): Promise<Result> {
+function runDeferred<Result>(work: Pick<Coroutine<Result>, 'next'>, enqueue: (step: Slice) => void): Promise<Result> {
   return new Promise((resolve, reject) =>
     enqueue(() => {
       try {
@@ -37,7 +37,7 @@ function later<Result>(work: Pick<Coroutine<Result>, 'next'>, enqueue: (step: Sl
 
 let isTurnDue = false;
 /** When the time ends for work that begins at once in this turn of the event loop. `undefined` until there is such work. */
-let atOnceUntilMs: number | undefined;
+let immediateUntilMs: number | undefined;
 
 function wait(step: Slice): void {
   waiting.push(step);
@@ -57,15 +57,15 @@ function doTurn(): void {
     if (!step()) waiting.push(step);
     if (performance.now() >= untilMs) break;
   }
-  atOnceUntilMs = undefined;
+  immediateUntilMs = undefined;
   if (waiting.length > 0) scheduleTurn();
 }
 
 function hasTime(): boolean {
   const nowMs = performance.now();
-  atOnceUntilMs ??= nowMs + TURN_MS;
+  immediateUntilMs ??= nowMs + TURN_MS;
   scheduleTurn();
-  return nowMs < atOnceUntilMs;
+  return nowMs < immediateUntilMs;
 }
 
 /** A task whose steps have taken more than `msMax` together fails with this error. */
@@ -99,13 +99,13 @@ export class WorkQueue {
       const next = work.next();
       if (next.done) return next.value;
     }
-    return later(this.#limit ? limited(work, this.#limit) : work, this.#enqueue) as Promise<Result>;
+    return runDeferred(this.#limit ? limited(work, this.#limit) : work, this.#enqueue) as Promise<Result>;
   }
 
   /** The same for a task of one step. */
   call<Result>(task: () => Result | Promise<Result>): Result | Promise<Result> {
     if (!this.isBusy && hasTime()) return task();
-    return later({ next: () => ({ done: true, value: task() }) }, this.#enqueue) as Promise<Result>;
+    return runDeferred({ next: () => ({ done: true, value: task() }) }, this.#enqueue) as Promise<Result>;
   }
 
   readonly #enqueue = (task: Slice): void => {

@@ -18,7 +18,7 @@ export interface TlsHandshakes {
  * Puts TLS in front of `server`. Must be called when all its listeners for `connection` are added: they get the connections after
  * the handshake.
  */
-export function takeTls(server: Server, handshakes: TlsHandshakes, refusePlain: (socket: Socket) => void): void {
+export function enableTls(server: Server, handshakes: TlsHandshakes, refusePlain: (socket: Socket) => void): void {
   const listeners = server.listeners('connection');
   server.removeAllListeners('connection');
   const serve = (socket: Socket): void => {

@@ -1,6 +1,6 @@
 import { MeridianRequestError } from '@meridian/client/errors';
 import { expect, it, vi } from 'vitest';
-import { inFittingParts } from './fitting-parts.ts';
+import { sendSplittingIfTooLarge } from './fitting-parts.ts';
 
 /** Takes up to five letters in a request. */
 async function send(part: readonly string[]): Promise<readonly string[]> {
@@ -9,16 +9,16 @@ async function send(part: readonly string[]): Promise<readonly string[]> {
 }
 
 it('halves what is too large until it fits, and keeps the order', async () => {
-  expect(await inFittingParts(['a', 'b'], send)).toEqual(['a+b']);
-  expect(await inFittingParts(['aaa', 'bbb', 'c', 'd', 'e'], send)).toEqual(['aaa', 'bbb', 'c', 'd+e']);
+  expect(await sendSplittingIfTooLarge(['a', 'b'], send)).toEqual(['a+b']);
+  expect(await sendSplittingIfTooLarge(['aaa', 'bbb', 'c', 'd', 'e'], send)).toEqual(['aaa', 'bbb', 'c', 'd+e']);
 });
 
 it('fails if one item alone is too large', async () => {
-  await expect(inFittingParts(['a', 'bbbbbb'], send)).rejects.toMatchObject({ status: 413 });
+  await expect(sendSplittingIfTooLarge(['a', 'bbbbbb'], send)).rejects.toMatchObject({ status: 413 });
 });
 
 it('sends nothing again after another failure, because that request may have been applied', async () => {
   const failing = vi.fn(() => Promise.reject(new MeridianRequestError(502, 'HTTP_502', 'No answer.')));
-  await expect(inFittingParts(['a', 'b'], failing)).rejects.toMatchObject({ status: 502 });
+  await expect(sendSplittingIfTooLarge(['a', 'b'], failing)).rejects.toMatchObject({ status: 502 });
   expect(failing).toHaveBeenCalledOnce();
 });

@@ -5,7 +5,7 @@ import { MeridianRequestError } from '@meridian/client/errors';
  * results of all requests, in order.
  * @throws what `send` throws, also if a single item is too large. The parts before it have been sent then.
  */
-export async function inFittingParts<Item, Result>(
+export async function sendSplittingIfTooLarge<Item, Result>(
   items: readonly Item[],
   send: (part: readonly Item[]) => Promise<readonly Result[]>,
 ): Promise<readonly Result[]> {
@@ -15,5 +15,8 @@ export async function inFittingParts<Item, Result>(
     if (!(error instanceof MeridianRequestError && error.status === 413) || items.length < 2) throw error;
   }
   const half = Math.ceil(items.length / 2);
-  return [...(await inFittingParts(items.slice(0, half), send)), ...(await inFittingParts(items.slice(half), send))];
+  return [
+    ...(await sendSplittingIfTooLarge(items.slice(0, half), send)),
+    ...(await sendSplittingIfTooLarge(items.slice(half), send)),
+  ];
 }

@@ -36,7 +36,7 @@ export class RetryPolicy {
   after(error: unknown, left = 1, written = 0): number | undefined {
     if (left < this.#left) this.#attempts = 0;
     this.#left = left;
-    if (isLimit(error)) return this.#afterLimit(error, written);
+    if (isRateLimited(error)) return this.#afterLimit(error, written);
     this.#attempts += 1;
     if (this.#attempts === this.#attemptsMax) return undefined;
     return backoffMs(this.#attempts - 1, FIRST_PAUSE_MS, PAUSE_MS_MAX);
@@ -76,7 +76,7 @@ function waitsForOperator(error: unknown): boolean {
   return error instanceof MeridianRequestError && error.code === 'UPGRADE_NOT_READY';
 }
 
-export function isLimit(error: unknown): error is MeridianRequestError {
+export function isRateLimited(error: unknown): error is MeridianRequestError {
   return error instanceof MeridianRequestError && error.status === 429;
 }
 

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { ThreadedCompressor } from '../adapters/compression/threaded-compressor.ts';
-import { toUsualForm } from '../http/request/proxy-safe-form.ts';
+import { toStandardForm } from '../http/request/proxy-safe-form.ts';
 import { createHttpServer, type HttpServer } from '../http/server.ts';
 import { openAccess } from '../node/access/closed-access.ts';
 import { optionsOf } from '../node/cluster.testing.ts';
@@ -159,7 +159,7 @@ export class ServedNode {
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const body = await buffer(request);
-    toUsualForm(request);
+    toStandardForm(request);
     const { method = '', url: path = '', headers } = request;
     const exchange: Exchange = { method, path, headers, body: body.toString() };
     this.requests.push(exchange);

@@ -2,7 +2,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { optionsOf } from '../node/cluster.testing.ts';
 import { NO_TOKENS } from '../node/simulated-node.testing.ts';
 import { runCommand } from './command-line.testing.ts';
-import { shownLogLine } from './demo/log-line.ts';
+import { formatLogLine } from './demo/log-line.ts';
 import { ServedNode } from './served-node.testing.ts';
 
 /** Sets the window's title, hides what follows, clears the screen with a C1 control, and overwrites the line. */
@@ -59,7 +59,7 @@ it('the colours of the command line reach the terminal', async () => {
 
 it("the demo shows no control character of a node's log", () => {
   for (const line of [JSON.stringify({ level: 'warn', msg: 'access refused', key: HOSTILE }), HOSTILE]) {
-    const shown = shownLogLine('us-1', line, false, (_look, text) => text);
+    const shown = formatLogLine('us-1', line, false, (_look, text) => text);
     expect(shown).toContain('title');
     expect(shown).not.toMatch(CONTROL);
   }

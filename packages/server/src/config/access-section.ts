@@ -3,7 +3,7 @@ import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { BUILT_IN_ROLES } from '@meridian/core/cluster/access/grants';
 import { type ClusterDocument, NAME_PATTERN } from './cluster-schema.ts';
 import { issuerRuleOf } from './issuer-rules.ts';
-import type { Complain } from './setting-error.ts';
+import type { ConfigErrorFactory } from './setting-error.ts';
 
 /**
  * Checks what the schema cannot express, and fills in defaults. Relative paths start from `folder`. Throws the error that
@@ -12,38 +12,37 @@ import type { Complain } from './setting-error.ts';
 export function accessRulesOf(
   written: NonNullable<ClusterDocument['access']>,
   folder: string,
-  complain: Complain,
+  errorAt: ConfigErrorFactory,
 ): AccessRules {
   const { mode = 'enforce', tokens = [], roles = {}, anonymous = [], certificates, issuers } = written;
   for (const name of Object.keys(roles)) {
     if (!new RegExp(NAME_PATTERN).test(name))
-      throw complain('access.roles', `'${name}' is not a name of 1 to 63 characters a-z, 0-9 and -`);
-    if (BUILT_IN_ROLES.has(name))
-      throw complain(`access.roles.${name}`, 'this is a built-in role: choose another name');
+      throw errorAt('access.roles', `'${name}' is not a name of 1 to 63 characters a-z, 0-9 and -`);
+    if (BUILT_IN_ROLES.has(name)) throw errorAt(`access.roles.${name}`, 'this is a built-in role: choose another name');
   }
   const known = [...BUILT_IN_ROLES.keys(), ...Object.keys(roles)];
-  checkRoles(anonymous, 'access.anonymous', known, complain);
+  checkRoles(anonymous, 'access.anonymous', known, errorAt);
   tokens.forEach(({ name, sha256, tokenFile, roles: its }, at) => {
     if ((sha256 === undefined) === (tokenFile === undefined))
-      throw complain(`access.tokens[${at}]`, 'expected either sha256 or tokenFile');
-    checkRoles(its, `access.tokens[${at}].roles`, known, complain);
+      throw errorAt(`access.tokens[${at}]`, 'expected either sha256 or tokenFile');
+    checkRoles(its, `access.tokens[${at}].roles`, known, errorAt);
     const before = tokens.slice(0, at);
     if (before.some((other) => other.name === name))
-      throw complain(`access.tokens[${at}].name`, `another token is already called '${name}'`);
+      throw errorAt(`access.tokens[${at}].name`, `another token is already called '${name}'`);
     const same = before.find((other) => sha256 !== undefined && other.sha256 === sha256);
-    if (same) throw complain(`access.tokens[${at}].sha256`, `this is the same token as '${same.name}'`);
+    if (same) throw errorAt(`access.tokens[${at}].sha256`, `this is the same token as '${same.name}'`);
   });
   certificates?.forEach(({ subject, roles: its }, at) => {
-    checkRoles(its, `access.certificates[${at}].roles`, known, complain);
+    checkRoles(its, `access.certificates[${at}].roles`, known, errorAt);
     if (certificates.findIndex((other) => other.subject === subject) !== at)
-      throw complain(
+      throw errorAt(
         `access.certificates[${at}].subject`,
         `'${subject}' is already listed: give it all its roles in one entry`,
       );
   });
   issuers?.forEach((issuer, at) => {
     for (const [value, its] of Object.entries(issuer.roles))
-      checkRoles(its, `access.issuers[${at}].roles[${JSON.stringify(value)}]`, known, complain);
+      checkRoles(its, `access.issuers[${at}].roles[${JSON.stringify(value)}]`, known, errorAt);
   });
   const grants = Object.entries(roles).map(
     ([name, all]) => [name, all.map((grant) => ({ prefix: '', ...grant }))] as const,
@@ -58,14 +57,14 @@ export function accessRulesOf(
     anonymous,
     certificates,
     issuers: issuers?.map((issuer, at) =>
-      issuerRuleOf(issuer, folder, (field, problem) => complain(`access.issuers[${at}]${field}`, problem)),
+      issuerRuleOf(issuer, folder, (field, problem) => errorAt(`access.issuers[${at}]${field}`, problem)),
     ),
   };
 }
 
-function checkRoles(roles: readonly string[], at: string, known: readonly string[], complain: Complain): void {
+function checkRoles(roles: readonly string[], at: string, known: readonly string[], errorAt: ConfigErrorFactory): void {
   const unknown = roles.findIndex((role) => !known.includes(role));
   if (unknown < 0) return;
   const name = roles[unknown] as string;
-  throw complain(`${at}[${unknown}]`, `there is no role '${name}'${hint(name, known)}`);
+  throw errorAt(`${at}[${unknown}]`, `there is no role '${name}'${hint(name, known)}`);
 }

@@ -1,13 +1,13 @@
 import type { ClusterDocument } from './cluster-schema.ts';
-import type { Complain } from './setting-error.ts';
+import type { ConfigErrorFactory } from './setting-error.ts';
 
 /** Where the nodes send alerts. These URLs may hold secrets. */
 export type AlertReceivers = NonNullable<ClusterDocument['alerts']>;
 
 /** Throws the error that `complain` returns if a text is no URL. The error leaves out the text, which may hold a secret. */
-export function alertReceiversOf(receivers: AlertReceivers, complain: Complain): AlertReceivers {
+export function alertReceiversOf(receivers: AlertReceivers, errorAt: ConfigErrorFactory): AlertReceivers {
   for (const [name, url] of Object.entries(receivers))
     if (!/^https?:/i.test(url) || !URL.canParse(url))
-      throw complain(`alerts.${name}`, 'expected a URL that begins with https:// or http://');
+      throw errorAt(`alerts.${name}`, 'expected a URL that begins with https:// or http://');
   return receivers;
 }

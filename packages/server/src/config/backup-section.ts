@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
 import type { ClusterDocument } from './cluster-schema.ts';
-import type { Complain } from './setting-error.ts';
+import type { ConfigErrorFactory } from './setting-error.ts';
 
-type Written = NonNullable<NonNullable<ClusterDocument['backup']>['targets']>[number];
+type WrittenBackupTarget = NonNullable<NonNullable<ClusterDocument['backup']>['targets']>[number];
 
 /** Where the stores are copied to all the time. */
-export interface ClusterBackupTarget extends Omit<Written, 'keep' | 'every'> {
+export interface ClusterBackupTarget extends Omit<WrittenBackupTarget, 'keep' | 'every'> {
   /** How far back it must be possible to go. */
   readonly keepMs: number;
   readonly everyMs: number;
@@ -18,21 +18,21 @@ const MS_OF: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_
 
 /** Fills in defaults. Throws the error that `complain` returns for targets of the same name, or for a wrong region. */
 export function backupTargetsOf(
-  targets: readonly Written[],
+  targets: readonly WrittenBackupTarget[],
   regions: readonly string[],
   folder: string,
-  complain: Complain,
+  errorAt: ConfigErrorFactory,
 ): readonly ClusterBackupTarget[] {
   return targets.map(({ keep = KEEP, every = EVERY, ...target }, at) => {
     const where = `backup.targets[${at}]`;
     if (targets.findIndex(({ name }) => name === target.name) < at)
-      throw complain(`${where}.name`, `another target is called ${target.name}`);
-    checkUrl(target.url, `${where}.url`, complain);
+      throw errorAt(`${where}.name`, `another target is called ${target.name}`);
+    checkUrl(target.url, `${where}.url`, errorAt);
     if (target.region !== undefined && !regions.includes(target.region))
-      throw complain(`${where}.region`, `there is no region ${target.region}`);
+      throw errorAt(`${where}.region`, `there is no region ${target.region}`);
     const { credentials, credentialsFile, credentialsCommand } = target;
     if (credentials && (credentialsFile ?? credentialsCommand) !== undefined)
-      throw complain(`${where}.credentials`, 'leave out credentialsFile and credentialsCommand, or this field');
+      throw errorAt(`${where}.credentials`, 'leave out credentialsFile and credentialsCommand, or this field');
     return {
       ...target,
       ...(credentialsFile === undefined ? {} : { credentialsFile: resolve(folder, credentialsFile) }),
@@ -43,15 +43,15 @@ export function backupTargetsOf(
 }
 
 /** Throws the error that `complain` returns for a place that is neither a folder nor a bucket. */
-export function backupPlacesOf(places: readonly string[], complain: Complain): readonly string[] {
-  for (const [at, url] of places.entries()) checkUrl(url, `backup.places[${at}]`, complain);
+export function backupPlacesOf(places: readonly string[], errorAt: ConfigErrorFactory): readonly string[] {
+  for (const [at, url] of places.entries()) checkUrl(url, `backup.places[${at}]`, errorAt);
   return places;
 }
 
 /** The problem leaves out the URL, which may have a secret. */
-function checkUrl(url: string, where: string, complain: Complain): void {
+function checkUrl(url: string, where: string, errorAt: ConfigErrorFactory): void {
   if (!URL_PATTERN.test(url))
-    throw complain(where, 'expected file:///backups or s3://bucket/prefix, without credentials');
+    throw errorAt(where, 'expected file:///backups or s3://bucket/prefix, without credentials');
 }
 
 /** The schema has checked its form. */

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import { describe, expect, it } from 'vitest';
 import { type ClusterRegion, findNode, linkRttMs, parseClusterFile, readClusterFile } from './cluster-file.ts';
-import { layoutOf, nodesOfOtherCache } from './cluster-layout.ts';
+import { layoutOf, nodesWithDifferentCache } from './cluster-layout.ts';
 
 const SHOP = `
 cluster: shop
@@ -95,7 +95,7 @@ describe('a cluster file', () => {
       const second = /(?<=shop\?pool=4"), cache: "[^"]*"/;
       const apart = (text: string) => {
         const region = parse(sharing(text)).regions[0] as ClusterRegion;
-        return region.nodes.map((node) => nodesOfOtherCache(region, node));
+        return region.nodes.map((node) => nodesWithDifferentCache(region, node));
       };
       expect(apart(TWO)).toEqual([[], []]);
       for (const other of [

@@ -102,32 +102,32 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
   if (problem) throw new SettingError(where(path, problem.path), problem.problem);
   const folder = dirname(resolve(path));
   const written = document as ClusterDocument;
-  const complain = (at: string, what: string): SettingError => new SettingError(where(path, at), what);
-  checkClusterRules(written, complain);
+  const errorAt = (at: string, what: string): SettingError => new SettingError(where(path, at), what);
+  checkClusterRules(written, errorAt);
   const regions = written.regions.map((region) => resolveRegion(region, folder));
-  checkStoreHistory(regions, complain);
+  checkStoreHistory(regions, errorAt);
   return {
     path,
     cluster: written.cluster,
     secretFile: resolve(folder, written.secretFile),
     regions,
-    emptyNodesWaitFromMs: emptyNodesWaitFromMs(written.emptyNodesWait, complain),
+    emptyNodesWaitFromMs: emptyNodesWaitFromMs(written.emptyNodesWait, errorAt),
     wanRttMs: byLinkName(written.wan?.rtt ?? {}),
     relayRegions: written.links?.relayRegions,
     bulkMbitMax: written.links?.bulkMbitMax,
-    access: written.access && accessRulesOf(written.access, folder, complain),
+    access: written.access && accessRulesOf(written.access, folder, errorAt),
     tokenFiles: (written.access?.tokens ?? []).flatMap(({ name, tokenFile, roles }) =>
       tokenFile === undefined ? [] : [{ name, path: resolve(folder, tokenFile), roles }],
     ),
-    limits: written.limits && rateLimitsOf(written.limits, written.access !== undefined, complain),
+    limits: written.limits && rateLimitsOf(written.limits, written.access !== undefined, errorAt),
     backupTargets: backupTargetsOf(
       written.backup?.targets ?? [],
       regions.map(({ name }) => name),
       folder,
-      complain,
+      errorAt,
     ),
-    backupPlaces: written.backup?.places && backupPlacesOf(written.backup.places, complain),
-    alerts: alertReceiversOf(written.alerts ?? {}, complain),
+    backupPlaces: written.backup?.places && backupPlacesOf(written.backup.places, errorAt),
+    alerts: alertReceiversOf(written.alerts ?? {}, errorAt),
     digests: digestsOf(written),
   };
 }

@@ -43,15 +43,15 @@ function layoutRegion(region: ClusterRegion): LayoutRegion {
 }
 
 /** Returns the nodes that share this node's store but use another cache, or differ in having one at all. */
-export function nodesOfOtherCache(region: ClusterRegion, node: ClusterNode): string[] {
+export function nodesWithDifferentCache(region: ClusterRegion, node: ClusterNode): string[] {
   const others = region.nodes.filter(({ name, storeName }) => name !== node.name && storeName === node.storeName);
-  return others.filter((other) => cachePlace(other) !== cachePlace(node)).map(({ name }) => name);
+  return others.filter((other) => cacheIdentity(other) !== cacheIdentity(node)).map(({ name }) => name);
 }
 
 /**
  * The same for all URLs of the same entries. All servers of a Redis Cluster belong to one cache, so their names do not count.
  */
-function cachePlace({ cache }: ClusterNode): string | undefined {
+function cacheIdentity({ cache }: ClusterNode): string | undefined {
   if (cache === undefined) return undefined;
   const { servers, isCluster, database, prefix } = parseRedisUrl(cache);
   const [server] = servers;

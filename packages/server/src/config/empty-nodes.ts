@@ -5,13 +5,13 @@ const SETUP_MS = 6 * 3_600_000;
 /** The wall time from which the setting `emptyNodesWait` applies, or `undefined` if it is off. */
 export function emptyNodesWaitFromMs(
   written: unknown,
-  complain: (at: string, what: string) => Error,
+  errorAt: (at: string, what: string) => Error,
 ): number | undefined {
   if (written === undefined || written === false) return undefined;
   if (written === true) return 0;
   const fromMs = typeof written === 'string' && TIME_PATTERN.test(written) ? Date.parse(written) : Number.NaN;
   if (Number.isNaN(fromMs))
-    throw complain('emptyNodesWait', 'expected true, false or a time such as 2027-01-31T18:00:00Z');
+    throw errorAt('emptyNodesWait', 'expected true, false or a time such as 2027-01-31T18:00:00Z');
   return fromMs;
 }
 

@@ -13,12 +13,12 @@ const CLOCK_TOLERANCE_SECONDS = 30;
 export function issuerRuleOf(
   written: WrittenIssuer,
   folder: string,
-  complain: (field: string, problem: string) => Error,
+  errorAt: (field: string, problem: string) => Error,
 ): IssuerRule {
   const { jwksUrl: url, jwksFile: file, roles, ...rule } = written;
-  if ((url === undefined) === (file === undefined)) throw complain('', 'expected either jwksUrl or jwksFile');
+  if ((url === undefined) === (file === undefined)) throw errorAt('', 'expected either jwksUrl or jwksFile');
   if (url !== undefined && !isWebAddress(url))
-    throw complain('.jwksUrl', 'expected an https:// or http:// URL without a password');
+    throw errorAt('.jwksUrl', 'expected an https:// or http:// URL without a password');
   return {
     algorithms: ['RS256', 'ES256'],
     rolesClaim: 'roles',

@@ -1,18 +1,18 @@
 import type { Rate, RateLimits } from '@meridian/core/cluster/access/rate-limits';
 import type { ClusterDocument } from './cluster-schema.ts';
-import type { Complain } from './setting-error.ts';
+import type { ConfigErrorFactory } from './setting-error.ts';
 
-type Written = NonNullable<ClusterDocument['limits']>;
+type WrittenLimits = NonNullable<ClusterDocument['limits']>;
 
 /** Fills in defaults. Throws the error that `complain` returns for limits on tokens in a cluster without tokens. */
 export function rateLimitsOf(
-  { perToken, perAddress, roles = {} }: Written,
+  { perToken, perAddress, roles = {} }: WrittenLimits,
   hasAccess: boolean,
-  complain: Complain,
+  errorAt: ConfigErrorFactory,
 ): RateLimits {
-  if (!hasAccess && perToken) throw complain('limits.perToken', 'only a cluster with the section access has tokens');
+  if (!hasAccess && perToken) throw errorAt('limits.perToken', 'only a cluster with the section access has tokens');
   if (!hasAccess && Object.keys(roles).length > 0)
-    throw complain('limits.roles', 'only a cluster with the section access has roles');
+    throw errorAt('limits.roles', 'only a cluster with the section access has roles');
   return {
     perToken: perToken && rateOf(perToken),
     perAddress: perAddress && rateOf(perAddress),
@@ -21,6 +21,6 @@ export function rateLimitsOf(
 }
 
 /** Without a `burst`, a client may send the requests of one second at once. */
-function rateOf({ perSecond, burst = Math.ceil(perSecond) }: NonNullable<Written['perToken']>): Rate {
+function rateOf({ perSecond, burst = Math.ceil(perSecond) }: NonNullable<WrittenLimits['perToken']>): Rate {
   return { perSecond, burst };
 }

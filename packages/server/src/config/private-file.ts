@@ -8,8 +8,8 @@ export function sharedFileWarnings(path: string): readonly string[] {
   if (process.platform === 'win32') return [];
   const { mode, uid } = statSync(path);
   // A file that this user cannot change was handed over through its group, as Kubernetes does with mode 0440.
-  const isHandedOver = uid !== process.getuid?.() || (mode & S_IWUSR) === 0;
-  const isShared = (mode & (S_IRWXG | S_IRWXO) & ~(isHandedOver ? S_IRGRP : 0)) !== 0;
+  const isProvidedViaGroup = uid !== process.getuid?.() || (mode & S_IWUSR) === 0;
+  const isShared = (mode & (S_IRWXG | S_IRWXO) & ~(isProvidedViaGroup ? S_IRGRP : 0)) !== 0;
   return isShared ? [`${path} can be read by others on this machine: chmod 600 it`] : [];
 }
 

@@ -23,7 +23,7 @@ export const OTHER_VARIABLES: readonly string[] = [CONFIG_VARIABLE, TOKEN_VARIAB
 const CONFIG_FILE = 'meridian.yaml';
 const PREFIX = 'MERIDIAN_';
 /** One wrong letter in this many counts as a typing error. With more, it is another program's variable. */
-const LETTERS_PER_SLIP = 8;
+const LETTERS_PER_TYPO = 8;
 
 interface Source {
   readonly where: string;
@@ -67,7 +67,7 @@ function checkVariables(env: SettingSources['env']): void {
     const name = variable.slice(PREFIX.length);
     if (known.includes(name)) continue;
     // Other programs can use the prefix too: Kubernetes sets MERIDIAN_PORT for a service with this name.
-    const meant = nearest(name, known, Math.ceil(name.length / LETTERS_PER_SLIP));
+    const meant = nearest(name, known, Math.ceil(name.length / LETTERS_PER_TYPO));
     if (meant === undefined) continue;
     throw new SettingError(variable, `there is no such setting, did you mean '${PREFIX}${meant}'?`);
   }

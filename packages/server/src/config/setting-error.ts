@@ -9,4 +9,4 @@ export class SettingError extends Error {
 }
 
 /** Makes the error for a place in the cluster file, such as `regions[0].name`. */
-export type Complain = (at: string, problem: string) => Error;
+export type ConfigErrorFactory = (at: string, problem: string) => Error;

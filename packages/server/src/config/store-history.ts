@@ -1,4 +1,4 @@
-import type { Complain } from './setting-error.ts';
+import type { ConfigErrorFactory } from './setting-error.ts';
 
 interface RegionStores {
   readonly nodes: readonly { readonly storeName: string; readonly joined: number }[];
@@ -6,7 +6,7 @@ interface RegionStores {
 }
 
 /** The layout versions in which a store was in its region: from `joined` until before `left`. */
-interface Stay {
+interface Membership {
   readonly name: string;
   readonly joined: number;
   readonly left: number;
@@ -17,24 +17,24 @@ interface Stay {
  * Checks the present and former stores of each region: each left after it joined, and no layout version has the same
  * store twice. Throws the error that `complain` returns for the first mistake.
  */
-export function checkStoreHistory(regions: readonly RegionStores[], complain: Complain): void {
+export function checkStoreHistory(regions: readonly RegionStores[], errorAt: ConfigErrorFactory): void {
   for (const [r, { nodes, formerStores }] of regions.entries()) {
     const present = nodes.map(
-      ({ storeName, joined }, n): Stay => ({
+      ({ storeName, joined }, n): Membership => ({
         name: storeName,
         joined,
         left: Infinity,
         at: `regions[${r}].nodes[${n}]`,
       }),
     );
-    const former = formerStores.map((store, f): Stay => ({ ...store, at: `regions[${r}].formerStores[${f}]` }));
+    const former = formerStores.map((store, f): Membership => ({ ...store, at: `regions[${r}].formerStores[${f}]` }));
     for (const [f, { name, joined, left, at }] of former.entries()) {
-      if (left <= joined) throw complain(`${at}.left`, `must be above 'joined', which is ${joined}, found ${left}`);
+      if (left <= joined) throw errorAt(`${at}.left`, `must be above 'joined', which is ${joined}, found ${left}`);
       const others = [...present, ...former.slice(0, f)].filter((other) => other.name === name);
       const twice = others.find((other) => joined < other.left && other.joined < left);
       if (!twice) continue;
       const version = Math.max(joined, twice.joined);
-      throw complain(
+      throw errorAt(
         at,
         `${twice.at} has the store '${name}' in layout version ${version} too; if the store came back, its 'joined' must say when, and if it never left, delete this entry`,
       );

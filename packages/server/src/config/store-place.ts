@@ -1,7 +1,7 @@
 import { type PostgresUrl, parsePostgresUrl } from './postgres-url.ts';
 
 /** Where a store is: in a folder, or in a database that several nodes can share. */
-export type StorePlace =
+export type StoreLocation =
   | { readonly kind: 'folder' }
   /** `database` is the same for all URLs of the same data, with any user and order of hosts. */
   | { readonly kind: 'postgres'; readonly database: string };
@@ -14,7 +14,7 @@ const PATH = /^\.{0,2}\//;
 const CONNECTION = /:\/\/|^[\w ]+=|^psql |^\$/;
 
 /** Returns `undefined` if no engine fits. */
-export function storePlace(store: string): StorePlace | undefined {
+export function storeLocation(store: string): StoreLocation | undefined {
   if (!/^postgres(ql)?:/i.test(store))
     return PATH.test(store) || !CONNECTION.test(store) ? { kind: 'folder' } : undefined;
   try {
@@ -35,6 +35,6 @@ function identityOf({ host, port, otherHosts = [], database, schema, user, optio
 
 /** `undefined` unless the store is in a database. */
 export function databaseOf(store: string): string | undefined {
-  const place = storePlace(store);
+  const place = storeLocation(store);
   return place?.kind === 'postgres' ? place.database : undefined;
 }

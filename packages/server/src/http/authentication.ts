@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Identity } from '../node/service/service.ts';
 import type { HttpContext } from './http-context.ts';
-import { keepService } from './request/client.ts';
+import { cacheService } from './request/client.ts';
 import { traceIdOf } from './request/trace-parent.ts';
 import { abort, refuse } from './response/send.ts';
 
@@ -20,7 +20,7 @@ export function authenticated(http: HttpContext, handle: RequestListener): Reque
   const proceed = (identity: Identity, request: IncomingMessage, response: ServerResponse): void => {
     const mayShowMore = identity.isUnchecked && HEALTH.test(request.url ?? '');
     if (identity.service !== undefined || (isPublic(request) && !mayShowMore)) {
-      keepService(request, identity.service ?? access.publicService);
+      cacheService(request, identity.service ?? access.publicService);
       handle(request, response);
       return;
     }

@@ -4,14 +4,14 @@ import { ERRORS, MeridianError } from '@meridian/core/base/errors';
 import { closeWithin } from './connection/closing.ts';
 import { STATUS_CODES } from './connection/node-http.ts';
 import { currentResponse, incompleteRequest, onTurn } from './connection/node-internals.ts';
-import { lastInLine } from './connection/pipelining.ts';
+import { lastPipelined } from './connection/pipelining.ts';
 import { dateText } from './connection/plain/plain-response.ts';
 import { BODY_BYTES_PER_SECOND_MIN, HEADER_BYTES_MAX } from './limits.ts';
 import { PROBLEM_TYPE, renderProblem } from './response/problem.ts';
 import { commonHeaders } from './response/send.ts';
 
 /** How often to look at a late request, in the time that a whole one may take. */
-const LOOKS_PER_TIMEOUT = 6;
+const CHECKS_PER_TIMEOUT = 6;
 
 /**
  * Answers input that Node could not parse as an HTTP request, and closes the connection. `requestTimeoutMs` is how long a whole
@@ -27,7 +27,7 @@ export function answerClientError(
   // system drop the answer.
   if (socket.writableEnded && error.code !== 'ECONNRESET') return;
   const isLost = error.code === 'ECONNRESET' || !socket.writable;
-  const last = lastInLine(socket);
+  const last = lastPipelined(socket);
   const end = (): void => endWithError(error, socket, requestId, requestTimeoutMs);
   if (isLost) {
     socket.destroy();
@@ -43,7 +43,7 @@ export function answerClientError(
       setTimeout(check, requestTimeoutMs).unref();
     });
   } else {
-    whenTooSlow(socket, requestTimeoutMs / LOOKS_PER_TIMEOUT, end);
+    whenTooSlow(socket, requestTimeoutMs / CHECKS_PER_TIMEOUT, end);
   }
 }
 
@@ -59,13 +59,13 @@ export function whenTooSlow(socket: Socket, forMs: number, end: () => void): voi
 
 function watch(socket: Socket, request: IncomingMessage, forMs: number, end: () => void): void {
   const { bytesRead } = socket;
-  const look = (): void => {
+  const checkRate = (): void => {
     if (socket.destroyed || incompleteRequest(socket) !== request) return;
     if ((socket.bytesRead - bytesRead) * 1_000 < BODY_BYTES_PER_SECOND_MIN * forMs) end();
     else watch(socket, request, forMs, end);
   };
   // After a pause of this process, what has arrived meanwhile is read first.
-  setTimeout(() => setImmediate(look), forMs).unref();
+  setTimeout(() => setImmediate(checkRate), forMs).unref();
 }
 
 /** Whether a request was answered before its body has arrived. It must get no second answer. */

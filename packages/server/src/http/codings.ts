@@ -9,7 +9,7 @@ const TYPE = /^Content-Type: (.*)/im;
 const WEIGHT = /;\s*q\s*=\s*([^;\s]*)/;
 
 /** What an `Accept-Encoding` asks for (RFC 9110, 12.5.3). */
-interface Wanted {
+interface AcceptedCodings {
   /** The codings that the client likes at least as much as no coding, the best first. */
   readonly codings: readonly Coding[];
   /** Whether it refuses answers without a coding. */
@@ -17,14 +17,14 @@ interface Wanted {
 }
 
 /** Clients send the same header again and again, so the last one is kept. */
-let last: { readonly header: string; readonly wanted: Wanted } | undefined;
+let last: { readonly header: string; readonly wanted: AcceptedCodings } | undefined;
 
-export function wantedCodings(header: string): Wanted {
-  if (last?.header !== header) last = { header, wanted: parseWanted(header) };
+export function wantedCodings(header: string): AcceptedCodings {
+  if (last?.header !== header) last = { header, wanted: parseAcceptEncoding(header) };
   return last.wanted;
 }
 
-function parseWanted(header: string): Wanted {
+function parseAcceptEncoding(header: string): AcceptedCodings {
   const weights = new Map<string, number>();
   for (const part of header.toLowerCase().split(',')) {
     const name = (part.split(';')[0] as string).trim();

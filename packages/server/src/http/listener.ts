@@ -2,12 +2,12 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'n
 import type { Socket } from 'node:net';
 import { MeridianError } from '@meridian/core/base/errors';
 import { CLIENT_SOCKETS } from '../admission/listening-sockets.ts';
-import { takeTls } from '../admission/tls-connections.ts';
+import { enableTls } from '../admission/tls-connections.ts';
 import { answerClientError, answerConnect, answerWithoutTls } from './client-errors.ts';
 import { closeUnlessAnswered, closeWhenSent } from './connection/closing.ts';
 import { allowHalfOpen } from './connection/node-internals.ts';
 import { beginInTurn } from './connection/pipelining.ts';
-import { type PlainHandling, plainAt } from './connection/plain/plain-connection.ts';
+import { type PlainHandling, plainRequestFilter } from './connection/plain/plain-connection.ts';
 import { PlainFirstServer } from './connection/plain/plain-first-server.ts';
 import { HOST } from './connection/plain/plain-request.ts';
 import { markAwaitingContinue } from './connection/read-body.ts';
@@ -27,7 +27,7 @@ const CHECK_INTERVAL_MS = 500;
 export function createListener(http: HttpContext, handle: RequestListener): Server {
   const { limits } = http;
   const unknownHeaders = new UnknownHeaders(http.log);
-  const isPlain = plainAt(http);
+  const isPlain = plainRequestFilter(http);
   const refuseAndClose = (request: IncomingMessage, response: ServerResponse, error: MeridianError): void => {
     response.shouldKeepAlive = false;
     refuse(http, request, response, error);
@@ -90,7 +90,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   server.on('clientError', (error: NodeJS.ErrnoException, socket) => {
     answerClientError(error, socket as Socket, http.ids.of(), limits.requestTimeoutMs);
   });
-  if (http.tls) takeTls(server, http.tls, (socket) => answerWithoutTls(socket, http.ids.of(), limits.lingerMs));
+  if (http.tls) enableTls(server, http.tls, (socket) => answerWithoutTls(socket, http.ids.of(), limits.lingerMs));
   return server;
 }
 

@@ -10,7 +10,7 @@ const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 /** Requests with larger bodies are refused at once, so that these do not stay in memory. */
 const SMALL_BYTES = 16 * 1024;
 
-type Waiting = Parameters<RequestListener>;
+type QueuedRequest = Parameters<RequestListener>;
 
 interface Queued {
   readonly onConnection: () => void;
@@ -31,7 +31,7 @@ export function queued(http: HttpContext, next: RequestListener): Queued {
     }
   };
   let waitingBytes = 0;
-  const queue = new RequestQueue<Waiting>(http.limits.queueMsMax || Infinity, performance, setImmediate, {
+  const queue = new RequestQueue<QueuedRequest>(http.limits.queueMsMax || Infinity, performance, setImmediate, {
     handle: ([request, response]) => {
       waitingBytes -= bytesOf(request);
       // The client has left.

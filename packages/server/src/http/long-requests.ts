@@ -25,7 +25,7 @@ export class LongRequests {
     const connection = this.#connections.get(socket);
     // Requests that are pipelined share a connection, and only the first sets it aside.
     this.#connections.delete(socket);
-    const countAgain = connection && this.#limits.setAside(connection);
+    const countAgain = connection && this.#limits.exempt(connection);
     this.#running.add(end);
     socket.once('close', end);
     return () => {

@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener } from 'node:http';
 import type { LimitReached, RequestLimits } from '../node/service/request-limits.ts';
 import type { HttpContext } from './http-context.ts';
-import { keptService } from './request/client.ts';
+import { cachedService } from './request/client.ts';
 import { traceIdOf } from './request/trace-parent.ts';
 import { refuse } from './response/send.ts';
 
@@ -19,7 +19,7 @@ export function limitedByAddress(http: HttpContext, handle: RequestListener): Re
 /** Refuses requests of a client that sends too many, wherever they come from. */
 export function limitedByToken(http: HttpContext, handle: RequestListener): RequestListener {
   return limited(http, handle, (limits, request) => {
-    const client = keptService(request)?.client;
+    const client = cachedService(request)?.client;
     return client && limits.countClient(client, 1);
   });
 }

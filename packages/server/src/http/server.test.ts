@@ -31,7 +31,7 @@ it.each([true, false])('closes a connection after a 503 only if the node is cut 
   expect(wire.text.includes('Connection: close')).toBe(isCutOff);
 });
 
-describe('letClientsLeave', () => {
+describe('drainClients', () => {
   const get = 'GET /kv/a?raw HTTP/1.1\r\nHost: a\r\n\r\n';
   const LONG_MS = 1_000_000;
   const connections = (wire: RawClient) => wire.text.match(/(?<=^Connection: )[a-z-]+/gm);
@@ -39,7 +39,7 @@ describe('letClientsLeave', () => {
   /** Ends the waiting time at once. The server does not stop yet. */
   async function hurried(): Promise<void> {
     const hurry = new AbortController();
-    const leaving = opened.http.letClientsLeave(LONG_MS, hurry.signal);
+    const leaving = opened.http.drainClients(LONG_MS, hurry.signal);
     hurry.abort();
     await leaving;
   }
@@ -49,7 +49,7 @@ describe('letClientsLeave', () => {
     async (_how, put) => {
       await listen();
       const [old, hurry] = [await client().send(put).until('201'), new AbortController()];
-      const leaving = opened.http.letClientsLeave(LONG_MS, hurry.signal);
+      const leaving = opened.http.drainClients(LONG_MS, hurry.signal);
       for (const wire of [old, client()]) {
         wire.text = '';
         await wire.send(put).until(/^HTTP\/1\.1 20[01] [\s\S]*\r\n\r\n/);
@@ -97,7 +97,7 @@ describe('letClientsLeave', () => {
     await listen({ lingerMs: LONG_MS });
     const wires = [await client().send(put).until('201'), await client().send(put).until('200')];
     const hurry = new AbortController();
-    const leaving = opened.http.letClientsLeave(1, hurry.signal);
+    const leaving = opened.http.drainClients(1, hurry.signal);
     await expect.poll(() => opened.http.app.server.listening).toBe(false);
     expect((await client().closed()).error).toMatchObject({ code: 'ECONNREFUSED' });
     const [used, idle] = wires as [RawClient, RawClient];
@@ -112,9 +112,9 @@ describe('letClientsLeave', () => {
 
   it('does not wait if the time is 0 or the server does not listen', async () => {
     await listen();
-    await opened.http.letClientsLeave(0, new AbortController().signal);
+    await opened.http.drainClients(0, new AbortController().signal);
     await opened.http.stop(0);
-    await opened.http.letClientsLeave(LONG_MS, new AbortController().signal);
+    await opened.http.drainClients(LONG_MS, new AbortController().signal);
   });
 });
 

@@ -102,7 +102,7 @@ export class HttpServer {
    * Then it refuses new connections and closes idle ones. A client that cannot connect knows that nothing was done and tries
    * another node. An error answer instead would reach the user through many load balancers.
    */
-  async letClientsLeave(forMs: number, hurry: AbortSignal): Promise<void> {
+  async drainClients(forMs: number, hurry: AbortSignal): Promise<void> {
     const { server } = this.app;
     if (forMs === 0 || !server.listening) return;
     await pause(forMs / 2, hurry);

@@ -2,7 +2,7 @@ import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout
 import type { LayoutRegion } from '@meridian/core/cluster/placement/layout';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { CancelTimer, WallClock } from '../ports/clock.ts';
-import type { TokenEnd } from '../ports/machine.ts';
+import type { TokenExpiry } from '../ports/machine.ts';
 import type { StoreCommit } from '../ports/store.ts';
 import { ClusterGate } from './cluster/cluster-gate.ts';
 import { VersionGate } from './cluster/version-gate.ts';
@@ -16,11 +16,11 @@ import type { RequestOptions } from './service/request.ts';
 import type { RequestLimits } from './service/request-limits.ts';
 import type { Service, ServiceAccess } from './service/service.ts';
 import { stalenessMs } from './store/freshness/staleness.ts';
-import { slowParts } from './store/health/slow-parts.ts';
+import { slowComponents } from './store/health/slow-parts.ts';
 import { rejectEmptyDatabase } from './store/identity/empty-database.ts';
 import { shareCommits } from './store/shared-store-nodes.ts';
 import { backgroundTasks } from './wiring/background-tasks.ts';
-import { connectParts, type NodeParts } from './wiring/connect-parts.ts';
+import { connectComponents, type NodeComponents } from './wiring/connect-parts.ts';
 import type { NodeOptions } from './wiring/node-options.ts';
 
 /**
@@ -30,9 +30,9 @@ import type { NodeOptions } from './wiring/node-options.ts';
  */
 export class MeridianNode {
   readonly #options: NodeOptions;
-  readonly #parts: NodeParts;
+  readonly #components: NodeComponents;
   /** The service without access control. Front ends must get theirs from `access`. */
-  readonly service: NodeParts['service'];
+  readonly service: NodeComponents['service'];
   /** Gives a front end the service for a client, with that client's rights checked on every call. */
   readonly access: ServiceAccess;
   /** The rate limits on clients. `undefined` if none are configured. */
@@ -44,19 +44,19 @@ export class MeridianNode {
   constructor(given: NodeOptions) {
     this.#gate = new ClusterGate(new VersionGate(given.transport, given.log));
     const options = { ...given, transport: this.#gate };
-    const parts = connectParts(options, this.#jobs);
-    this.#gate.judgeBy(parts.context.membership);
+    const components = connectComponents(options, this.#jobs);
+    this.#gate.setMembership(components.context.membership);
     this.#options = options;
-    this.#parts = parts;
-    this.service = parts.service;
-    this.access = parts.access;
-    this.requestLimits = parts.context.requestLimits;
-    this.#tasks = backgroundTasks(parts);
+    this.#components = components;
+    this.service = components.service;
+    this.access = components.access;
+    this.requestLimits = components.context.requestLimits;
+    this.#tasks = backgroundTasks(components);
   }
 
   async start(): Promise<void> {
     const { store, clock } = this.#options;
-    const { context, layout, purge, peerMessages } = this.#parts;
+    const { context, layout, purge, peerMessages } = this.#components;
     const { catalog, lifecycle, membership } = context;
     catalog.listen({
       onLayoutChange: (running) => peerMessages.onPeersChange(layout.follow(running)),
@@ -65,7 +65,7 @@ export class MeridianNode {
         context.storeChunks.onDrop(id);
         if (lifecycle.isStarted) purge.add(id);
       },
-      onAccessChange: (definition) => this.#parts.closedAccess?.learn(definition),
+      onAccessChange: (definition) => this.#components.closedAccess?.learn(definition),
     });
     // Listen before the catalog is read, because another node of this store may commit meanwhile.
     context.storeChunks.start();
@@ -81,7 +81,7 @@ export class MeridianNode {
 
   /** Finishes a start that has waited for a peer to confirm the store. No caller could handle a failure, so it retries. */
   async #resume(): Promise<void> {
-    const { clock, lifecycle, log } = this.#parts.context;
+    const { clock, lifecycle, log } = this.#components.context;
     while (!lifecycle.isStarted && !lifecycle.isStopping)
       await this.#useStore().catch((error: unknown) => {
         log.error(
@@ -94,7 +94,7 @@ export class MeridianNode {
 
   async #useStore(): Promise<void> {
     const { store, clock } = this.#options;
-    const { context, replication, layout, repair, peerMessages } = this.#parts;
+    const { context, replication, layout, repair, peerMessages } = this.#components;
     const { identity, sender } = replication;
     const { bootstrap, lifecycle } = context;
     layout.rejectStrandingFile();
@@ -105,7 +105,7 @@ export class MeridianNode {
     await repair.damagedStore.beginBootstrap();
     await bootstrap.start();
     // A store that fails takes no client's write either, and the job tries again.
-    inBackground(context.log, 'noting that the store is new', this.#parts.earlyWrites.noteWriter());
+    inBackground(context.log, 'noting that the store is new', this.#components.earlyWrites.noteWriter());
     inBackground(context.log, 'noting that the repaired store needs a new backup', repair.backUpRepairedStore());
     if (lifecycle.isStopping) return;
     lifecycle.startedAtMs = clock.monotonicMs();
@@ -114,23 +114,23 @@ export class MeridianNode {
     for (const task of this.#tasks) task.start?.();
   }
 
-  tokenEnds(): readonly TokenEnd[] {
-    return this.#parts.closedAccess?.tokenEnds() ?? [];
+  tokenEnds(): readonly TokenExpiry[] {
+    return this.#components.closedAccess?.tokenEnds() ?? [];
   }
 
   operationsByNamespace(): ReturnType<Demand['byNamespace']> {
-    return this.#parts.kv.demand.byNamespace();
+    return this.#components.kv.demand.byNamespace();
   }
 
   /** Makes the node report that it is not ready. It serves until `stop`. */
   drain(): void {
-    this.#parts.context.lifecycle.isDraining = true;
+    this.#components.context.lifecycle.isDraining = true;
   }
 
   /** Sends the last durable writes to the peers, then closes the connections and the store. */
   async stop(): Promise<void> {
     this.drain();
-    const { context, replication, heartbeat } = this.#parts;
+    const { context, replication, heartbeat } = this.#components;
     context.lifecycle.isStopping = true;
     // Refuse blocked writes, and tell peers to send new requests elsewhere. Requests in flight are still answered.
     replication.identity.stop();
@@ -148,17 +148,17 @@ export class MeridianNode {
   }
 
   readonly #onCommit = (commit: StoreCommit): void => {
-    const { context, replication, strong } = this.#parts;
+    const { context, replication, strong } = this.#components;
     const { rows } = commit;
     context.catalog.onRows(rows);
     context.localStore.replaced.onCommit(rows);
     replication.sender.onCommit(strong.onCommit(commit));
     context.appliedSequences.onProgress();
-    this.#parts.watches.onCommit(commit);
+    this.#components.watches.onCommit(commit);
   };
 
   #onPlacementChange(namespace: Namespace): void {
-    const { context, replication } = this.#parts;
+    const { context, replication } = this.#components;
     if (!context.lifecycle.isStarted) return;
     const begun = context.bootstrap
       .begin(`the placement of ${namespace.name} has changed`)
@@ -174,43 +174,43 @@ export class MeridianNode {
   #tick(): void {
     this.#cancelTick = this.#options.clock.timer(PING_MS, () => this.#tick());
     this.#gate.onTick();
-    if (this.#parts.context.lifecycle.isStarted) for (const task of this.#tasks) task.onTick?.();
+    if (this.#components.context.lifecycle.isStarted) for (const task of this.#tasks) task.onTick?.();
   }
 
   /** Changes the layout while the cluster runs. The simulator calls this, without the checks of `LayoutRequests.change`. */
   applyLayout(regions: readonly LayoutRegion[], version: number, options: RequestOptions): Promise<LayoutDefinition> {
-    return this.#parts.layout.changes.apply(regions, version, options);
+    return this.#components.layout.changes.apply(regions, version, options);
   }
 
   /** The clock by which values expire. */
   get clusterClock(): WallClock {
-    return this.#parts.context.clusterClock;
+    return this.#components.context.clusterClock;
   }
 
   /** The service behind all guards, where its parts call each other. It is only for tests that listen to those calls. */
   get unguardedService(): Service {
-    return this.#parts.unguarded;
+    return this.#components.unguarded;
   }
 
   get regionNames(): readonly string[] {
-    return this.#parts.context.placement.layout.regions.map(({ name }) => name);
+    return this.#components.context.placement.layout.regions.map(({ name }) => name);
   }
 
   /** Whether the store has all its data. A new one gets it from the other replicas first. */
   get isBootstrapped(): boolean {
-    return this.#parts.context.bootstrap.isBootstrapped();
+    return this.#components.context.bootstrap.isBootstrapped();
   }
 
   /** Whether this node has lost the rest of its region. Front ends then close connections, so that a load balancer can move them. */
-  readonly isCutOff = (): boolean => this.#parts.context.catchUp.isCutOff;
+  readonly isCutOff = (): boolean => this.#components.context.catchUp.isCutOff;
 
-  get layoutProgress(): ReturnType<NodeParts['layout']['changes']['progress']> {
-    return this.#parts.layout.changes.progress();
+  get layoutProgress(): ReturnType<NodeComponents['layout']['changes']['progress']> {
+    return this.#components.layout.changes.progress();
   }
 
   /** Figures for monitoring and for the simulator. */
   metrics() {
-    const { context, replication, strong, gc, backups, service } = this.#parts;
+    const { context, replication, strong, gc, backups, service } = this.#components;
     const isMember = service.status.isMember();
     return {
       ...context.metrics,
@@ -227,8 +227,8 @@ export class MeridianNode {
       rowsWithMarkers: strong.markerSweep.count,
       jobs: this.#jobs,
       removal: gc.removal.metrics(),
-      watch: this.#parts.watches.metrics(),
-      channels: this.#parts.channels.metrics(),
+      watch: this.#components.watches.metrics(),
+      channels: this.#components.channels.metrics(),
       backups: backups.checks.health(),
       lateBackups: backups.checks.late(),
       namespacesWithoutBackup: backups.checks.uncovered(),
@@ -242,7 +242,7 @@ export class MeridianNode {
         .all()
         .flatMap(({ id, name, localReads }) => (localReads ? { name, held: strong.heldLeases.in(id).length } : [])),
       isWritable: context.status.isStoreWorking,
-      slow: slowParts(context),
+      slow: slowComponents(context),
       isDamaged: context.status.isDamaged,
       isIncomplete: context.incompleteStores.hasOwn,
       openLosses: context.losses.open.length,

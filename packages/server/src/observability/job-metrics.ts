@@ -1,9 +1,9 @@
 import type { JobStatus } from '../node/service/jobs.ts';
-import type { MetricOfEach } from '../ports/adapter-metric.ts';
+import type { LabeledMetric } from '../ports/adapter-metric.ts';
 
 /** The metrics of the background jobs. Their label is `name`, because Prometheus uses `job` itself. */
-export function jobMetrics(jobs: () => readonly JobStatus[]): readonly MetricOfEach[] {
-  const metric = (name: string, help: string, read: (job: JobStatus) => number): MetricOfEach => ({
+export function jobMetrics(jobs: () => readonly JobStatus[]): readonly LabeledMetric[] {
+  const metric = (name: string, help: string, read: (job: JobStatus) => number): LabeledMetric => ({
     name,
     help,
     labels: ['name'],

@@ -1,6 +1,6 @@
 import { Counter, collectDefaultMetrics, Gauge, type Metric, Registry } from 'prom-client';
 import type { MeridianNode } from '../node/node.ts';
-import type { AdapterMetric, MetricOfEach } from '../ports/adapter-metric.ts';
+import type { AdapterMetric, LabeledMetric } from '../ports/adapter-metric.ts';
 import { jobMetrics } from './job-metrics.ts';
 import { OperationTimes } from './operation-times.ts';
 
@@ -28,7 +28,7 @@ export class Metrics {
   watch(
     metrics: () => NodeMetricsSnapshot,
     adapterMetrics: readonly AdapterMetric[],
-    figuresOfEach: readonly MetricOfEach[] = [],
+    figuresOfEach: readonly LabeledMetric[] = [],
   ): void {
     const add = (name: string, help: string, read: (now: NodeMetricsSnapshot) => number): void =>
       this.#readOne(name, help, () => read(metrics()));
@@ -304,7 +304,7 @@ export class Metrics {
   }
 
   /** Adds a counter if the name ends in `_total`, and a gauge otherwise. */
-  #readEach({ name, help, labels: labelNames, read }: MetricOfEach): void {
+  #readEach({ name, help, labels: labelNames, read }: LabeledMetric): void {
     const Kind = name.endsWith('_total') ? Counter : Gauge;
     const metric: Counter | Gauge = new Kind({
       name: `meridian_${name}`,

@@ -14,7 +14,7 @@ export interface AdapterMetric {
 }
 
 /** A figure with one value for each of several things that come and go, such as certificates. */
-export interface MetricOfEach {
+export interface LabeledMetric {
   /** It is a counter if this ends in `_total`, and a gauge otherwise. */
   readonly name: string;
   readonly help: string;

@@ -4,8 +4,8 @@ import type { AnnouncedAlerts } from '@meridian/core/protocol/extra-fields';
 /** What the nodes tell each other about alerts, with their pings. */
 export interface AlertNews {
   /** `undefined` if there is nothing new. */
-  tell(): AnnouncedAlerts | undefined;
-  onTold(node: NodeName, news: AnnouncedAlerts): void;
+  announce(): AnnouncedAlerts | undefined;
+  onAnnounced(node: NodeName, news: AnnouncedAlerts): void;
 }
 
 /**

@@ -21,7 +21,7 @@ declare const brand: unique symbol;
 export type CacheLease = string & { readonly [brand]: 'CacheLease' };
 
 /** An entry or a lease. If there is neither, the cache could not answer for this key, and takes no entry. */
-export interface CacheLook {
+export interface CacheLookup {
   readonly entry?: CacheEntry;
   readonly lease?: CacheLease;
 }
@@ -74,7 +74,7 @@ export interface Cache {
    * holder sees them in the store.
    * @throws CacheFailedError if the cache answered for no key
    */
-  look(store: StoreId, reached: Sequence, keys: readonly RecordKey[]): Promise<readonly CacheLook[]>;
+  lookup(store: StoreId, reached: Sequence, keys: readonly RecordKey[]): Promise<readonly CacheLookup[]>;
   /** @throws CacheFailedError */
   fill(store: StoreId, fills: readonly CacheFill[]): Promise<readonly CacheOutcome[]>;
   /**

@@ -1,4 +1,4 @@
-export interface TokenEnd {
+export interface TokenExpiry {
   readonly id: string;
   readonly name: string;
   readonly expiresAtMs: number;
@@ -9,7 +9,7 @@ export interface Precautions {
   /** Whether data may go to other nodes without TLS, although they are on other machines or clients use TLS. */
   readonly hasUnencryptedLinks: boolean;
   /** The tokens that end within two weeks, the earliest first. */
-  readonly endingTokens: readonly TokenEnd[];
+  readonly endingTokens: readonly TokenExpiry[];
 }
 
 /** Averages of about the last minute. */

@@ -115,8 +115,8 @@ export class Client {
   /** Finds out what the client may do now. Connections outlive tokens, so this comes before each batch of commands. Never rejects. */
   identify(): Promise<void> | undefined {
     const identity = this.frontEnd.access.identify(this.#authorization, this.#certificate);
-    if (identity instanceof Promise) return identity.then((later) => this.#become(later));
-    this.#become(identity);
+    if (identity instanceof Promise) return identity.then((later) => this.#setIdentity(later));
+    this.#setIdentity(identity);
     return undefined;
   }
 
@@ -140,7 +140,7 @@ export class Client {
     return this.protocol === 2 && this.isSubscribed;
   }
 
-  #become(identity: Identity): void {
+  #setIdentity(identity: Identity): void {
     if (identity.service !== this.#identity.service) this.#keyspace = undefined;
     this.#identity = identity;
   }

@@ -12,7 +12,7 @@ import { bytesOfCommand, CommandParser, HttpInput, ProtocolError } from './proto
 import { RedisError, Refusal } from './protocol/replies.ts';
 
 /** Then other connections have their turn, or earlier if these take long. */
-const COMMANDS_AT_ONCE = 128;
+const COMMANDS_PER_SLICE = 128;
 /** To read the clock for each command would add 3 % to a small read. */
 const CLOCK_EVERY = 4;
 /** Input that is read while earlier commands run. */
@@ -217,7 +217,7 @@ export class Connection implements LimitedConnection, Outlet {
     this.#isScheduled = false;
     let untilMs = Infinity;
     try {
-      for (let count = 0; count < COMMANDS_AT_ONCE && this.#canBegin; count++) {
+      for (let count = 0; count < COMMANDS_PER_SLICE && this.#canBegin; count++) {
         if (count === 1) untilMs = performance.now() + TURN_MS;
         else if (count % CLOCK_EVERY === 1 && performance.now() >= untilMs) break;
         const command = this.#parser.next(this.#client.isLoggedIn);
@@ -270,7 +270,7 @@ export class Connection implements LimitedConnection, Outlet {
     if (this.#socket.destroyed || this.#socket.writableEnded) return 0;
     try {
       const bytes = this.#write();
-      this.#goOn();
+      this.#afterWrite();
       return bytes;
     } catch (thrown) {
       this.#abort(thrown);
@@ -278,7 +278,7 @@ export class Connection implements LimitedConnection, Outlet {
     }
   }
 
-  #goOn(): void {
+  #afterWrite(): void {
     const socket = this.#socket;
     this.#account();
     const isOver = this.#isEnding || (socket.readableEnded && this.#needsInput);

@@ -74,7 +74,7 @@ export class Keyspace {
   }
 
   /** Runs a command that `obstacle` keeps from being atomic. @throws `obstacle` if the namespace does not allow that */
-  inParts<Result>(
+  runNonAtomic<Result>(
     command: NonAtomic['command'],
     obstacle: unknown,
     run: () => Result | Promise<Result>,
@@ -208,7 +208,7 @@ export class Keyspace {
   }
 
   /** Reads a key, for commands that only look at it. */
-  look<Result>(key: string, onCopy: OnCopy<Result>): Result | Promise<Result> {
+  inspect<Result>(key: string, onCopy: OnCopy<Result>): Result | Promise<Result> {
     return this.budget.withMemory((reserve) => {
       this.ensureConnected();
       return this.load(key, reserve, onCopy);

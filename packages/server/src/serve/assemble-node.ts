@@ -16,7 +16,7 @@ import { type TcpTransport, tcpTransport } from '../adapters/tcp/tcp-transport.t
 import { WanTransport } from '../adapters/wan/wan-transport.ts';
 import type { RunningNode, ServeOptions } from '../cli/dependencies.ts';
 import { type ClusterFile, type ClusterNode, findNode, linkRttMs } from '../config/cluster-file.ts';
-import { layoutOf, nodesOfOtherCache } from '../config/cluster-layout.ts';
+import { layoutOf, nodesWithDifferentCache } from '../config/cluster-layout.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { linkName } from '../config/wan-places.ts';
 import type { MetricsSummary } from '../http/routes/metrics.ts';
@@ -149,7 +149,7 @@ export async function assembleNode(options: NodeStart) {
   const { clusterFile, secrets, nodeName, settings, version, place, inFile, log, onStoreDamaged } = options;
   const node = nodeName as NodeName;
   const region = inFile.name as RegionName;
-  const nodes = nodesOfOtherCache(inFile, place);
+  const nodes = nodesWithDifferentCache(inFile, place);
   if (nodes.length > 0)
     log.warn(
       { event: 'cache.config_mismatch', nodes },
@@ -362,7 +362,7 @@ function runningNode(
     reloadCertificates: () => tls?.files.reload(),
     leave: async (hurry) => {
       meridian.drain();
-      await http.letClientsLeave(settings.stopDelayMs, hurry);
+      await http.drainClients(settings.stopDelayMs, hurry);
     },
     stop: async () => {
       await closeFrontEnds();

@@ -9,7 +9,7 @@ import { digestOfSecrets } from '../config/file-digests.ts';
 import { isLoopback } from '../config/loopback.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { alertMessage } from '../observability/alerts/alert-message.ts';
-import type { CpuFigures, Machine, TokenEnd } from '../ports/machine.ts';
+import type { CpuFigures, Machine, TokenExpiry } from '../ports/machine.ts';
 import { EXPIRES_SOON_MS } from './adapter-problems.ts';
 import type { OpenedTls } from './open-tls.ts';
 
@@ -17,17 +17,17 @@ const TOKENS_SHOWN = 20;
 /** Whoever may monitor can ask for the time of a sync, so it is measured at most this often. */
 const SYNC_EVERY_MS = 5_000;
 
-interface Parts {
+interface Dependencies {
   readonly clusterFile: ClusterFile;
   readonly secrets: readonly Uint8Array[];
   readonly place: ClusterNode;
   readonly settings: NodeSettings;
   readonly tls: OpenedTls | undefined;
-  readonly tokenEnds: () => readonly TokenEnd[];
+  readonly tokenEnds: () => readonly TokenExpiry[];
   readonly cpu: () => CpuFigures | null;
 }
 
-export function openMachine({ clusterFile, secrets, place, settings, tls, tokenEnds, cpu }: Parts): Machine {
+export function openMachine({ clusterFile, secrets, place, settings, tls, tokenEnds, cpu }: Dependencies): Machine {
   const others = clusterFile.regions.flatMap(({ nodes }) => nodes).filter(({ name }) => name !== place.name);
   const hasUnencryptedLinks =
     settings.peerTls !== 'require' &&

@@ -1,7 +1,7 @@
 import { systemRandom } from '../adapters/system/system-random.ts';
 import { splitAddress } from '../adapters/tcp/address.ts';
 import type { MeridianNode } from '../node/node.ts';
-import type { MetricOfEach } from '../ports/adapter-metric.ts';
+import type { LabeledMetric } from '../ports/adapter-metric.ts';
 import type { Log } from '../ports/log.ts';
 import type { RespSettings } from '../redis/limits.ts';
 import type { OpenedTls } from './open-tls.ts';
@@ -11,10 +11,10 @@ export interface RedisPort {
   stop(graceMs: number): Promise<void>;
   /** How many commands were refused because the node had too many. */
   refusedForLoad(): number;
-  readonly metrics: readonly MetricOfEach[];
+  readonly metrics: readonly LabeledMetric[];
 }
 
-interface Parts {
+interface Dependencies {
   readonly meridian: MeridianNode;
   readonly tls: OpenedTls | undefined;
   readonly log: Log;
@@ -25,7 +25,7 @@ interface Parts {
 export async function openRedisPort(
   address: string | undefined,
   limits: RespSettings,
-  { meridian, tls, log, version }: Parts,
+  { meridian, tls, log, version }: Dependencies,
 ): Promise<RedisPort | undefined> {
   if (address === undefined || address === 'off') return undefined;
   const { RespServer } = await import('../redis/server.ts');

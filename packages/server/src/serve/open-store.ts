@@ -6,7 +6,7 @@ import type { ClusterNode } from '../config/cluster-file.ts';
 import type { RedisSettings } from '../config/redis-url.ts';
 import { SettingError } from '../config/setting-error.ts';
 import type { NodeSettings } from '../config/settings.ts';
-import { storePlace } from '../config/store-place.ts';
+import { storeLocation } from '../config/store-place.ts';
 import type { AdapterMetric } from '../ports/adapter-metric.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
@@ -51,7 +51,7 @@ export async function openStore(
       { event: 'store.failed', reason: (error as Error).message },
       "the storage engine reported an error; check the store's disk or database",
     );
-  if (storePlace(place.store)?.kind !== 'postgres')
+  if (storeLocation(place.store)?.kind !== 'postgres')
     return openEmbedded(place, hasOtherStores, settings, system, onError);
   // The cache's settings come first: if they are wrong, nothing is open yet.
   const cache = place.cache === undefined ? undefined : await readCacheSettings(place.cache);
@@ -105,7 +105,7 @@ async function openEmbedded(
           'repaired incorrect rows or index entries from an earlier release; see the changelog of 0.6.0',
         );
     },
-    onPutAside: (folder) =>
+    onMovedAside: (folder) =>
       log.warn(
         { event: 'upgrade.data_set_aside', folder },
         'an earlier release wrote to this store after a rollback, and the store continues from that state; data from before the rollback was moved aside, and other regions replicate it again',

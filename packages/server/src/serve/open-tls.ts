@@ -6,7 +6,7 @@ import { SettingError } from '../config/setting-error.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { type TlsSettings, tlsSettings } from '../config/tls-settings.ts';
 import { HTTP_LIMITS } from '../http/limits.ts';
-import type { AdapterMetric, MetricOfEach } from '../ports/adapter-metric.ts';
+import type { AdapterMetric, LabeledMetric } from '../ports/adapter-metric.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 
@@ -23,7 +23,7 @@ export interface OpenedTls {
   /** `undefined` if nodes speak without TLS. */
   readonly peers: PeerTls | undefined;
   readonly metrics: readonly AdapterMetric[];
-  readonly metricsOfEach: readonly MetricOfEach[];
+  readonly metricsOfEach: readonly LabeledMetric[];
   /** The certificate files. `watch` and `stop` begin and end the search for changes. */
   readonly files: CertificateFiles;
 }

@@ -8,7 +8,7 @@ export interface StartedNode extends RunningNode {
 
 export interface Restarts {
   /** Starts the node. It calls `startAgain` if it has to be started anew. */
-  readonly start: (startAgain: () => void) => Promise<StartedNode>;
+  readonly start: (restart: () => void) => Promise<StartedNode>;
   /** Waits for a new start that is under way when the node must stop. Resolves with whether it has ended in time. */
   readonly waitFor: (starting: Promise<void>) => Promise<boolean>;
   /** No node runs any more. */
@@ -19,13 +19,13 @@ export interface Restarts {
 export async function restartingNode({ start, waitFor, onFailed }: Restarts): Promise<RunningNode> {
   let starting: Promise<void> | undefined;
   let isEnding = false;
-  const startAgain = (): void => {
+  const restart = (): void => {
     if (isEnding) return;
     // The node that asks may not have finished its own start yet.
     const next: Promise<void> = (starting ?? first)
       .then(async () => {
         await node.stopWhole();
-        if (!isEnding) node = await start(startAgain);
+        if (!isEnding) node = await start(restart);
       })
       .catch(onFailed)
       .finally(() => {
@@ -34,7 +34,7 @@ export async function restartingNode({ start, waitFor, onFailed }: Restarts): Pr
     starting = next;
   };
   let node: StartedNode;
-  const first: Promise<void> = start(startAgain).then((started) => {
+  const first: Promise<void> = start(restart).then((started) => {
     node = started;
   });
   await first;

@@ -6,7 +6,7 @@ import type { StartCluster, TestCluster } from './types.ts';
 
 const POLL_MS = 25;
 /** Time is counted in looks, because a test may have replaced the clocks. */
-const LOOKS_MAX = 2_400;
+const POLLS_MAX = 2_400;
 const STARTS_MAX = 3;
 const OPTIONS = ['regions', 'namespaces', 'rttMs'];
 
@@ -119,7 +119,7 @@ class Cluster implements TestCluster {
 
   async #until(what: string, isSo: (health: Health) => boolean | Promise<boolean>): Promise<void> {
     const clients = this.regions.map((region) => this.client(region));
-    for (let looks = 0; looks < LOOKS_MAX; looks++) {
+    for (let polls = 0; polls < POLLS_MAX; polls++) {
       if (this.#stopping) throw new Error('The cluster was stopped.');
       const { failure } = this.#processes;
       if (failure !== undefined) throw new Error(`A node of the cluster has ended. ${failure}`);

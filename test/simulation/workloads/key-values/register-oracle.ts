@@ -4,7 +4,7 @@ import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { decodeRegister, isRegisterBytes, registerDeadFromMs } from '@meridian/core/consensus/codec/register-codec';
 import { decodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { decodeReplies } from '@meridian/core/consensus/codec/register-reply-codec';
-import { CHANGES_TOGETHER_MAX } from '@meridian/core/consensus/paxos/applied-requests';
+import { CHANGES_PER_PROPOSAL_MAX } from '@meridian/core/consensus/paxos/applied-requests';
 import {
   type Ballot,
   ballotText,
@@ -280,7 +280,7 @@ export class RegisterOracle {
     const isItself = (value: RegisterValue) => value.version === version && bodyOf(value) === body;
     // The changes of one proposal that have no idempotency key are listed together, under the version of the last.
     const covers = ({ version: last, hasIdempotencyKey }: AppliedRequest) =>
-      last >= version && last - version < (hasIdempotencyKey ? 1 : CHANGES_TOGETHER_MAX);
+      last >= version && last - version < (hasIdempotencyKey ? 1 : CHANGES_PER_PROPOSAL_MAX);
     const listsIt = (value: RegisterValue | null) => !!value?.requests.some(covers);
     const isWithin = () => [...this.#register(key).chosen.values()].some(({ value }) => listsIt(value));
     // Other proposals come last, because they may have a majority only by the layout that is not in force.

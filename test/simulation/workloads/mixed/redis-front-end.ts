@@ -15,7 +15,7 @@ import { attempt } from '@meridian/server/redis/execution/work';
 import { FairLruCache } from '@meridian/server/redis/fair-lru-cache';
 import { RESP_LIMITS } from '@meridian/server/redis/limits';
 import { ReplyOutput } from '@meridian/server/redis/protocol/output';
-import { encodeReply, type Single } from '@meridian/server/redis/protocol/replies';
+import { encodeReply, type SingleReply } from '@meridian/server/redis/protocol/replies';
 import { Statistics } from '@meridian/server/redis/statistics';
 import type { FrontEnds, Reply } from './operation.ts';
 
@@ -88,14 +88,14 @@ export function connectToRedis(
       const lines = linesOf(pipeline.ready);
       return commands.map(() => parse(lines));
     }
-    let reply: Single = null;
+    let reply: SingleReply = null;
     for (const command of commands) reply = await attempt(client, await dispatch(client, command, false));
     return parse(linesOf(reply));
   };
 }
 
 /** No value of the simulator has a line break. */
-function linesOf(reply: Single): string[] {
+function linesOf(reply: SingleReply): string[] {
   const output = new ReplyOutput();
   encodeReply(reply, 2, output);
   let sent = '';

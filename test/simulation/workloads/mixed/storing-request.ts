@@ -7,9 +7,9 @@ import { KeyTurns } from '@meridian/server/node/eventual/key-turns';
 
 let current: string | undefined;
 
-const between = Reflect.get(KeyTurns.prototype, 'between');
-KeyTurns.prototype.between = function (this: KeyTurns, writes, request, store) {
-  return between.bind(this)(writes, request, () => {
+const whenUnreserved = Reflect.get(KeyTurns.prototype, 'whenUnreserved');
+KeyTurns.prototype.whenUnreserved = function (this: KeyTurns, writes, request, store) {
+  return whenUnreserved.bind(this)(writes, request, () => {
     current = request.requestId;
     try {
       return store();

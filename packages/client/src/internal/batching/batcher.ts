@@ -8,7 +8,7 @@ import { Slots } from '../../slots.ts';
 import { endingOfAnswer, endingOfError, endingOfStatus, isOverload } from '../endings.ts';
 import { afterBatch, afterBatchedCall, SLOW_MS } from '../retry-policy.ts';
 import { atTurnEnd } from '../turn-end.ts';
-import { Offers } from './offers.ts';
+import { BatchingSupport } from './offers.ts';
 import { answersIn, type BatchedAnswer } from './results.ts';
 
 const CALLS_MAX = 100;
@@ -20,7 +20,7 @@ const FULL_BATCHES_MAX = 16;
 type BatchRequest = HttpRequest & { readonly path: Path; readonly body: Json };
 
 /** What the calls of one batch have in common. */
-interface Terms {
+interface BatchProperties {
   readonly namespace: string;
   readonly timeoutMs: number;
   readonly authorization: string | undefined;
@@ -30,7 +30,7 @@ interface Terms {
   readonly send: (request: BatchRequest, timeoutMs: number) => Promise<HttpAnswer>;
 }
 
-export interface Candidate extends Terms {
+export interface Candidate extends BatchProperties {
   readonly isRead: boolean;
   readonly keyPath: Path;
   /** Only called if the call gets into a batch. */
@@ -38,21 +38,21 @@ export interface Candidate extends Terms {
 }
 
 /** The call has had no effect. Its caller sends it, so that traces see the caller's context. */
-interface Alone {
+interface SendIndividually {
   readonly leftMs: number;
 }
 
-export type Fate = HttpAnswer | Alone | { readonly error: unknown };
+export type CallOutcome = HttpAnswer | SendIndividually | { readonly error: unknown };
 
-interface Waiting {
+interface WaitingCall {
   readonly call: Candidate;
-  readonly resolve: (fate: Fate) => void;
+  readonly resolve: (fate: CallOutcome) => void;
 }
 
 export class Batcher {
-  readonly offers = new Offers();
+  readonly offers = new BatchingSupport();
   readonly #fullBatches: Slots;
-  #waiting: Waiting[] = [];
+  #waiting: WaitingCall[] = [];
   #hasWrites = false;
   /** Set while flushed calls have yet to resume, and to send their requests. */
   #isFlushing = false;
@@ -66,7 +66,7 @@ export class Batcher {
     );
   }
 
-  add(call: Candidate): Promise<Fate> {
+  add(call: Candidate): Promise<CallOutcome> {
     if (this.#waiting.length === 0) atTurnEnd(this.#flush);
     this.#hasWrites ||= !call.isRead;
     return new Promise((resolve) => this.#waiting.push({ call, resolve }));
@@ -88,12 +88,12 @@ export class Batcher {
     const [waiting, hasWrites] = [this.#waiting, this.#hasWrites];
     [this.#waiting, this.#hasWrites] = [[], false];
     const contested = hasWrites && waiting.length > 1 ? contestedKeysOf(waiting) : undefined;
-    const groups: Waiting[][] = [];
+    const groups: WaitingCall[][] = [];
     for (const one of waiting) {
       // Calls on a contested key go singly, in their order. In a batch, each would wait for the disk sync of the one before.
       if (contested?.has(one.call.keyPath)) one.resolve({ leftMs: one.call.timeoutMs });
       else {
-        const group = groups.findLast(([first]) => fitTogether((first as Waiting).call, one.call));
+        const group = groups.findLast(([first]) => fitTogether((first as WaitingCall).call, one.call));
         if (group && group.length < CALLS_MAX) group.push(one);
         else groups.push([one]);
       }
@@ -101,7 +101,7 @@ export class Batcher {
     for (const group of groups) this.#sendGroup(group);
   };
 
-  #sendGroup(group: readonly Waiting[]): void {
+  #sendGroup(group: readonly WaitingCall[]): void {
     let [from, length] = [0, 0];
     const texts = group.length > 1 ? group.map(({ call }) => call.operation()) : [];
     for (const [at, text] of texts.entries()) {
@@ -113,8 +113,8 @@ export class Batcher {
     void this.#send(group.slice(from), texts.slice(from));
   }
 
-  async #send(group: readonly Waiting[], texts: readonly Json[]): Promise<void> {
-    const { call, resolve } = group[0] as Waiting;
+  async #send(group: readonly WaitingCall[], texts: readonly Json[]): Promise<void> {
+    const { call, resolve } = group[0] as WaitingCall;
     const { isRead, timeoutMs } = call;
     if (group.length === 1) return resolve({ leftMs: timeoutMs });
     const deadlineMs = performance.now() + timeoutMs;
@@ -122,7 +122,8 @@ export class Batcher {
     const leftMs = deadlineMs - performance.now();
     const answers = 'status' in whole ? answersIn(whole, group.length) : undefined;
     if (answers) {
-      for (const [at, answer] of answers.entries()) (group[at] as Waiting).resolve(fateOf(answer, isRead, leftMs));
+      for (const [at, answer] of answers.entries())
+        (group[at] as WaitingCall).resolve(callOutcomeOf(answer, isRead, leftMs));
       return;
     }
     const ending = 'status' in whole ? endingOfAnswer(whole) : endingOfError(whole.error, 'plain');
@@ -168,7 +169,7 @@ function fitTogether(one: Candidate, other: Candidate): boolean {
 }
 
 /** The keys that one call writes while another reads or writes them. */
-function contestedKeysOf(waiting: readonly Waiting[]): ReadonlySet<string> {
+function contestedKeysOf(waiting: readonly WaitingCall[]): ReadonlySet<string> {
   const isOnlyRead = new Map<string, boolean>();
   const contested = new Set<string>();
   for (const { call } of waiting) {
@@ -191,7 +192,7 @@ function requestOf({ namespace, isRead, keyPath, authorization }: Candidate, tex
   };
 }
 
-function fateOf(answer: BatchedAnswer, isRead: boolean, leftMs: number): Fate {
+function callOutcomeOf(answer: BatchedAnswer, isRead: boolean, leftMs: number): CallOutcome {
   if (answer.status < 300) return answer;
   const { status, code } = answer;
   const step = afterBatchedCall(isRead, endingOfStatus(status, code), code, leftMs);
@@ -200,7 +201,7 @@ function fateOf(answer: BatchedAnswer, isRead: boolean, leftMs: number): Fate {
 }
 
 /** A success without results has come from another server, and must not pass for the success of each call. */
-function failureOf(whole: HttpAnswer | { readonly error: unknown }): Fate {
+function failureOf(whole: HttpAnswer | { readonly error: unknown }): CallOutcome {
   if (!('status' in whole) || whole.status >= 300) return whole;
   return { status: whole.status, headers: { get: () => null, has: () => false }, bytes: whole.bytes };
 }

@@ -8,7 +8,7 @@ const PAUSE_MS = 10_000;
 /** So many calls go singly before the first response of a namespace. More would wait for a connection anyway. */
 const FIRST_CALLS_MAX = 300;
 
-interface Unknown {
+interface FirstBurst {
   calls: number;
   /** Resolves with how long the calls have waited. */
   waiting?: Promise<number>;
@@ -16,10 +16,10 @@ interface Unknown {
 }
 
 /** In which namespaces the nodes take automatic batches. */
-export class Offers {
+export class BatchingSupport {
   /** From when on calls are batched, by `performance.now()`. */
   readonly #fromMs = new BoundedMap<string, number>(NAMESPACES_MAX);
-  readonly #unknown = new BoundedMap<string, Unknown>(NAMESPACES_MAX);
+  readonly #unknown = new BoundedMap<string, FirstBurst>(NAMESPACES_MAX);
 
   has(namespace: string): boolean {
     const fromMs = this.#fromMs.get(namespace);

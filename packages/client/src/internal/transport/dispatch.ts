@@ -45,7 +45,7 @@ class ResponseHeaders {
 class Handler implements Exchange {
   readonly response: Promise<HttpAnswer>;
   readonly #onHead: Outgoing['onHead'];
-  readonly #parts: Uint8Array[] = [];
+  readonly #chunks: Uint8Array[] = [];
   #resolve: (answer: HttpAnswer) => void = () => {};
   #reject: (failure: NoResponse) => void = () => {};
   /** Set just before the request is written to a connection. */
@@ -82,12 +82,12 @@ class Handler implements Exchange {
   }
 
   onResponseData(_controller: unknown, part: Uint8Array): void {
-    this.#parts.push(part);
+    this.#chunks.push(part);
   }
 
   onResponseEnd(): void {
-    const [status, headers, parts] = [this.#status, this.#headers as ResponseHeaders, this.#parts];
-    const bytes = parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts);
+    const [status, headers, chunks] = [this.#status, this.#headers as ResponseHeaders, this.#chunks];
+    const bytes = chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks);
     const coding = bytes.length > 0 ? headers.get('content-encoding')?.toLowerCase() : undefined;
     if (coding === undefined || !Object.hasOwn(DECODERS, coding)) this.#resolve({ status, headers, bytes });
     else
@@ -117,7 +117,7 @@ class Handler implements Exchange {
   }
 
   onData(part: Uint8Array): boolean {
-    this.#parts.push(part);
+    this.#chunks.push(part);
     return true;
   }
 

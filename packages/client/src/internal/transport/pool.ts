@@ -45,7 +45,7 @@ export class Pool implements Dispatcher {
     const pauseMs = nowMs - this.#usedAtMs;
     this.#usedAtMs = nowMs;
     if (pauseMs > IDLE_MS_MAX) this.#renew();
-    else if (pauseMs > PAUSE_MS_MIN) this.#holdForATurn();
+    else if (pauseMs > PAUSE_MS_MIN) this.#holdForEventLoopTurn();
     const agent = this.#agent as Agent;
     const send = (): void => dispatchTo(this.#agent ?? agent, options, handler);
     if (this.#held) this.#held.push(process.getBuiltinModule('node:async_hooks').AsyncResource.bind(send));
@@ -54,7 +54,7 @@ export class Pool implements Dispatcher {
   }
 
   /** A thawed process has yet to run its idle timers, and to notice which connections the other side has closed. */
-  #holdForATurn(): void {
+  #holdForEventLoopTurn(): void {
     if (this.#held) return;
     const held: (() => void)[] = [];
     this.#held = held;

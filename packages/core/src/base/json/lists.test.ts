@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { pausesOf } from '../coroutine.testing.ts';
-import { completed, STEP_LENGTH } from '../coroutine.ts';
+import { runToCompletion, STEP_LENGTH } from '../coroutine.ts';
 import { parseLists } from './lists.ts';
 
-const parsed = (text: string) => completed(parseLists(text, 100_000));
+const parsed = (text: string) => runToCompletion(parseLists(text, 100_000));
 const LONG_ROW = `["${'x'.repeat(STEP_LENGTH)}"]`;
 
 describe('an object of long lists', () => {
@@ -24,7 +24,7 @@ describe('an object of long lists', () => {
   it('is parsed in steps, and no further than its limit on rows', () => {
     const text = JSON.stringify({ rows: Array.from({ length: 90_000 }, () => ['a', 'b']) });
     expect(pausesOf(parseLists(text, 90_000))).toBe(Math.ceil(text.length / STEP_LENGTH));
-    expect(() => completed(parseLists(text, 89_999))).toThrow(RangeError);
+    expect(() => runToCompletion(parseLists(text, 89_999))).toThrow(RangeError);
   });
 
   it.each([

@@ -3,12 +3,13 @@ import type { IssuerRule } from './access-rules.ts';
 export type Claims = Readonly<Record<string, unknown>>;
 
 /** The JWT claims whose value is a list written as one string, separated by spaces (RFC 8693, 4.2). */
-const LISTS_IN_A_TEXT = ['scope', 'scp'];
+const SPACE_SEPARATED_CLAIMS = ['scope', 'scp'];
 
 /** The roles that a JWT with these claims has. Values of the roles claim that the issuer's rule does not list give no role. */
 export function claimedRoles({ rolesClaim, roles }: IssuerRule, claims: Claims): readonly string[] {
   const claimed = claimAt(claims, rolesClaim);
-  const values = typeof claimed === 'string' && LISTS_IN_A_TEXT.includes(rolesClaim) ? claimed.split(' ') : [claimed];
+  const values =
+    typeof claimed === 'string' && SPACE_SEPARATED_CLAIMS.includes(rolesClaim) ? claimed.split(' ') : [claimed];
   const names = values.flat().flatMap((value) => (typeof value === 'string' ? (roles.get(value) ?? []) : []));
   return [...new Set(names)];
 }

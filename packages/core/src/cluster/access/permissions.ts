@@ -3,7 +3,7 @@ import { type Grant, VERBS, type Verb } from './grants.ts';
 interface Scope {
   readonly name: string;
   /** Whether `name` is a prefix of namespace names, rather than one exact name. */
-  readonly isBeginning: boolean;
+  readonly isNamePrefix: boolean;
   readonly prefix: string;
 }
 
@@ -18,17 +18,17 @@ export function permissionsOf(grants: readonly Grant[]): Permissions {
 /** Converts permissions back into a list of grants that allows exactly the same. */
 export function grantsOf(permissions: Permissions): readonly Grant[] {
   return VERBS.flatMap((verb) =>
-    permissions[verb].map(({ name, isBeginning, prefix }) => ({
+    permissions[verb].map(({ name, isNamePrefix, prefix }) => ({
       verbs: [verb],
-      namespace: isBeginning ? `${name}*` : name,
+      namespace: isNamePrefix ? `${name}*` : name,
       prefix,
     })),
   );
 }
 
 function scopeOf({ namespace, prefix }: Grant): Scope {
-  const isBeginning = namespace.endsWith('*');
-  return { name: isBeginning ? namespace.slice(0, -1) : namespace, isBeginning, prefix };
+  const isNamePrefix = namespace.endsWith('*');
+  return { name: isNamePrefix ? namespace.slice(0, -1) : namespace, isNamePrefix, prefix };
 }
 
 /**
@@ -42,7 +42,7 @@ export function allows(permissions: Permissions, verb: Verb, namespace: string, 
 
 /** Whether `verb` is allowed on the cluster as a whole. */
 export function allowsOnCluster(permissions: Permissions, verb: Verb): boolean {
-  return permissions[verb].some(({ name, isBeginning, prefix }) => isBeginning && name === '' && prefix === '');
+  return permissions[verb].some(({ name, isNamePrefix, prefix }) => isNamePrefix && name === '' && prefix === '');
 }
 
 /** Whether any of `verbs` is allowed on any key of the namespace. A client for which this holds may see its name and settings. */
@@ -50,6 +50,6 @@ export function allowsAnythingIn(permissions: Permissions, namespace: string, ve
   return verbs.some((verb) => permissions[verb].some((scope) => matches(scope, namespace)));
 }
 
-function matches({ name, isBeginning }: Scope, namespace: string): boolean {
-  return isBeginning ? namespace.startsWith(name) : namespace === name;
+function matches({ name, isNamePrefix }: Scope, namespace: string): boolean {
+  return isNamePrefix ? namespace.startsWith(name) : namespace === name;
 }

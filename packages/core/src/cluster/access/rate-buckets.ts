@@ -7,7 +7,7 @@ export type RateUsage = readonly (readonly [client: string, ms: number])[];
  * How many buckets are checked whenever one is added. Those that are full again (their client is idle) are removed. Checking two for each
  * new one removes idle buckets faster than new ones are added.
  */
-const CHECKED_FOR_EACH = 2;
+const CHECKS_PER_INSERT = 2;
 /** A tolerance for floating-point error, which could otherwise refuse the last request of a burst. */
 const ROUNDING_MS = 0.001;
 
@@ -94,7 +94,7 @@ export class RateBuckets {
   }
 
   #add(client: string, nowMs: number): Bucket {
-    this.removeFull(CHECKED_FOR_EACH, nowMs);
+    this.removeFull(CHECKS_PER_INSERT, nowMs);
     if (this.#buckets.size >= this.#bucketsMax) {
       const [earliest] = this.#buckets.values();
       if (earliest) {

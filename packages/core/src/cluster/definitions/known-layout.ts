@@ -80,7 +80,7 @@ export class KnownLayout {
   }
 
   /** Whether the store is retired and has not come back, so that tombstones are removed without waiting for it to see them. */
-  isWithout(store: StoreName): boolean {
+  isRetiredAndAway(store: StoreName): boolean {
     return isAway(this.#latest, store) && isAway(this.#saved, store);
   }
 

@@ -9,8 +9,8 @@ import {
   withCancel,
   withChange,
   withNextPhase,
-  withOnly,
   withPause,
+  withStableLayout,
 } from './layout-definition.ts';
 
 const SHOP = 'shop.1' as NamespaceId;
@@ -30,7 +30,7 @@ const shopIn = (definition?: LayoutDefinition) => definition?.running && placedI
 
 it('keeps a moved namespace in its new regions through later changes, until it is removed', () => {
   const done = changeIn('stable');
-  for (const later of [done, withChange(done, NEW, OLD), withOnly(changeIn('copying'), OLD)])
+  for (const later of [done, withChange(done, NEW, OLD), withStableLayout(changeIn('copying'), OLD)])
     expect(shopIn(later)).toEqual({ placement: { eu: 1 } });
   expect(withChange(done, NEW, OLD, { isRemoved: () => true }).running?.placements).toBeUndefined();
 });

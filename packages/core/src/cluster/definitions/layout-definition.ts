@@ -190,7 +190,7 @@ export function placedIn({ placements, phase }: RunningLayout, id: NamespaceId, 
  * Returns the definition with `regions` as its only layout, and no change under way. Namespaces that were moved to another placement keep
  * their new placement.
  */
-export function withOnly(definition: LayoutDefinition, regions: readonly LayoutRegion[]): LayoutDefinition {
+export function withStableLayout(definition: LayoutDefinition, regions: readonly LayoutRegion[]): LayoutDefinition {
   const { epoch = 1, since = 1, placements } = definition.running ?? {};
   const kept = placements && { before: placements.after, after: placements.after };
   return {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { NamespaceId } from '../../base/ids.ts';
 import {
+  type BackedUpNamespace,
   dropped,
-  type Former,
   recreated,
   restored,
   versionByClock,
@@ -93,7 +93,7 @@ describe('a dropped namespace', () => {
 });
 
 describe('a namespace that is filled from a backup', () => {
-  const filling = (present: Definition | undefined, settings = {}, inBackup: Former = { generation: 1 }) =>
+  const filling = (present: Definition | undefined, settings = {}, inBackup: BackedUpNamespace = { generation: 1 }) =>
     oldestIn(withFilling(present, settings, inBackup, 100, 50));
 
   it('has the given settings, and otherwise those of the namespace that it replaces', () => {

@@ -1,6 +1,11 @@
 import { MeridianError } from '../../base/errors.ts';
 import type { NamespaceId } from '../../base/ids.ts';
-import { beginningWith, type NamespaceChange, settingsOf, storedValues } from '../placement/namespace-settings.ts';
+import {
+  type NamespaceChange,
+  settingsOf,
+  settingsStartingWith,
+  storedValues,
+} from '../placement/namespace-settings.ts';
 import {
   DEFAULT_DEFINITION,
   type Definition,
@@ -25,11 +30,11 @@ const VERSIONS_PER_MS = 1_000;
 /** If the clock is behind a known base, the next one is this far above it: a day at ten thousand changes a second. */
 const BASE_STEP = 1_000_000_000;
 /** The order in which a change adds settings to a definition. */
-const ADDED = beginningWith('partitionBy', 'keepDeletedSeconds', 'atomicOnly');
+const ADDED = settingsStartingWith('partitionBy', 'keepDeletedSeconds', 'atomicOnly');
 const REPLACEABLE = ADDED.filter(({ changes }) => changes === undefined);
 
 /** What a backup says of the namespace that it has. */
-export interface Former {
+export interface BackedUpNamespace {
   /** The highest generation that its name had. */
   readonly generation: number;
   readonly versionBase?: number | undefined;
@@ -46,7 +51,7 @@ export function versionByClock(nowMs: number): number {
  * A number above all versions that keys under this name have had, for holders of locks pass versions on as fencing tokens. It comes from
  * the time, because the cluster that knew the newest versions may be gone.
  */
-function nextVersionBase(others: readonly Pick<Former, 'versionBase'>[], nowMs: number): number {
+function nextVersionBase(others: readonly Pick<BackedUpNamespace, 'versionBase'>[], nowMs: number): number {
   const highest = Math.max(...others.map(({ versionBase = 0 }) => versionBase));
   const byClock = versionByClock(nowMs);
   return byClock > highest ? byClock : highest + BASE_STEP;
@@ -99,7 +104,7 @@ export function dropped(definition: Definition, nowMs: number, keepMs: number): 
 export function withFilling(
   definition: Definition | undefined,
   change: NamespaceChange,
-  inBackup: Former,
+  inBackup: BackedUpNamespace,
   nowMs: number,
   keepMs: number,
 ): Definition {

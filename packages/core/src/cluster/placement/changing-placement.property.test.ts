@@ -149,7 +149,7 @@ describe('what moves', () => {
       for (let at = 0 as Partition; at < PARTITIONS; at++)
         expect(back.isGained(store, EVERYWHERE, at)).toBe(change.isGained(store, EVERYWHERE, at));
     }
-    expect(back.storesAtFirst()).toEqual(change.storesAtFirst());
+    expect(back.originalStores()).toEqual(change.originalStores());
   });
 
   it('keeps lists of unmoved partitions without a union, so that nothing changes for their keys', () => {

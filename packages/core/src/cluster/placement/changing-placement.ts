@@ -24,14 +24,14 @@ export class ChangingPlacement {
    * Which of the two layouts is the original one (`#first`), and which the operator asked for (`#wanted`). Normally they are `before` and
    * `after`. Cancelling the change swaps them.
    */
-  readonly #first: 'before' | 'after';
-  readonly #wanted: 'before' | 'after';
+  readonly #originalSide: 'before' | 'after';
+  readonly #requestedSide: 'before' | 'after';
 
   /** `isCancelled` means that the change of the layout is being rolled back, so that `after` is the original layout. */
   constructor(before: PlacementTable, after: PlacementTable, phase: LayoutPhase, isCancelled = false) {
     this.phase = phase;
-    this.#first = isCancelled ? 'after' : 'before';
-    this.#wanted = isCancelled ? 'before' : 'after';
+    this.#originalSide = isCancelled ? 'after' : 'before';
+    this.#requestedSide = isCancelled ? 'before' : 'after';
     this.#before = before;
     this.#after = after;
     this.#everyStore = { before: storesOf(before), after: storesOf(after) };
@@ -76,18 +76,21 @@ export class ChangingPlacement {
   }
 
   /** The stores of the original layout. Between them, they held all data when the change of the layout began. */
-  storesAtFirst(): readonly StoreName[] {
-    return this.#everyStore[this.#first].map(({ store }) => store);
+  originalStores(): readonly StoreName[] {
+    return this.#everyStore[this.#originalSide].map(({ store }) => store);
   }
 
   /** Whether the store was added by this change. That stays true if the change is cancelled. */
   isNew(store: StoreName): boolean {
-    return !has(this.#everyStore[this.#first], store);
+    return !has(this.#everyStore[this.#originalSide], store);
   }
 
   /** Whether the change gives the store a partition that it did not hold before. It may lack some of those rows until the change ends. */
   isGained(store: StoreName, placed: Placed, partition: Partition): boolean {
-    return !this.#hosts(this.#first, store, placed, partition) && this.#hosts(this.#wanted, store, placed, partition);
+    return (
+      !this.#hosts(this.#originalSide, store, placed, partition) &&
+      this.#hosts(this.#requestedSide, store, placed, partition)
+    );
   }
 
   /** Whether the two layouts have different replicas for this partition. */

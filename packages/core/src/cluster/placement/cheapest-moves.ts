@@ -58,7 +58,7 @@ export class CheapestMoves {
   }
 
   #updateDistances(): void {
-    const stale = this.#forgetStale();
+    const stale = this.#resetStale();
     this.#updateFreeing(stale);
     let nearer = stale.filter((store) => this.#findNearer(store, ALL_TOKENS));
     while (nearer.length > 0) {
@@ -101,7 +101,7 @@ export class CheapestMoves {
   }
 
   /** Resets the distance of every store whose cheapest path was broken by the last moves, and returns those stores. */
-  #forgetStale(): readonly number[] {
+  #resetStale(): readonly number[] {
     const isKnown = new Int8Array(this.#distance.length);
     const stale: number[] = [];
     for (let store = 0; store < isKnown.length; store++) if (!this.#isReached(store, isKnown)) stale.push(store);
@@ -118,13 +118,13 @@ export class CheapestMoves {
       const token = this.#arriving[store]!;
       const from = this.#from[store]!;
       const isReached =
-        token === NO_TOKEN ? this.#isBeginning(store) : this.#owner[token] === from && this.#isReached(from, isKnown);
+        token === NO_TOKEN ? this.#isPathStart(store) : this.#owner[token] === from && this.#isReached(from, isKnown);
       isKnown[store] = isReached ? 1 : -1;
     }
     return isKnown[store] === 1;
   }
 
-  #isBeginning(store: number): boolean {
+  #isPathStart(store: number): boolean {
     return this.#distance[store] === 0 && this.#isSource(store);
   }
 
@@ -134,10 +134,10 @@ export class CheapestMoves {
    * rounds visits the stores in the order of their indexes.
    */
   #movesTo(end: number): readonly TokenMove[] {
-    const arriving = this.#cheapestWaysTo(end);
+    const arriving = this.#cheapestPathsTo(end);
     const stores = [...arriving.keys()].sort((one, other) => one - other);
     const ways = new Map<number, readonly TokenMove[]>(
-      stores.filter((store) => this.#isBeginning(store)).map((store) => [store, []]),
+      stores.filter((store) => this.#isPathStart(store)).map((store) => [store, []]),
     );
     while (!ways.has(end)) {
       for (const from of stores) {
@@ -156,10 +156,10 @@ export class CheapestMoves {
    * Collects all paths to the store `end` that tie for the lowest cost. For each store on them, the result lists its possible predecessors,
    * each with the token that the predecessor would hand over. If several tokens cost the same, the lowest is listed.
    */
-  #cheapestWaysTo(end: number): ReadonlyMap<number, ReadonlyMap<number, number>> {
+  #cheapestPathsTo(end: number): ReadonlyMap<number, ReadonlyMap<number, number>> {
     const ways = new Map<number, Map<number, number>>([[end, new Map()]]);
     for (const [store, arriving] of ways) {
-      if (this.#isBeginning(store)) continue;
+      if (this.#isPathStart(store)) continue;
       const [affinity, freeing, distance] = [this.#affinity[store]!, this.#freeing, this.#distance[store]!];
       for (let token = 0; token < PARTITIONS; token++) {
         if (freeing[token]! - affinity[token]! !== distance) continue;

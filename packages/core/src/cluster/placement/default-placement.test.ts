@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { defaultPlacement } from './default-placement.ts';
-import { mayCrowdMachine } from './machines.ts';
+import { mayColocateReplicas } from './machines.ts';
 
 /** Each word is a store, as `[ZONE/]HOST`, with a `+` between the hosts of its nodes. */
 function regionOf(name: string, text: string) {
@@ -61,5 +61,5 @@ it.each([
   ['a/x a/y a/z', 3, false],
   ['a/x a/x b/y b/y', 2, false],
 ])('on %s, that %i replicas may needlessly share a machine is %s', (hosts, replicas, expected) => {
-  expect(mayCrowdMachine(regionOf('us', hosts), replicas)).toBe(expected);
+  expect(mayColocateReplicas(regionOf('us', hosts), replicas)).toBe(expected);
 });

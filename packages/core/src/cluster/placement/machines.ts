@@ -17,7 +17,7 @@ export function countMachines({ stores, nodes = [] }: HostedStores): number {
 }
 
 /** Whether two replicas of a key can share a machine although another machine has none. The ring keeps replicas apart only by zones. */
-export function mayCrowdMachine(region: HostedStores, replicas: number): boolean {
+export function mayColocateReplicas(region: HostedStores, replicas: number): boolean {
   const zones = new Set(region.stores.map(({ zone }) => zone)).size;
   const machines = countMachines(region);
   return zones < Math.min(replicas, machines) && machines < region.stores.length;

@@ -32,12 +32,12 @@ export const ALL_SETTINGS: readonly NamedSetting[] = Object.entries<NamespaceSet
 );
 
 /** All settings, with these first. Definitions are stored as JSON, and so their bytes depend on the order of their fields. */
-export function beginningWith(...names: readonly NamespaceSettingName[]): readonly NamedSetting[] {
+export function settingsStartingWith(...names: readonly NamespaceSettingName[]): readonly NamedSetting[] {
   const first = names.flatMap((wanted) => ALL_SETTINGS.filter(({ name }) => name === wanted));
   return [...new Set([...first, ...ALL_SETTINGS])];
 }
 
-const STORED_ORDER = beginningWith('mode', 'conflict', 'partitionBy');
+const STORED_ORDER = settingsStartingWith('mode', 'conflict', 'partitionBy');
 
 function eachOf(settings: readonly NamedSetting[], value: (setting: NamedSetting) => unknown): object {
   return Object.fromEntries(settings.map((setting) => [setting.name, value(setting)]));

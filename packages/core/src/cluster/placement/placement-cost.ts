@@ -93,7 +93,7 @@ function copiesOf(placement: Placement, regions: readonly Region[]): Copies {
 function costFrom(region: string, copies: Copies, rttMs: RoundTrips): RegionCost {
   const hopMs = (to: string): number | undefined => (to === region ? 0 : rttMs(region, to));
   const through = (proposer: string, unknownMs: number): Wait => {
-    const { readMs, firstWriteMs } = waitAt(proposer, copies, (other) => rttMs(proposer, other) ?? unknownMs);
+    const { readMs, firstWriteMs } = latencyAt(proposer, copies, (other) => rttMs(proposer, other) ?? unknownMs);
     const ms = hopMs(proposer) ?? unknownMs;
     return { readMs: Math.round(ms + readMs), firstWriteMs: Math.round(ms + firstWriteMs) };
   };
@@ -110,7 +110,7 @@ function costFrom(region: string, copies: Copies, rttMs: RoundTrips): RegionCost
 }
 
 /** A first write takes one round trip only if the proposer's region lacks a single vote for a majority, and otherwise two. */
-function waitAt(proposer: string, copies: Copies, rttMs: (to: string) => number): Wait {
+function latencyAt(proposer: string, copies: Copies, rttMs: (to: string) => number): Wait {
   const answersMs = [...copies]
     .flatMap(([region, count]) => Array<number>(count).fill(region === proposer ? 0 : rttMs(region)))
     .sort((one, other) => one - other);

@@ -1,4 +1,4 @@
-import { type Coroutine, completed } from '../../base/coroutine.ts';
+import { type Coroutine, runToCompletion } from '../../base/coroutine.ts';
 import type { NodeName, RegionName, StoreName } from '../../base/ids.ts';
 import type { Replica } from './by-distance.ts';
 import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from './layout.ts';
@@ -36,7 +36,7 @@ export class PlacementTable {
   constructor(
     layout: Layout,
     hash: Hash64,
-    ringOf: (region: LayoutRegion) => Ring = (region) => completed(replayRing(region, hash)),
+    ringOf: (region: LayoutRegion) => Ring = (region) => runToCompletion(replayRing(region, hash)),
   ) {
     const nodes = layout.regions.flatMap((region) => region.nodes);
     this.#layout = layout;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { completed } from '../../base/coroutine.ts';
+import { runToCompletion } from '../../base/coroutine.ts';
 import type { RegionName } from '../../base/ids.ts';
 import { testHash } from './hash.testing.ts';
 import type { LayoutRegion } from './layout.ts';
@@ -11,7 +11,7 @@ const [a, b, c, d] = [storeOf('a', 1), storeOf('b', 2), storeOf('c', 1), storeOf
 
 function replay(stores: LayoutRegion['stores'], formerStores?: LayoutRegion['formerStores']): Ring {
   const region = { name: 'us-east' as RegionName, latitude: 0, longitude: 0, stores, nodes: [] };
-  return completed(replayRing(formerStores ? { ...region, formerStores } : region, testHash));
+  return runToCompletion(replayRing(formerStores ? { ...region, formerStores } : region, testHash));
 }
 
 describe('replayRing', () => {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect } from 'vitest';
-import { completed } from '../../base/coroutine.ts';
+import { runToCompletion } from '../../base/coroutine.ts';
 import type { RegionName, StoreName } from '../../base/ids.ts';
 import type { LayoutStore } from './layout.ts';
 import { PARTITIONS, type Partition } from './partition.ts';
@@ -8,8 +8,9 @@ import * as ring from './ring.ts';
 import { type Ring, replicasOn } from './ring.ts';
 import { BALANCE_TOLERANCE } from './token-counts.ts';
 
-export const buildRing = (...args: Parameters<typeof ring.buildRing>): Ring => completed(ring.buildRing(...args));
-export const changeRing = (...args: Parameters<typeof ring.changeRing>): Ring => completed(ring.changeRing(...args));
+export const buildRing = (...args: Parameters<typeof ring.buildRing>): Ring => runToCompletion(ring.buildRing(...args));
+export const changeRing = (...args: Parameters<typeof ring.changeRing>): Ring =>
+  runToCompletion(ring.changeRing(...args));
 
 const partitions = Array.from({ length: PARTITIONS }, (_, at) => at as Partition);
 

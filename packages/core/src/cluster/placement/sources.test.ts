@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { StoreName } from '../../base/ids.ts';
 import type { Replica } from './by-distance.ts';
-import { chooseSources, storesBeside } from './sources.ts';
+import { chooseSources, storesSharingReplicasWith } from './sources.ts';
 
 const replicasOn = (names: string) =>
   names.split(' ').map((store) => ({ store, region: store.slice(0, 2) }) as Replica);
@@ -18,7 +18,7 @@ it.each<[string, Record<string, number>, string]>([
 ])('the sources of a partition are %s', (_what, ranks, expected) => {
   const sources = chooseSources(replicasOn('ap-1 us-2 us-1 eu-1'), {
     rankOf: (store) => ranks[store] ?? 0,
-    rankBorne: 1,
+    worstToleratedRank: 1,
     distanceOf: (region) => DISTANCES[region] as number,
   });
   expect(sources.map(({ store }) => store).join(' ')).toBe(expected);
@@ -26,7 +26,7 @@ it.each<[string, Record<string, number>, string]>([
 
 it('finds the stores that share a partition with some others', () => {
   const lists = ['us-1 eu-1 ap-1', 'us-1 eu-2 ap-2', 'us-2 eu-1 ap-2'].map(replicasOn);
-  const beside = (...stores: string[]) => storesBeside(lists, ...(stores as StoreName[])).join(' ');
+  const beside = (...stores: string[]) => storesSharingReplicasWith(lists, ...(stores as StoreName[])).join(' ');
   expect(beside('us-1')).toBe('us-1 eu-1 ap-1 eu-2 ap-2');
   expect(beside('us-1', 'eu-2')).toBe('us-1 eu-2 ap-2');
   expect(beside('us-1', 'us-2')).toBe('');

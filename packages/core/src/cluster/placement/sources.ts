@@ -7,7 +7,7 @@ export interface SourcePreferences {
   /** How fit a store is. Lower is better, and `Infinity` rules it out. */
   readonly rankOf: (store: StoreName) => number;
   /** The worst rank that is preferred to a better one in a more distant region, which may lack the latest writes. */
-  readonly rankBorne: number;
+  readonly worstToleratedRank: number;
   readonly distanceOf: (region: RegionName) => number;
 }
 
@@ -17,10 +17,10 @@ export interface SourcePreferences {
  */
 export function chooseSources(
   replicas: readonly Replica[],
-  { rankOf, rankBorne, distanceOf }: SourcePreferences,
+  { rankOf, worstToleratedRank, distanceOf }: SourcePreferences,
 ): readonly Replica[] {
   const compare = (one: Replica, other: Replica): number =>
-    Math.max(rankBorne, rankOf(one.store)) - Math.max(rankBorne, rankOf(other.store)) ||
+    Math.max(worstToleratedRank, rankOf(one.store)) - Math.max(worstToleratedRank, rankOf(other.store)) ||
     distanceOf(one.region) - distanceOf(other.region) ||
     rankOf(one.store) - rankOf(other.store);
   const usable = replicas.filter(({ store }) => rankOf(store) < Number.POSITIVE_INFINITY);
@@ -30,7 +30,10 @@ export function chooseSources(
 }
 
 /** The stores that are in one of these lists of replicas together with all of `stores`, which are included. */
-export function storesBeside(lists: readonly (readonly Replica[])[], ...stores: StoreName[]): readonly StoreName[] {
+export function storesSharingReplicasWith(
+  lists: readonly (readonly Replica[])[],
+  ...stores: StoreName[]
+): readonly StoreName[] {
   const shared = lists.filter((replicas) => stores.every((name) => replicas.some(({ store }) => store === name)));
   return [...new Set(shared.flatMap((replicas) => replicas.map(({ store }) => store)))];
 }

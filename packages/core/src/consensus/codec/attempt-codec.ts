@@ -6,16 +6,16 @@ import type { ProposerId } from '../paxos/ballot.ts';
 import type { TransactionAttempt } from '../paxos/register.ts';
 
 /** An attempt with many keys is coded once, and after that only copied or compared. No result depends on what is remembered. */
-const REMEMBERED_MAX = 256;
+const CACHED_ATTEMPTS_MAX = 256;
 
-const written = new WeakMap<TransactionAttempt, Uint8Array>();
+const encodedCache = new WeakMap<TransactionAttempt, Uint8Array>();
 /** By the hash of their ids. */
-const read = new BoundedMap<number, TransactionAttempt>(REMEMBERED_MAX);
+const decodedCache = new BoundedMap<number, TransactionAttempt>(CACHED_ATTEMPTS_MAX);
 const ownWriter = new ByteWriter();
 
 export function writeAttempt(writer: ByteWriter, attempt: TransactionAttempt): void {
   if (attempt.keys.length < memoLimits.attemptsFromKeys) writeFields(writer, attempt);
-  else writer.raw(written.get(attempt) ?? encodedFor(writer, attempt));
+  else writer.raw(encodedCache.get(attempt) ?? encodedFor(writer, attempt));
 }
 
 function encodedFor(writer: ByteWriter, attempt: TransactionAttempt): Uint8Array {
@@ -25,7 +25,7 @@ function encodedFor(writer: ByteWriter, attempt: TransactionAttempt): Uint8Array
     writer.refuse((error as Error).message);
   }
   const bytes = ownWriter.take();
-  written.set(attempt, bytes);
+  encodedCache.set(attempt, bytes);
   return bytes;
 }
 
@@ -54,12 +54,12 @@ export function readAttempt(reader: ByteReader): TransactionAttempt {
   const from = reader.at;
   const idHash = reader.hashText();
   reader.rewind(from);
-  const known = read.get(idHash);
-  if (known && reader.skipIfNext(written.get(known) as Uint8Array)) return known;
+  const known = decodedCache.get(idHash);
+  if (known && reader.skipIfNext(encodedCache.get(known) as Uint8Array)) return known;
   const attempt = readFields(reader);
   if (attempt.keys.length >= memoLimits.attemptsFromKeys) {
-    read.set(idHash, attempt);
-    written.set(attempt, new Uint8Array(reader.bytesSince(from)));
+    decodedCache.set(idHash, attempt);
+    encodedCache.set(attempt, new Uint8Array(reader.bytesSince(from)));
   }
   return attempt;
 }

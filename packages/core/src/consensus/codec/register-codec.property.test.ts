@@ -19,13 +19,13 @@ import {
 import { opened } from './register-codec.testing.ts';
 import {
   addRegisterSession,
-  bytesOnceChosen,
   decodeBallots,
   decodeEncodedValue,
   decodeRegister,
   encodeRegister,
   encodeRegisterValue,
   isAbsentInRegister,
+  markChosenInBytes,
   registerDeadFromMs,
   registerNeededUntilMs,
   resolvedRegisterLength,
@@ -127,7 +127,7 @@ describe('any register', () => {
       fc.property(anyState, anyBallot, fc.boolean(), (state, other, isOther) => {
         const ballot = isOther ? other : (state.accepted?.ballot ?? other);
         const { state: after, changed } = commit(state, { kind: 'commit', ballot });
-        expect(bytesOnceChosen(encodeRegister(state), ballot)).toEqual(changed ? encodeRegister(after) : undefined);
+        expect(markChosenInBytes(encodeRegister(state), ballot)).toEqual(changed ? encodeRegister(after) : undefined);
       }),
       { numRuns: runs(1000) },
     );

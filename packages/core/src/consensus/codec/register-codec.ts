@@ -16,13 +16,13 @@ import {
   hasMarkersNext,
   isAbsentNext,
   isCompressedNext,
-  isLastingNext,
+  isNonExpiringNext,
   isTransactedNext,
   passToIntended,
   type RequestFold,
   readEncodedValue,
   readExpiry,
-  readShown,
+  readReadableValue,
   readValue,
   skipValue,
   writeValue,
@@ -91,7 +91,9 @@ export function resolvedRegisterLength(bytes: Uint8Array): number | undefined {
   if (!reader || !isTransactedNext(reader)) return undefined;
   passToIntended(reader);
   // An idempotency record has no body, but keeps the answer of its transaction.
-  return hasBodyNext(reader) ? REGISTER_BYTES + plainBytesOf(readShown(reader)) : foldRequests(reader, plusAnswer);
+  return hasBodyNext(reader)
+    ? REGISTER_BYTES + plainBytesOf(readReadableValue(reader))
+    : foldRequests(reader, plusAnswer);
 }
 
 /** Whether the key has been in a transaction, by its last accepted value. @throws MalformedBytes */
@@ -131,7 +133,7 @@ function readerOfAccepted(bytes: Uint8Array): ByteReader | undefined {
 /** Only for a ballot other than the zero ballot, which has no proposer. */
 function skipBallot(reader: ByteReader): void {
   reader.varint();
-  reader.passText();
+  reader.skipTextUnchecked();
 }
 
 /** @throws RangeError if `decodeRegister` would refuse the state, so that no unreadable bytes get to a disk */
@@ -259,7 +261,7 @@ export function decodeBallots(bytes: Uint8Array): RegisterBallots {
  * Marks the last accepted proposal of an encoded register as chosen, without decoding its value, and returns the new bytes. Returns
  * `undefined` if nothing was accepted, if the proposal has another ballot, or if it is marked already. @throws MalformedBytes
  */
-export function bytesOnceChosen(bytes: Uint8Array, ballot: Ballot): Uint8Array | undefined {
+export function markChosenInBytes(bytes: Uint8Array, ballot: Ballot): Uint8Array | undefined {
   const reader = new ByteReader(bytes);
   const kind = readKind(reader);
   if (kind === NOTHING_ACCEPTED || kind === NOTHING_ACCEPTED_BUT_MISSED || kind === ACCEPTED_AND_COMMITTED)
@@ -328,7 +330,7 @@ export function registerNeededUntilMs(bytes: Uint8Array): number | undefined {
 
 function deadFromMsOf(bytes: Uint8Array, atAccepted: ByteReader | undefined): number | undefined {
   // Stores ask this of each row that they write, so the usual case, a value that never expires, is answered from its first byte.
-  if (atAccepted && isLastingNext(atAccepted)) return undefined;
+  if (atAccepted && isNonExpiringNext(atAccepted)) return undefined;
   const { accepted, committed, missed } = decodeWith(bytes, readExpiry);
   const deadFromMs = Math.max(accepted?.value ?? 0, committed?.value ?? 0);
   if (missed || deadFromMs === Number.POSITIVE_INFINITY) return undefined;

@@ -22,8 +22,8 @@ const HAS_CHOSEN = 16;
 const HAS_BASE = 32;
 /** From protocol 16 on. The empty name stands for no home. */
 const HAS_BASE_HOME = 64;
-const OF_ACCEPTS = HAS_NEXT | HAS_CHOSEN | HAS_BASE | HAS_BASE_HOME;
-const FLAGS = KIND_MASK | SAME_MEMBERS | OF_ACCEPTS;
+const ACCEPT_ONLY_FLAGS = HAS_NEXT | HAS_CHOSEN | HAS_BASE | HAS_BASE_HOME;
+const FLAGS = KIND_MASK | SAME_MEMBERS | ACCEPT_ONLY_FLAGS;
 
 /** The most replicas that a Paxos message may list, which is more than a key will ever have. */
 const MEMBERS_MAX = 256;
@@ -96,7 +96,7 @@ export function decodeQuestions(bytes: Uint8Array, count: number): readonly Ques
   for (let left = count; left > 0; left--) {
     const flags = reader.uint8();
     const kind = flags & KIND_MASK;
-    if (flags > FLAGS || kind > QUERY || (kind !== ACCEPT && flags & OF_ACCEPTS))
+    if (flags > FLAGS || kind > QUERY || (kind !== ACCEPT && flags & ACCEPT_ONLY_FLAGS))
       throw new MalformedBytes('a question has an unknown kind');
     if (!(flags & SAME_MEMBERS)) members = readMembers(reader);
     if (kind === QUERY) {

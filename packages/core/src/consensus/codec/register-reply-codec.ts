@@ -72,7 +72,7 @@ export function encodeReplies(
       writer.shortText(reply.member.name);
       writer.shortText(reply.member.id);
     } else {
-      const isAsAsked = reply.kind === 'accepted' && sameBallot(askedFor(question), reply.promised);
+      const isAsAsked = reply.kind === 'accepted' && sameBallot(requestedPromise(question), reply.promised);
       writer.uint8(reply.kind === 'refused' ? REFUSED : isAsAsked ? ACCEPTED_AS_ASKED : ACCEPTED);
       if (!isAsAsked) ballot(reply.promised);
     }
@@ -92,7 +92,7 @@ export function decodeReplies(bytes: Uint8Array, questions: readonly Question[])
  * The ballot that an accept message asks the acceptor to promise: the proposer's next ballot if it sent one, or else the ballot of the
  * proposal. `null` for other messages.
  */
-function askedFor(question: Question): Ballot | null {
+function requestedPromise(question: Question): Ballot | null {
   return question.kind === 'accept' ? (question.next ?? question.ballot) : null;
 }
 

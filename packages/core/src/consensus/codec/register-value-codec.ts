@@ -64,7 +64,7 @@ const LISTED_MAX = REQUESTS_MAX + OWN_REQUEST_VERSIONS;
 const skippedIds = new Int32Array(2 * LISTED_MAX);
 
 /** A register's value without its list of recently applied requests. Only writes need that list, to recognize retries. */
-type ShownValue = Omit<RegisterValue, 'requests' | 'clientWrites' | 'markers'>;
+type ReadableValue = Omit<RegisterValue, 'requests' | 'clientWrites' | 'markers'>;
 
 /**
  * A value that is decoded when one of its fields is first read. An acceptor stores and sends values, but compares only their
@@ -74,7 +74,7 @@ export class EncodedValue implements RegisterValue {
   /** The encoded value, as `writeValue` writes it. These bytes have already been validated. */
   readonly bytes: Uint8Array;
   #decoded: RegisterValue | undefined;
-  #shown: ShownValue | undefined;
+  #readable: ReadableValue | undefined;
 
   constructor(bytes: Uint8Array, decoded?: RegisterValue) {
     this.bytes = bytes;
@@ -87,9 +87,9 @@ export class EncodedValue implements RegisterValue {
     return this.#decoded;
   }
 
-  get #fields(): ShownValue {
-    this.#shown ??= this.#decoded ?? readShown(new ByteReader(this.bytes));
-    return this.#shown;
+  get #fields(): ReadableValue {
+    this.#readable ??= this.#decoded ?? readReadableValue(new ByteReader(this.bytes));
+    return this.#readable;
   }
 
   get #flags(): number {
@@ -159,7 +159,7 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
     (contentType === COMPRESSED ? FLAG_COMPRESSED : 0) |
     (markers ? FLAG_TRANSACTED : 0) |
     (hasMarkers(value) ? FLAG_MARKERS : 0);
-  if (!isNamed(flags, version, value.writer !== '')) writer.refuse('a value has no version or no writer');
+  if (!hasValidIdentity(flags, version, value.writer !== '')) writer.refuse('a value has no version or no writer');
   writer.uint8(flags);
   writer.varint(version);
   writer.shortText(value.writer);
@@ -202,14 +202,14 @@ function isKnownKind(flags: number): boolean {
 }
 
 /** Every value has a version and a writer, except for the tombstone that stands for none (`blank`). */
-function isNamed(flags: number, version: number, hasWriter: boolean): boolean {
+function hasValidIdentity(flags: number, version: number, hasWriter: boolean): boolean {
   if (hasWriter) return version > 0;
   return (flags & ~FLAG_MARKERS) === (VALUE | FLAG_TOMBSTONE | FLAG_TRANSACTED);
 }
 
 function writeRequests(writer: ByteWriter, value: RegisterValue): void {
   const { requests } = value;
-  const wrong = wrongRequests(value);
+  const wrong = problemOfRequests(value);
   if (wrong) writer.refuse(wrong);
   writer.varint(requests.length);
   let writerBefore = value.writer;
@@ -240,7 +240,7 @@ function writeRequests(writer: ByteWriter, value: RegisterValue): void {
 }
 
 /** Why a value's list of recently applied requests is not valid, or `undefined` if it is valid. */
-function wrongRequests({ requests, version, writer, timeMs, expiresAtMs }: RegisterValue): string | undefined {
+function problemOfRequests({ requests, version, writer, timeMs, expiresAtMs }: RegisterValue): string | undefined {
   if (requests.length > LISTED_MAX) return 'a value has too many requests';
   let last = 0;
   for (const request of requests) {
@@ -257,10 +257,10 @@ function wrongRequests({ requests, version, writer, timeMs, expiresAtMs }: Regis
       return 'the request of a value has another writer';
     last = request.version;
   }
-  return isNamedTwice(requests) ? 'two requests have the same id' : undefined;
+  return hasDuplicateIds(requests) ? 'two requests have the same id' : undefined;
 }
 
-function isNamedTwice(requests: readonly AppliedRequest[]): boolean {
+function hasDuplicateIds(requests: readonly AppliedRequest[]): boolean {
   if (requests.length > FEW_REQUESTS) return new Set(requests.map(({ id }) => id)).size < requests.length;
   for (let at = 1; at < requests.length; at++) {
     const { id } = requests[at] as AppliedRequest;
@@ -275,7 +275,7 @@ export function readValue(reader: ByteReader): RegisterValue | null {
   if (flags === VALUE_NONE) return null;
   if (!isKnownKind(flags)) throw new MalformedBytes('a value has an unknown kind');
   const head = readHead(reader, flags);
-  const clientWrites = flags & FLAG_REQUESTS && entersClientWrites(reader) ? reader.blob() : undefined;
+  const clientWrites = flags & FLAG_REQUESTS && consumeClientWritesTag(reader) ? reader.blob() : undefined;
   const requests = flags & FLAG_REQUESTS ? readRequests(reader, head) : [];
   const { version, writer, timeMs, contentType, expiresAtMs, session } = head;
   const value = {
@@ -290,14 +290,14 @@ export function readValue(reader: ByteReader): RegisterValue | null {
     clientWrites,
   };
   checkCompressed(value);
-  const wrong = flags & FLAG_REQUESTS ? wrongRequests(value) : undefined;
+  const wrong = flags & FLAG_REQUESTS ? problemOfRequests(value) : undefined;
   if (wrong) throw new MalformedBytes(wrong);
   if (!(flags & FLAG_TRANSACTED)) return value;
   return withMarkers(value, flags & FLAG_MARKERS ? readMarkers(reader, readNext) : NO_MARKERS);
 }
 
 /** Reads a value without its list of recently applied requests. The bytes must have been validated before. */
-export function readShown(reader: ByteReader): ShownValue {
+export function readReadableValue(reader: ByteReader): ReadableValue {
   const flags = reader.uint8();
   const { version, writer, timeMs, contentType, expiresAtMs, session } = readHead(reader, flags);
   if (flags & FLAG_REQUESTS) passRequests(reader);
@@ -316,17 +316,17 @@ function passToMarkers(reader: ByteReader): void {
 /** Returns the time of the value. */
 function passToSession(reader: ByteReader, flags: number): number {
   reader.varint(); // version
-  reader.passText(); // writer
+  reader.skipTextUnchecked(); // writer
   const timeMs = reader.varint();
-  reader.passText(); // content type
+  reader.skipTextUnchecked(); // content type
   if (flags & FLAG_EXPIRES) reader.varint();
   return timeMs;
 }
 
-function readHead(reader: ByteReader, flags: number): Omit<ShownValue, 'body'> {
+function readHead(reader: ByteReader, flags: number): Omit<ReadableValue, 'body'> {
   const version = reader.varint();
   const writer = reader.shortText() as StoreId;
-  if (!isNamed(flags, version, writer !== '')) throw new MalformedBytes('a value has no version or no writer');
+  if (!hasValidIdentity(flags, version, writer !== '')) throw new MalformedBytes('a value has no version or no writer');
   const timeMs = readTime(reader);
   const type = reader.shortText();
   if (flags & FLAG_COMPRESSED && type !== '') throw new MalformedBytes('a packed value has a type');
@@ -399,7 +399,7 @@ export function isCompressedNext(reader: ByteReader): boolean {
 }
 
 /** Whether the next value is one that never expires. Does not move the reader. @throws MalformedBytes */
-export function isLastingNext(reader: ByteReader): boolean {
+export function isNonExpiringNext(reader: ByteReader): boolean {
   return (reader.peek() & (VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES)) === VALUE;
 }
 
@@ -426,7 +426,8 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
   if (!isKnownKind(flags)) throw new MalformedBytes('a value has an unknown kind');
   const version = reader.varint();
   const writerHash = reader.hashText();
-  if (!isNamed(flags, version, writerHash !== 0)) throw new MalformedBytes('a value has no version or no writer');
+  if (!hasValidIdentity(flags, version, writerHash !== 0))
+    throw new MalformedBytes('a value has no version or no writer');
   readTime(reader);
   reader.skipText();
   if (flags & FLAG_EXPIRES) readTime(reader);
@@ -447,10 +448,10 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
  * @throws MalformedBytes
  */
 function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: number): boolean {
-  if (entersClientWrites(reader)) reader.skipBlob();
+  if (consumeClientWritesTag(reader)) reader.skipBlob();
   const count = reader.varint();
   if (count === 0 || count > LISTED_MAX || writerHash === 0) return false;
-  for (let place = 0; place < 2 * count; place++) skippedIds[place] = 0;
+  for (let slot = 0; slot < 2 * count; slot++) skippedIds[slot] = 0;
   for (let left = count, last = 0, writerBefore = writerHash; left > 0; left--) {
     const flags = reader.uint8();
     const isOfValue = (flags & REQUEST_OF_VALUE) !== 0;
@@ -472,13 +473,13 @@ function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: num
 }
 
 /** Skips the id of a request. Returns whether it is valid and surely differs from those in the first `places` of `skippedIds`. */
-function skipId(reader: ByteReader, places: number): boolean {
+function skipId(reader: ByteReader, slots: number): boolean {
   const from = reader.at + 1;
   const hash = reader.hashText();
   if (hash === 0 || reader.at - from > REQUEST_ID_LENGTH_MAX) return false;
-  let place = (hash >>> 1) % places;
-  for (; skippedIds[place] !== 0; place = (place + 1) % places) if (skippedIds[place] === hash) return false;
-  skippedIds[place] = hash;
+  let slot = (hash >>> 1) % slots;
+  for (; skippedIds[slot] !== 0; slot = (slot + 1) % slots) if (skippedIds[slot] === hash) return false;
+  skippedIds[slot] = hash;
   return true;
 }
 
@@ -506,12 +507,12 @@ export function clientWritesNext(reader: ByteReader): Uint8Array | undefined {
   const flags = reader.uint8();
   passToSession(reader, flags);
   if (flags & FLAG_SESSION) readVector(reader);
-  const clientWrites = entersClientWrites(reader) ? reader.blob() : undefined;
+  const clientWrites = consumeClientWritesTag(reader) ? reader.blob() : undefined;
   reader.rewind(from);
   return clientWrites;
 }
 
-function entersClientWrites(reader: ByteReader): boolean {
+function consumeClientWritesTag(reader: ByteReader): boolean {
   if (reader.peek() !== CLIENT_WRITES) return false;
   reader.uint8();
   return true;
@@ -519,19 +520,19 @@ function entersClientWrites(reader: ByteReader): boolean {
 
 /** Skips a list of requests without checking it. Returns the total of `fold`, if that is given. */
 function passRequests(reader: ByteReader, fold?: RequestFold, valuesTimeMs = 0): number {
-  if (entersClientWrites(reader)) reader.skipBlob();
+  if (consumeClientWritesTag(reader)) reader.skipBlob();
   let total = 0;
   for (let left = reader.count(); left > 0; left--) {
     const flags = reader.uint8();
-    reader.passText(); // id
-    if (flags & REQUEST_COUNTED) reader.passText();
+    reader.skipTextUnchecked(); // id
+    if (flags & REQUEST_COUNTED) reader.skipTextUnchecked();
     const answerBytes = flags & REQUEST_ANSWERED ? reader.skipBlob() : undefined;
     let timeMs = valuesTimeMs;
     if (!(flags & REQUEST_OF_VALUE)) {
       reader.varint(); // version
       timeMs = reader.varint();
       if (flags & REQUEST_EXPIRES) reader.varint();
-      if (flags & REQUEST_WRITER) reader.passText();
+      if (flags & REQUEST_WRITER) reader.skipTextUnchecked();
     }
     if (fold) total = fold(total, (flags & REQUEST_HAS_KEY) !== 0, timeMs, answerBytes);
   }

@@ -25,7 +25,7 @@ export const REQUEST_ID_LENGTH_MAX = 32;
  */
 export const IDEMPOTENCY_KEY_LENGTH = 20;
 /** The most changes of one key that are batched into one proposal. */
-export const CHANGES_TOGETHER_MAX = 64;
+export const CHANGES_PER_PROPOSAL_MAX = 64;
 /**
  * For how many further changes a register remembers a proposal whose changes have no idempotency key: 32 full batches. A proposer that
  * retries later than that cannot find out whether its proposal was applied (`mayBeForgotten`). Each proposer has at most one such entry

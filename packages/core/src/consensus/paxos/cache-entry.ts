@@ -73,7 +73,7 @@ export function entryAfter(
 }
 
 /** A ballot that a majority has promised and that nobody has used, with the proposal to build on. It may be used once. */
-export interface Reservation extends BallotCacheEntry {
+export interface ReservedBallot extends BallotCacheEntry {
   /** Whether `proposal` is known to be chosen. Only then may an unused reservation go into the cache. */
   readonly isSettled: boolean;
   /** The replies, whose clocks decide whether the value has expired. A ballot from the cache has none, and a value that never expires. */

@@ -11,13 +11,13 @@ import {
   REQUEST_KEEP_MS,
   REQUESTS_MAX,
 } from './applied-requests.ts';
-import { applyChange, applyChanges, type ChangeOutcome, type ChangeSetting, type Condition } from './change.ts';
+import { applyChange, applyChanges, type ChangeContext, type ChangeOutcome, type Condition } from './change.ts';
 import { NO_FLOOR } from './floor.ts';
 import { applied, P, Q, request, value } from './register.testing.ts';
 import type { RegisterValue } from './register.ts';
 
 const NOW = 1_000_000_000;
-const SETTING: ChangeSetting = {
+const SETTING: ChangeContext = {
   proposer: P,
   ownId: ownRequestId(P, 7),
   wallMs: NOW,
@@ -29,7 +29,7 @@ const SETTING: ChangeSetting = {
 const apply = (
   current: RegisterValue | null,
   changes: Parameters<typeof request>[0] = {},
-  setting: Partial<ChangeSetting> = {},
+  setting: Partial<ChangeContext> = {},
 ): ChangeOutcome => applyChange(current, request(changes), { ...SETTING, ...setting });
 const tombstone = value(3, { body: null });
 

@@ -66,7 +66,7 @@ export interface ChangeRequest {
   readonly past?: RegisterPast | undefined;
 }
 
-export interface ChangeSetting {
+export interface ChangeContext {
   readonly proposer: ProposerId;
   /** The id under which the register remembers the request if it has no idempotency key: see `ownRequestId`. */
   readonly ownId: string;
@@ -103,7 +103,7 @@ export interface ChangesOutcome {
 export function applyChanges(
   current: RegisterValue | null,
   requests: readonly ChangeRequest[],
-  setting: ChangeSetting,
+  setting: ChangeContext,
 ): ChangesOutcome {
   const verdicts: Verdict[] = [];
   let value = current;
@@ -126,7 +126,7 @@ export function applyChanges(
 function applyOnce(
   current: RegisterValue | null,
   request: ChangeRequest,
-  setting: ChangeSetting,
+  setting: ChangeContext,
   writes: ClientWrites,
   write: ClientWrite,
 ): ChangeOutcome {
@@ -142,7 +142,7 @@ function applyOnce(
 }
 
 /** A key that was never written needs a tombstone to store a rejection in. */
-function onTombstone({ verdict, value }: ChangeOutcome, request: ChangeRequest, setting: ChangeSetting): ChangeOutcome {
+function onTombstone({ verdict, value }: ChangeOutcome, request: ChangeRequest, setting: ChangeContext): ChangeOutcome {
   const deleted = changed(value, request, NO_VALUE, setting, [], false);
   return { verdict: { ...deleted.verdict, kind: verdict.kind, counter: verdict.counter }, value: deleted.value };
 }
@@ -151,7 +151,7 @@ function onTombstone({ verdict, value }: ChangeOutcome, request: ChangeRequest, 
 export function applyChange(
   current: RegisterValue | null,
   request: ChangeRequest,
-  setting: ChangeSetting,
+  setting: ChangeContext,
 ): ChangeOutcome {
   const { idempotencyId, otherIds = [] } = request;
   const ids = idempotencyId === null ? [] : [idempotencyId, ...otherIds];
@@ -227,7 +227,7 @@ const COUNTER_LENGTH_MAX = 255;
 function nextValue(
   live: RegisterValue | null,
   { mutation }: ChangeRequest,
-  { wallMs, compression }: ChangeSetting,
+  { wallMs, compression }: ChangeContext,
 ): NextValue | EditRefusal {
   if (mutation.kind === 'delete') return NO_VALUE;
   if (mutation.kind === 'edit') {
@@ -251,7 +251,7 @@ function withoutChange(
   kind: VerdictKind,
   current: RegisterValue | null,
   live: RegisterValue | null,
-  setting: ChangeSetting,
+  setting: ChangeContext,
 ): ChangeOutcome {
   const value = current && setting.isExpired ? expireValue(current, setting.proposer, setting.wallMs) : current;
   const verdict = foundVerdict(kind, value, live !== null);
@@ -272,7 +272,7 @@ function changed(
   current: RegisterValue | null,
   { idempotencyId, session, versionBase = 0 }: ChangeRequest,
   { body, contentType, expiresAtMs, counter }: NextValue,
-  { proposer, ownId, wallMs, floor }: ChangeSetting,
+  { proposer, ownId, wallMs, floor }: ChangeContext,
   kept: readonly AppliedRequest[],
   existed: boolean,
 ): ChangeOutcome {

@@ -38,7 +38,7 @@ const COUNTED = 64;
 /** The room for the sums of all increments. If a result has lost its sums, the client reads the key. */
 const COUNTERS_LENGTH_MAX = 32_768;
 /** Sums are stored as short texts of this length. A shorter one is the last. */
-const PIECE_LENGTH = 255;
+const CHUNK_LENGTH = 255;
 
 /**
  * Times are stored relative to the newest, which is rounded up to a multiple of this. Otherwise each write would change the bytes of all
@@ -77,7 +77,7 @@ export function encodeClientWrites({ writes, droppedUpToMs, droppedRetriesUpToMs
     if (expiresAtMs !== null) bytes.varint(expiresAtMs);
     if (flags & OTHER_WRITER) bytes.shortText(writer ?? '');
     if (flags & COUNTED)
-      for (let at = 0; at <= counter.length; at += PIECE_LENGTH) bytes.shortText(counter.slice(at, at + PIECE_LENGTH));
+      for (let at = 0; at <= counter.length; at += CHUNK_LENGTH) bytes.shortText(counter.slice(at, at + CHUNK_LENGTH));
     countersLength -= counter.length;
     lastWriter = writer;
   }
@@ -115,7 +115,7 @@ export function decodeClientWrites(encoded: Uint8Array): StoredWrites {
 
 function readCounter(bytes: ByteReader): string {
   const piece = bytes.shortText();
-  return piece.length < PIECE_LENGTH ? piece : piece + readCounter(bytes);
+  return piece.length < CHUNK_LENGTH ? piece : piece + readCounter(bytes);
 }
 
 /** The highest `sentAtMs`, also of dropped writes, or up to `NEWEST_STEP_MS` more. @throws MalformedBytes */

@@ -82,12 +82,12 @@ export class ClientWrites {
     return encodeClientWrites(stored);
   }
 
-  #drop(countMax: number, mayGo: (write: StoredWrite) => boolean): void {
+  #drop(countMax: number, mayDrop: (write: StoredWrite) => boolean): void {
     if (countMax <= 0) return;
     const stored = this.#stored;
     let left = countMax;
     stored.writes = stored.writes.filter((write) => {
-      if (left === 0 || !mayGo(write)) return true;
+      if (left === 0 || !mayDrop(write)) return true;
       left -= 1;
       if (write.hasTicket) stored.droppedUpToMs = Math.max(stored.droppedUpToMs, write.sentAtMs);
       stored.droppedRetriesUpToMs = Math.max(stored.droppedRetriesUpToMs, write.retriedAtMs);

@@ -24,21 +24,21 @@ export function mergeRegister(
   isBootstrap: boolean,
   addChosen: AddChosen,
   floor: Floor,
-  takesAll: boolean,
+  skipsFloorCheck: boolean,
 ): Uint8Array | undefined {
   // First mark the local value as chosen, if the node knows that only in memory so far. Otherwise an incoming proposal that is never
   // chosen could overwrite the value, and the row would lose the latest chosen one.
   const local = stored && addChosen(key, decodeRegister(stored));
   const other = decodeRegister(incoming);
   const before = stateAbove(floor, local);
-  if (!takesAll && isBelowFloor(floor, local, other)) {
+  if (!skipsFloorCheck && isBelowFloor(floor, local, other)) {
     const noted = withMissed(before, other);
     return noted && encodeRegister(noted);
   }
   const merge = isBootstrap ? recover : replay;
-  const isDoubted = !takesAll && mayBeRemoved(floor, local, other);
-  const merged = merge(before, isDoubted ? { ...other, committed: undefined } : other);
-  const noted = isDoubted && !merged.state.accepted ? withMissed(merged.state, other) : undefined;
+  const isSuspect = !skipsFloorCheck && mayBeRemoved(floor, local, other);
+  const merged = merge(before, isSuspect ? { ...other, committed: undefined } : other);
+  const noted = isSuspect && !merged.state.accepted ? withMissed(merged.state, other) : undefined;
   if (!merged.changed && !noted) return undefined;
   const state = noted ?? merged.state;
   assertFollows(local, state);

@@ -69,7 +69,7 @@ export interface PaxosCommit {
 
 export type Question = Prepare | Accept | Query;
 
-export interface Fenced {
+export interface ListsReaders {
   /**
    * The stores that may show an earlier value, under a read lease from the replying replica. The reply counts toward a quorum only once
    * those stores have accepted the value too (`readers.ts`).
@@ -78,7 +78,7 @@ export interface Fenced {
 }
 
 /** What one acceptor holds of a register, as it reports to a proposer. */
-export interface Holding extends Fenced {
+export interface Holding extends ListsReaders {
   readonly accepted: Proposal | undefined;
   /**
    * Whether the replica only copied `accepted` from other replicas after losing its disk. Such a copy is not a vote, so it does not
@@ -100,7 +100,7 @@ export interface Promised extends Holding {
   readonly ballot: Ballot;
 }
 
-export interface Accepted extends Fenced {
+export interface Accepted extends ListsReaders {
   readonly kind: 'accepted';
   readonly ballot: Ballot;
   /** The ballot that the replica has promised after accepting. If the accept message asked for a promise of `next`, it is at least that. */

@@ -11,7 +11,7 @@ import { isOpen, repliesOf, type Tally } from './tally.ts';
 const CLOCK_MARGIN_MS = 5_000;
 
 /** Lets an attempt make an offer. */
-export interface Near {
+export interface NearReplicas {
   readonly members: Members;
   /** The highest floor that other replicas have reported. They may have removed keys that the near ones never held. */
   readonly floor: Floor;
@@ -24,7 +24,7 @@ export interface Offer {
 }
 
 /** Whether the near replicas hold the same proposal, and one knows that it is chosen. Otherwise a change is under way. */
-export function areAtRest(promises: readonly Promised[]): boolean {
+export function areQuiescent(promises: readonly Promised[]): boolean {
   const ballot = promises[0]?.accepted?.ballot;
   if (!ballot) return promises.every(({ accepted }) => !accepted);
   return (

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { storeIdFor } from '../../base/ids.ts';
 import type { AcceptReply, Member } from './messages.ts';
 import type { Phase } from './operation.ts';
-import { isFenced, openLeases, withLeaseOver } from './readers.ts';
+import { haveReadersAccepted, openLeases, withLeaseOver } from './readers.ts';
 import { A, ballot, C, MEMBERS, proposal } from './register.testing.ts';
 import { addFailure, addReply, startTally, type Tally } from './tally.ts';
 
@@ -34,5 +34,8 @@ describe('a proposer asks for the end of a lease', () => {
 it('a new disk that has accepted does not stand for the reader that it replaces', () => {
   const accepts = addReply(NAMED, C, ACCEPTED);
   const former = storeIdFor(READER.name, 'former');
-  expect([C, former].map((reader) => isFenced({ readers: [reader] }, ballot(1), accepts))).toEqual([true, false]);
+  expect([C, former].map((reader) => haveReadersAccepted({ readers: [reader] }, ballot(1), accepts))).toEqual([
+    true,
+    false,
+  ]);
 });

@@ -8,7 +8,7 @@ import type { AcceptReply, Held, Member, QueryReply } from './messages.ts';
 import { isRefusedByFloor } from './offer.ts';
 import { ended, type Operation, type Phase, retrying, sending, type Transition, waiting } from './operation.ts';
 import { isAcceptance, startPrepare, whileUndecided } from './proposal-rounds.ts';
-import { isFenced } from './readers.ts';
+import { haveReadersAccepted } from './readers.ts';
 import { isAbsent, type Proposal, type RegisterValue } from './register.ts';
 import {
   chosenBy,
@@ -22,7 +22,7 @@ import {
 import { addReply, isImpossible, isQuorum, openCount, repliesOf, replyAt, startTally, type Tally } from './tally.ts';
 
 /** An empty list of replicas, shared so that reads need not allocate one. */
-const NOBODY: readonly StoreName[] = [];
+const NO_REPLICAS: readonly StoreName[] = [];
 
 export function startQuery(operation: Operation): Transition {
   const { members } = operation.attempt;
@@ -72,7 +72,7 @@ export function startSettle(operation: Operation, queries: Tally<QueryReply>): T
 export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle' }): Transition {
   const { queries, proposal, accepts } = phase;
   const counts = (reply: AcceptReply): boolean =>
-    isAcceptance(reply) && isFenced(reply, proposal.ballot, accepts, queries);
+    isAcceptance(reply) && haveReadersAccepted(reply, proposal.ballot, accepts, queries);
   if (isQuorum(accepts, counts)) return found(operation, queries, proposal);
   const chosen = chosenBy(queries);
   if (chosen) return found(operation, queries, chosen.proposal);
@@ -87,26 +87,26 @@ export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle
 function found(operation: Operation, queries: Tally<QueryReply>, proposal: Proposal | undefined): Transition {
   const held = heldOf(queries);
   const value = proposal?.value ?? null;
-  if (value !== null && isGone(held, value)) {
+  if (value !== null && hasExpired(held, value)) {
     const seenRound = Math.max(operation.seenRound, ...held.map(({ promised }) => promised.round));
     const seen = { ...operation, seenRound, mustPrepare: true };
     return seenRound < seen.attempt.round ? startPrepare(seen) : retrying(seen, []);
   }
-  const chosen = proposal && isNews(held, proposal) ? proposal.ballot : null;
+  const chosen = proposal && needsCommitNotice(held, proposal) ? proposal.ballot : null;
   return ended(
     operation,
     { kind: 'read', value, rounds: operation.rounds, ballot: proposal?.ballot },
     {
       chosen,
       found: { queries, ballot: proposal?.ballot },
-      behind: chosen ? storesBehind(queries, chosen) : NOBODY,
+      behind: chosen ? storesBehind(queries, chosen) : NO_REPLICAS,
       isSpread: !proposal || isQuorum(queries, (reply) => hasReached(reply, proposal.ballot)),
     },
   );
 }
 
 /** A value with an intent does not expire, because its tombstone would pass the intent. */
-function isGone(held: readonly Held[], { body, expiresAtMs, markers }: RegisterValue): boolean {
+function hasExpired(held: readonly Held[], { body, expiresAtMs, markers }: RegisterValue): boolean {
   return body !== null && isExpiredBy(held, expiresAtMs) && !markers?.intent;
 }
 
@@ -114,7 +114,7 @@ function isGone(held: readonly Held[], { body, expiresAtMs, markers }: RegisterV
  * Whether a replica that replied does not know yet that this proposal is chosen. A tombstone is no news for one without a value. That one
  * would take it for missed, and read it again, and so tell the others.
  */
-function isNews(held: readonly Held[], { ballot, value }: Proposal): boolean {
+function needsCommitNotice(held: readonly Held[], { ballot, value }: Proposal): boolean {
   const isNothing = isAbsent(value) && !hasMarkers(value);
   return held.some(
     ({ accepted, committed }) => !sameBallot(committed, ballot) && (accepted !== undefined || !isNothing),

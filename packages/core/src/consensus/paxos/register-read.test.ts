@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Held, Holding } from './messages.ts';
 import { ballot, holding, MEMBERS, proposal, value } from './register.testing.ts';
-import { chosenBy, highestAccepted, isExpiredBy, middleClockMs } from './register-read.ts';
+import { chosenBy, highestAccepted, isExpiredBy, medianClockMs } from './register-read.ts';
 import { addReply, startTally } from './tally.ts';
 
 const start = startTally<Held>(MEMBERS, { required: 2 });
@@ -60,7 +60,7 @@ describe('the time by most clocks', () => {
   });
 
   it('is the one in the middle, the earlier of two', () => {
-    expect(middleClockMs(at(900, 1, 50))).toBe(50);
-    expect(middleClockMs(at(900, 50))).toBe(50);
+    expect(medianClockMs(at(900, 1, 50))).toBe(50);
+    expect(medianClockMs(at(900, 50))).toBe(50);
   });
 });

@@ -2,7 +2,7 @@ import type { StoreName } from '../../base/ids.ts';
 import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
 import { type Floor, floorIn, highestFloor } from './floor.ts';
 import type { Held, Holding, PaxosReply, Promised, QueryReply } from './messages.ts';
-import { isFenced } from './readers.ts';
+import { haveReadersAccepted } from './readers.ts';
 import type { Proposal } from './register.ts';
 import { isQuorum, repliesOf, replyAt, type Tally } from './tally.ts';
 
@@ -40,7 +40,7 @@ export function isKnownChosen({ ballot }: Proposal, replies: Tally<PaxosReply>):
     isHolding(reply) &&
     !reply.isHearsay &&
     sameBallot(reply.accepted?.ballot, ballot) &&
-    isFenced(reply, ballot, replies);
+    haveReadersAccepted(reply, ballot, replies);
   if (isQuorum(replies, hasSame)) return true;
   const hasNoneAbove = (reply: PaxosReply): boolean => isHolding(reply) && hasAcceptedNoneAbove(ballot, reply);
   const isCommitted = repliesOf(replies).some((reply) => isHolding(reply) && sameBallot(reply.committed, ballot));
@@ -116,7 +116,7 @@ export function isExpiredBy(holdings: readonly Holding[], expiresAtMs: number | 
 }
 
 /** The median of the clocks in the replies. With an even number of replies, it is the earlier of the two in the middle. */
-export function middleClockMs(holdings: readonly Holding[]): number {
+export function medianClockMs(holdings: readonly Holding[]): number {
   const clocks = holdings.map(({ wallMs }) => wallMs).sort((left, right) => left - right);
   return clocks[(clocks.length - 1) >> 1] ?? 0;
 }

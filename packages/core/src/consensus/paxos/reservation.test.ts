@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import type { Reservation } from './cache-entry.ts';
+import type { ReservedBallot } from './cache-entry.ts';
 import { ballot, holding, MEMBERS, P, value } from './register.testing.ts';
 import { acceptedLastBy, chosenIn, reservationFrom, reservedValue, valueReadBy } from './reservation.ts';
 
 const proposal = { ballot: ballot(1), value: value(1, { expiresAtMs: 100 }) };
 const cached = reservationFrom({ ballot: ballot(2), proposal, members: MEMBERS });
-const promisedAt = (...clocks: number[]): Reservation => ({
+const promisedAt = (...clocks: number[]): ReservedBallot => ({
   ...cached,
   promises: clocks.map((wallMs) => ({ ...holding(proposal, { wallMs }), kind: 'promised', ballot: ballot(2) })),
 });

@@ -5,13 +5,13 @@ import type { StoreName } from '../../base/ids.ts';
 import { blank, cleanedUp, type StatusOf } from '../transactions/markers.ts';
 import { versionBefore } from './applied-requests.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
-import type { BallotCacheEntry, Reservation } from './cache-entry.ts';
+import type { BallotCacheEntry, ReservedBallot } from './cache-entry.ts';
 import { expireValue } from './change.ts';
 import { NO_FLOOR } from './floor.ts';
 import type { RegisterValue } from './register.ts';
 import { isExpiredBy } from './register-read.ts';
 
-export function reservationFrom({ ballot, proposal, members, floor }: BallotCacheEntry): Reservation {
+export function reservationFrom({ ballot, proposal, members, floor }: BallotCacheEntry): ReservedBallot {
   return { ballot, proposal, members, floor, isSettled: true, promises: [], offer: undefined };
 }
 
@@ -19,14 +19,14 @@ export function reservationFrom({ ballot, proposal, members, floor }: BallotCach
  * Has the proposal under a cached ballot reach `store` only after another replica has accepted it, as an offer does. A reader's row then
  * stays decided, and so readable, for that round trip. The ballot has its promises already, so this changes only the order of the accepts.
  */
-export function acceptedLastBy(store: StoreName, reservation: Reservation): Reservation {
+export function acceptedLastBy(store: StoreName, reservation: ReservedBallot): ReservedBallot {
   const { members, proposal } = reservation;
   const near = members.filter(({ name }) => name === store);
   if (!proposal || near.length === 0 || near.length === members.length) return reservation;
   return { ...reservation, offer: { near, base: { ballot: proposal.ballot, floorVersion: 0, pastMs: 0 } } };
 }
 
-export function chosenIn({ proposal, isSettled }: Reservation): Ballot | null {
+export function chosenIn({ proposal, isSettled }: ReservedBallot): Ballot | null {
   return isSettled && proposal ? proposal.ballot : null;
 }
 
@@ -35,7 +35,12 @@ export function chosenIn({ proposal, isSettled }: Reservation): Ballot | null {
  * as the replies to a query would have to, and the value has not expired. Otherwise returns `undefined`, and the key must be read as usual.
  * A ballot from the cache comes without promises, so its value may be outdated and is never returned.
  */
-export function valueReadBy({ proposal, isSettled, promises, offer }: Reservation): RegisterValue | null | undefined {
+export function valueReadBy({
+  proposal,
+  isSettled,
+  promises,
+  offer,
+}: ReservedBallot): RegisterValue | null | undefined {
   if (promises.length === 0 || !isSettled || offer) return undefined;
   const value = proposal?.value ?? null;
   return value && isExpiredBy(promises, value.expiresAtMs) ? undefined : value;
@@ -43,7 +48,7 @@ export function valueReadBy({ proposal, isSettled, promises, offer }: Reservatio
 
 /** Returns the value that a transaction starts from. If the value still has an intent, the attempt of that intent must be decided first. */
 export function reservedValue(
-  { proposal, floor = NO_FLOOR, promises }: Reservation,
+  { proposal, floor = NO_FLOOR, promises }: ReservedBallot,
   statusOf: StatusOf | undefined,
   proposer: ProposerId,
   wallMs: number,

@@ -3,7 +3,7 @@ import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
 import { hasOverflowed } from '../paxos/overflowed-requests.ts';
 import { applied, P, request, value } from '../paxos/register.testing.ts';
 import {
-  type EvaluationSetting,
+  type EvaluationContext,
   evaluate,
   IDEMPOTENCY_RECORD_BYTES_MAX,
   READ_VALUES_KEPT_BYTES_MAX,
@@ -11,7 +11,7 @@ import {
 import { blank } from './markers.ts';
 import { TRANSACTION_BYTES_MAX, type Transaction, type TransactionStep } from './transaction.ts';
 
-const SETTING = { proposer: P, ownId: 'own', wallMs: 100, versionBase: 0 } as EvaluationSetting;
+const SETTING = { proposer: P, ownId: 'own', wallMs: 100, versionBase: 0 } as EvaluationContext;
 const GET: TransactionStep = { key: 'a', action: 'get', condition: { kind: 'always' } };
 const put = (key: string): TransactionStep => ({ ...GET, key, action: request().mutation });
 

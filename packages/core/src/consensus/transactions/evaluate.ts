@@ -7,7 +7,7 @@ import { plainBytesOf } from '../../record/values/compressed-value.ts';
 import { decodeResults, encodeResults } from '../codec/transaction-codec.ts';
 import { appliedUnderKey } from '../paxos/applied-requests.ts';
 import { proposerStoreOf } from '../paxos/ballot.ts';
-import { applyChange, type ChangeSetting, conditionRefusal } from '../paxos/change.ts';
+import { applyChange, type ChangeContext, conditionRefusal } from '../paxos/change.ts';
 import { NO_FLOOR } from '../paxos/floor.ts';
 import { versionBaseBesideMark, withMark } from '../paxos/overflowed-requests.ts';
 import { isAbsent, type RegisterValue } from '../paxos/register.ts';
@@ -30,7 +30,7 @@ export const READ_VALUES_KEPT_BYTES_MAX = 1024;
 /** The values by key, none of which has an intent. A key without a row has a blank value, and an expired key has a tombstone. */
 export type Values = ReadonlyMap<string, RegisterValue>;
 
-export interface EvaluationSetting extends Pick<ChangeSetting, 'proposer' | 'ownId' | 'wallMs' | 'compression'> {
+export interface EvaluationContext extends Pick<ChangeContext, 'proposer' | 'ownId' | 'wallMs' | 'compression'> {
   readonly versionBase: number;
 }
 
@@ -41,7 +41,7 @@ export interface Evaluated {
 }
 
 /** Applies the transactions in order. Each is atomic, and sees the writes of the transactions before it. */
-export function evaluate(transactions: readonly Transaction[], before: Values, setting: EvaluationSetting): Evaluated {
+export function evaluate(transactions: readonly Transaction[], before: Values, setting: EvaluationContext): Evaluated {
   const written = new Map<string, RegisterValue>();
   const valueOfKey = (key: string): RegisterValue => {
     const value = written.get(key) ?? before.get(key);
@@ -62,7 +62,7 @@ export function evaluate(transactions: readonly Transaction[], before: Values, s
         idempotencyRecordAfter(
           valueOfKey(idempotencyRecord.key),
           idempotencyRecord,
-          keptOf(transaction, outcome.results, own),
+          resultsToStore(transaction, outcome.results, own),
           setting,
         ),
       );
@@ -76,7 +76,7 @@ function applySteps(
   transaction: Transaction,
   valueOfKey: (key: string) => RegisterValue,
   written: Map<string, RegisterValue>,
-  setting: EvaluationSetting,
+  setting: EvaluationContext,
 ): TransactionOutcome {
   const { steps, session, overflowingIds } = transaction;
   const { proposer, ownId, wallMs, compression } = setting;
@@ -128,7 +128,11 @@ function earlierOutcome({ requests }: RegisterValue, { id }: IdempotencyRecordPl
   return request.id === id ? { kind: 'repeated', results: decodeResults(request.answer) } : { kind: 'key-reused' };
 }
 
-function keptOf({ steps }: Transaction, results: readonly StepResult[], written: Values): readonly StepResult[] {
+function resultsToStore(
+  { steps }: Transaction,
+  results: readonly StepResult[],
+  written: Values,
+): readonly StepResult[] {
   const bytesOf = (some: readonly StepResult[]): number =>
     some.reduce((sum, { value }) => sum + (value?.body?.length ?? 0), 0);
   const bare = (result: StepResult): StepResult => ({ ...result, value: result.value && withoutBody(result.value) });
@@ -158,7 +162,7 @@ function idempotencyRecordAfter(
   before: RegisterValue,
   { id }: IdempotencyRecordPlace,
   results: readonly StepResult[],
-  { proposer, wallMs }: EvaluationSetting,
+  { proposer, wallMs }: EvaluationContext,
 ): RegisterValue {
   invariant(
     !before.requests.some(({ answer }) => answer),

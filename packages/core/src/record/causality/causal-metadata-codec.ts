@@ -13,7 +13,7 @@ const WINS_FROM = 2 ** 43;
  */
 export function writeCausalMetadata(target: ByteWriter, causal: CausalMetadata, timeMs: number): void {
   const { incarnation, seen, disputed, wins, foldedMs } = causal;
-  const isShort = hasOnlyBeginning(causal);
+  const isShort = fitsShortForm(causal);
   target.varint(2 * (timeMs - incarnation.lastMs) + (isShort ? 0 : 1));
   if (isShort) return;
   target.varint(incarnation.lastMs - incarnation.firstMs);
@@ -56,11 +56,11 @@ function readLongCausalMetadata(reader: ByteReader, incarnation: Incarnation): C
     else throw new MalformedBytes('the digests of causal metadata are out of order');
   }
   const causal = { incarnation, seen, disputed, wins, foldedMs };
-  if (hasOnlyBeginning(causal)) throw new MalformedBytes('short causal metadata has the long form');
+  if (fitsShortForm(causal)) throw new MalformedBytes('short causal metadata has the long form');
   return causal;
 }
 
-function hasOnlyBeginning({ incarnation, seen, disputed, wins, foldedMs }: CausalMetadata): boolean {
+function fitsShortForm({ incarnation, seen, disputed, wins, foldedMs }: CausalMetadata): boolean {
   return (
     incarnation.firstMs === incarnation.lastMs &&
     seen.size === 0 &&

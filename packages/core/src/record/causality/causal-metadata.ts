@@ -49,7 +49,7 @@ export function sameIncarnation(one: Incarnation | undefined, other: Incarnation
 }
 
 /** The times at which separate incarnations began, the earliest first. Incarnations that a writer has seen together are one. */
-export function beginningsOf(incarnations: readonly Incarnation[]): readonly number[] {
+export function startTimesOf(incarnations: readonly Incarnation[]): readonly number[] {
   const beginnings: number[] = [];
   let joinedUntilMs = -1;
   for (const { firstMs, lastMs } of incarnations.toSorted((one, other) => one.firstMs - other.firstMs)) {

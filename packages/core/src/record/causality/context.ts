@@ -83,6 +83,6 @@ export function withinVector(context: Context, vector: VersionVector): Context {
  * The smallest vector that covers every write in the context. If a record's vector is at least this high in every entry, the record
  * includes all that the client has seen.
  */
-export function vectorBeyond({ vector, own }: Context): VersionVector {
+export function coveringVector({ vector, own }: Context): VersionVector {
   return own ? withDot(vector, own) : vector;
 }

@@ -43,7 +43,7 @@ export function readVector(reader: ByteReader): VersionVector {
 /** Skips a vector without checking it. */
 export function skipVector(reader: ByteReader): void {
   for (let left = reader.count(); left > 0; left--) {
-    reader.passText();
+    reader.skipTextUnchecked();
     reader.varint();
   }
 }

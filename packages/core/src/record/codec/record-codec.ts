@@ -266,7 +266,7 @@ export function recordDeadFromMs(bytes: Uint8Array): number | undefined {
  * times. If it returns `false`, the record has only tombstones and values as clients sent them.
  * @throws MalformedBytes
  */
-export function mayHaveKinds(bytes: Uint8Array): boolean {
+export function mayHaveInternalTypes(bytes: Uint8Array): boolean {
   const reader = new ByteReader(bytes);
   reader.uint8();
   skipVector(reader);
@@ -318,7 +318,7 @@ function skipSibling(reader: ByteReader, seen?: Map<StoreId, Sequence>): number 
   reader.varint(); // sequence
   const timeMs = reader.varint();
   if (flags & FLAG_CAUSAL_METADATA) skipCausalMetadata(reader, timeMs);
-  if (typeIn(flags) === 0) reader.passText();
+  if (typeIn(flags) === 0) reader.skipTextUnchecked();
   const expiresAtMs = flags & FLAG_EXPIRES ? reader.varint() : undefined;
   if (flags & FLAG_SESSION) {
     if (seen) addVector(seen, reader);

@@ -170,7 +170,7 @@ export function countedJsonOf(edit: Edit, counter: string | undefined): string |
 }
 
 /** The TTL that an edit names for a key, as an expiry time. `undefined` if it leaves the TTL as it is, or to the default. */
-export function namedExpiryOf(edit: Edit, isNew: boolean, wallMs: number): number | null | undefined {
+export function explicitExpiryOf(edit: Edit, isNew: boolean, wallMs: number): number | null | undefined {
   if (edit.kind === 'touch') return expiryOfTouch(edit, wallMs);
   return edit.ttlMs !== undefined && (isNew || edit.kind === 'merge') ? endOf(edit.ttlMs, wallMs) : undefined;
 }
@@ -181,7 +181,7 @@ export function expiryAfter(
   current: Pick<PlainValue, 'expiresAtMs'> | undefined,
   wallMs: number,
 ): number | null {
-  const named = namedExpiryOf(edit, !current, wallMs);
+  const named = explicitExpiryOf(edit, !current, wallMs);
   if (named !== undefined) return named;
   return current ? current.expiresAtMs : endOf(edit.kind === 'touch' ? null : (edit.defaultTtlMs ?? null), wallMs);
 }

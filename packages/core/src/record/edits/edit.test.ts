@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type Edit, isReleasedEdit } from './edit.ts';
+import { type Edit, isLegacyEdit } from './edit.ts';
 
 const patch = Buffer.from('{}');
 
@@ -18,5 +18,5 @@ it('knows the edits of release 0.3.0, whose request ids leave out all later opti
     { kind: 'increment', by: '1.00000000000000001' },
     { kind: 'increment-fields', steps: patch },
   ];
-  expect([...released, ...later].filter(isReleasedEdit)).toEqual(released);
+  expect([...released, ...later].filter(isLegacyEdit)).toEqual(released);
 });

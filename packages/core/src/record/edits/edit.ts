@@ -7,7 +7,7 @@ import type { ObjectType } from '../values/object-types.ts';
 export type Edit = Increment | FieldIncrement | Touch | Merge;
 
 /** What the edits that can create a key have in common. */
-interface Creating {
+interface CreatingEdit {
   /** The namespace's default TTL, for a key that this edit creates without a `ttlMs`. The node fills it in. */
   readonly defaultTtlMs?: number | null | undefined;
 }
@@ -18,7 +18,7 @@ export function createsKey(edit: Edit): boolean {
 }
 
 /** Whether release 0.3.0 knew the edit. The ids of such requests are stored in registers, so they are still made as it made them. */
-export function isReleasedEdit(edit: Edit): boolean {
+export function isLegacyEdit(edit: Edit): boolean {
   if (edit.kind === 'merge')
     return !edit.create && edit.ttlMs === undefined && edit.type === undefined && edit.removeWith === undefined;
   if (edit.kind !== 'increment') return edit.kind === 'touch';
@@ -27,7 +27,7 @@ export function isReleasedEdit(edit: Edit): boolean {
 }
 
 /** Adds to a number. A key without a value counts as 0. */
-export interface Increment extends Creating {
+export interface Increment extends CreatingEdit {
   readonly kind: 'increment';
   /** The step, which may have a fraction. A string holds it as a JSON number, for more digits than a double has. */
   readonly by: number | string;
@@ -41,7 +41,7 @@ export interface Increment extends Creating {
 }
 
 /** Adds to numbers in the fields of an object. A missing field counts as 0, and a key without a value is created. */
-export interface FieldIncrement extends Creating {
+export interface FieldIncrement extends CreatingEdit {
   readonly kind: 'increment-fields';
   /** The bytes of a JSON object whose members are numbers, or objects of the same form. */
   readonly steps: Uint8Array;
@@ -60,7 +60,7 @@ export interface Touch {
 }
 
 /** Changes fields of an object, as in RFC 7396. */
-export interface Merge extends Creating {
+export interface Merge extends CreatingEdit {
   readonly kind: 'merge';
   /** The merge patch, as the bytes of a JSON object. */
   readonly patch: Uint8Array;

@@ -13,7 +13,7 @@ export function lastMarkOf(store: StoreId, changes: readonly CrdtEntry[]): Mark 
 }
 
 /** The counts with increments that no write has replaced, the latest first. */
-export function standingCounts(changes: readonly CrdtEntry[]): readonly Count[] {
+export function liveCounts(changes: readonly CrdtEntry[]): readonly Count[] {
   return changes.filter(
     (change): change is Count =>
       change.kind === 'count' && (lastMarkOf(change.dot.store, changes)?.upTo ?? 0) < change.dot.sequence,
@@ -35,13 +35,13 @@ export function sumOf(counts: readonly Count[], changes: readonly CrdtEntry[]): 
  * counted on.
  */
 export function isFinished(mark: Mark, changes: readonly CrdtEntry[]): boolean {
-  return !standingCounts(changes).some(({ dot, start }) => dot.store === mark.of && start <= mark.upTo);
+  return !liveCounts(changes).some(({ dot, start }) => dot.store === mark.of && start <= mark.upTo);
 }
 
 /** What a store no longer needs of one path: its finished marks, and its counts that they hide. */
 export function finishedBy(store: StoreId, changes: readonly CrdtEntry[]): readonly CrdtEntry[] {
   if (!lastMarkOf(store, changes)) return [];
-  const standing = standingCounts(changes);
+  const standing = liveCounts(changes);
   return changes.filter((change) =>
     change.kind === 'mark'
       ? change.of === store && isFinished(change, changes)
@@ -51,5 +51,5 @@ export function finishedBy(store: StoreId, changes: readonly CrdtEntry[]): reado
 
 /** Whether the changes of a field give it a value by themselves. */
 export function givesValue(changes: readonly CrdtEntry[]): boolean {
-  return changes.some((one) => one.kind === 'field' && one.value !== null) || standingCounts(changes).length > 0;
+  return changes.some((one) => one.kind === 'field' && one.value !== null) || liveCounts(changes).length > 0;
 }

@@ -12,7 +12,7 @@ import type { Path } from '../values/paths.ts';
 
 export type CrdtEntry = FieldEntry | Count | Mark | TtlEntry | Stamp;
 
-interface Written {
+interface EntryBase {
   readonly path: Path;
   readonly dot: Dot;
   readonly timeMs: number;
@@ -21,7 +21,7 @@ interface Written {
 }
 
 /** Sets a field, or removes it. */
-export interface FieldEntry extends Written {
+export interface FieldEntry extends EntryBase {
   readonly kind: 'field';
   /** JSON, or `null` for a removal. The only object is `{}`: the members of an object are changes of their own. */
   readonly value: Uint8Array | null;
@@ -38,7 +38,7 @@ export interface FieldEntry extends Written {
 }
 
 /** One store's share of a counter. Each increment replaces it by one with a new dot. */
-export interface Count extends Written {
+export interface Count extends EntryBase {
   readonly kind: 'count';
   /** The sequence of the first increment. A store starts a new count after its previous one was replaced. */
   readonly start: Sequence;
@@ -53,7 +53,7 @@ export interface Count extends Written {
 }
 
 /** Says that a write has replaced the count of the store `of`, which was `total` after that store's write `upTo`. */
-export interface Mark extends Written {
+export interface Mark extends EntryBase {
   readonly kind: 'mark';
   readonly of: StoreId;
   readonly upTo: Sequence;
@@ -63,7 +63,7 @@ export interface Mark extends Written {
 }
 
 /** Says when the whole key ends. It holds no value, so it cannot bring back one that was replaced. */
-export interface TtlEntry extends Written {
+export interface TtlEntry extends EntryBase {
   readonly kind: 'ttl';
   readonly endMs: number;
   /** Whether the edit that created the key named no TTL. Such a TTL gives way to any other. */
@@ -74,7 +74,7 @@ export interface TtlEntry extends Written {
 }
 
 /** Stands for the last edit of an object's fields. A creation also makes the object exist without a value. */
-export interface Stamp extends Written {
+export interface Stamp extends EntryBase {
   readonly kind: 'creation' | 'stamp';
   readonly type: ObjectType;
   /** When the key would have ended as the writer saw it. */

@@ -35,7 +35,7 @@ export class CrdtTable {
       open = [];
     };
     for (const [at, piece] of pieces.entries()) {
-      if (piece instanceof CrdtPage && isApart(open, piece, pieces[at + 1])) {
+      if (piece instanceof CrdtPage && canReusePage(open, piece, pieces[at + 1])) {
         close();
         pages.push(piece);
         continue;
@@ -133,7 +133,7 @@ export function totalOf(pages: readonly CrdtPage[], figure: Exclude<keyof PageSu
 }
 
 /** Whether a page can stay as it is between the changes before it and the next piece. Two pages always have a border between them. */
-function isApart(before: readonly CrdtEntry[], page: CrdtPage, next: Piece | undefined): boolean {
+function canReusePage(before: readonly CrdtEntry[], page: CrdtPage, next: Piece | undefined): boolean {
   if (before.length > 0 && !startsPage(before.at(-1)?.path, page.firstPath)) return false;
   return !next || next instanceof CrdtPage || startsPage(page.firstPath, (next[0] as CrdtEntry).path);
 }

@@ -5,7 +5,7 @@
 import { covers } from '../causality/version-vector.ts';
 import { digestOfText, NO_DIGEST } from '../values/digests.ts';
 import type { Path } from '../values/paths.ts';
-import { lastMarkOf, standingCounts } from './counts.ts';
+import { lastMarkOf, liveCounts } from './counts.ts';
 import { byPath, type Count, type CrdtEntry, type Mark } from './crdt-entry.ts';
 import { type CrdtTable, changesIn } from './crdt-table.ts';
 import type { Sibling } from './record.ts';
@@ -49,7 +49,7 @@ export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): re
   // Every edit leaves a change of the key itself, so no page of fields is decoded unless one of those has arrived late.
   if (!table.ofKey.some((change) => change.kind !== 'mark' && writeOver(change))) return NONE;
   const tallied = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
-  return [table.ofKey, ...byPath(tallied)].flatMap(standingCounts).flatMap((count): readonly Mark[] => {
+  return [table.ofKey, ...byPath(tallied)].flatMap(liveCounts).flatMap((count): readonly Mark[] => {
     const {
       path,
       total,
@@ -66,8 +66,8 @@ function markFor(count: Count, group: readonly CrdtEntry[], table: CrdtTable): M
     lastMarkOf(dot.store, table.at(earlyPathOf(digest))),
   );
   const mark = without && without.upTo > (withTotal?.upTo ?? 0) ? withTotalOf(count, without) : withTotal;
-  const isNews = mark && mark.upTo >= start && mark.upTo > (lastMarkOf(dot.store, group)?.upTo ?? 0);
-  return isNews ? { ...mark, path } : undefined;
+  const isNewer = mark && mark.upTo >= start && mark.upTo > (lastMarkOf(dot.store, group)?.upTo ?? 0);
+  return isNewer ? { ...mark, path } : undefined;
 }
 
 function withTotalOf({ dot, total, earlier }: Count, mark: Mark): Mark {

@@ -1,6 +1,6 @@
 // Reads the `FieldMap`s in which release 0.3.0 stored hashes and sets, as the members of a JSON object.
 
-import { completed } from '../../base/coroutine.ts';
+import { runToCompletion } from '../../base/coroutine.ts';
 import { binaryOfBytes } from '../../base/texts.ts';
 import type { Dot } from '../causality/dot.ts';
 import { jsonOfEntry, quotedOfBinary } from '../values/collection-text.ts';
@@ -21,7 +21,7 @@ export function fieldMapOf(
     text: binaryOfBytes(decompressed(version, decompress).body),
     write: { ...version.dot, timeMs: version.timeMs },
   }));
-  return completed(FieldMap.merged(texts));
+  return runToCompletion(FieldMap.merged(texts));
 }
 
 export function membersOfFieldMap(type: Collection, map: FieldMap): ObjectMembers {

@@ -19,7 +19,7 @@ import {
   type VersionedRecord,
 } from '../entries/record.ts';
 import { type LedgerPolicy, mergeLedgers } from '../merge/ledger.ts';
-import { hiddenBy, type NewValue, seenOf, type Writing } from '../merge/update.ts';
+import { hiddenBy, type NewValue, seenOf, type WriteStamp } from '../merge/update.ts';
 import type { Amount } from '../values/amount.ts';
 import { totalsIn } from '../view/contexts.ts';
 import { heldValues, marksIn } from './held-values.ts';
@@ -61,7 +61,7 @@ export function incrementRecord(
   current: VersionedRecord | undefined,
   by: Amount,
   expiresAtMs: number | null,
-  { dot, wallMs, session }: Omit<Writing, 'incarnation'>,
+  { dot, wallMs, session }: Omit<WriteStamp, 'incarnation'>,
 ): VersionedRecord {
   const before = current ?? EMPTY_RECORD;
   const own = heldValues(before).find(({ subtotal, sibling }) => subtotal && sibling.dot.store === dot.store);
@@ -89,7 +89,7 @@ export function incrementRecord(
 export function touchRecord(
   before: VersionedRecord,
   expiresAtMs: number | null,
-  { dot, wallMs, session }: Omit<Writing, 'incarnation'>,
+  { dot, wallMs, session }: Omit<WriteStamp, 'incarnation'>,
 ): VersionedRecord {
   const live = heldValues(before).filter(({ sibling }) => isLive(sibling, wallMs));
   return written(before, ({ contentType }) => contentType !== LIFETIME, [], {
@@ -112,7 +112,7 @@ export function overwriteCounter(
   before: VersionedRecord,
   context: Context | undefined,
   newValue: NewValue,
-  { dot: newDot, wallMs }: Omit<Writing, 'incarnation'>,
+  { dot: newDot, wallMs }: Omit<WriteStamp, 'incarnation'>,
   ledgerPolicy: LedgerPolicy | undefined,
 ): VersionedRecord {
   const seen = seenOf(before, context, ledgerPolicy !== undefined);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { pausesOf } from '../../base/coroutine.testing.ts';
-import { completed } from '../../base/coroutine.ts';
+import { runToCompletion } from '../../base/coroutine.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { FieldMap, type LegacyFieldWrite } from './field-map.ts';
 
@@ -21,7 +21,7 @@ describe('large fields', () => {
     );
     expect(fewer).toBeGreaterThan(50);
     expect(more).toBeLessThan(5 * (fewer as number));
-    const fields = completed(
+    const fields = runToCompletion(
       merging(
         rows(20_000, (at) => ['f', String(at)]),
         write,
@@ -31,14 +31,14 @@ describe('large fields', () => {
   });
 
   it('are refused if one claims more concurrent values than a cluster can make', () => {
-    expect(() => completed(merging(rows(1_001, (at) => ['f', 'v', 0, at, 1])))).toThrow(RangeError);
+    expect(() => runToCompletion(merging(rows(1_001, (at) => ['f', 'v', 0, at, 1])))).toThrow(RangeError);
   });
 });
 
 describe('the stored form of fields', () => {
   const entriesOf = (...versions: readonly (readonly [stored: object, write?: LegacyFieldWrite])[]) => {
     const texts = versions.map(([stored, write]) => ({ text: JSON.stringify({ counts: [], ...stored }), write }));
-    const fields = completed(FieldMap.merged(texts));
+    const fields = runToCompletion(FieldMap.merged(texts));
     return Object.fromEntries(fields.names().map((name) => [name, fields.get(name)]));
   };
 
@@ -83,5 +83,5 @@ it.each([
   ['f', 'v', 0, '1', 1],
   ['f', 'v', 0, 1, '1'],
 ])('a stored field with a wrong type is damaged (%#)', (...entry) => {
-  expect(() => completed(merging([entry]))).toThrow('corrupt');
+  expect(() => runToCompletion(merging([entry]))).toThrow('corrupt');
 });

@@ -85,14 +85,14 @@ interface Entry {
 type StoredEntry = readonly [name: string, value: string, placeInSeen?: number, sequence?: number, timeMs?: number];
 
 /** The JSON form of a map. Stores and backups contain this form, so later releases must still be able to read it. */
-interface Stored {
+interface StoredFieldMap {
   readonly values: StoredEntry[];
   readonly counts: StoredEntry[];
   readonly seen: readonly (readonly [StoreId, Sequence])[];
 }
 
 /** An entry with the bookkeeping that a merge needs to decide whether it was removed. */
-interface Found extends Entry {
+interface TrackedEntry extends Entry {
   /** How many concurrent versions of the map kept this entry: their writer had seen it, and they still contain it. */
   keptBy: number;
   /** Which version of the map (counted from 1) last contained this entry. This prevents a version from counting twice in `keptBy`. */
@@ -105,13 +105,13 @@ const ENTRY_LENGTH = 32;
 
 /** Collects the distinct entries of all versions during a merge. */
 class FoundEntries {
-  readonly fields = new Map<string, Found[]>();
+  readonly fields = new Map<string, TrackedEntry[]>();
   /** For each version, the writes that its writer had seen. */
   readonly seen: VersionVector[] = [];
   #count = 0;
 
   *add({ text, write: own }: FieldVersion): Coroutine<void> {
-    const { values, counts, seen } = (yield* parseLists(text, FIELD_ENTRIES_MAX)) as Stored;
+    const { values, counts, seen } = (yield* parseLists(text, FIELD_ENTRIES_MAX)) as StoredFieldMap;
     if (seen.length > SEEN_STORES_MAX) throw tooMany();
     this.seen.push(new Map(seen));
     const pace = new Pace();
@@ -133,7 +133,7 @@ class FoundEntries {
   }
 
   /** Records that the current version contains this entry. Returns how many entries the field has. */
-  #note(name: string, entry: Found): number {
+  #note(name: string, entry: TrackedEntry): number {
     const entries = this.fields.get(name);
     const known = entries?.find((other) => isSame(other, entry));
     if (!entries) this.fields.set(name, [entry]);
@@ -148,7 +148,7 @@ class FoundEntries {
   }
 
   /** Whether the entry was removed: some version of the map lacks it, although the writer of that version had seen it. */
-  isRemoved({ write, keptBy }: Found): boolean {
+  isRemoved({ write, keptBy }: TrackedEntry): boolean {
     return !!write && this.seen.reduce((count, seen) => count + Number(covers(seen, write)), 0) > keptBy;
   }
 }

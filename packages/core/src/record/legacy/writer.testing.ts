@@ -2,21 +2,21 @@ import type { Context } from '../causality/context.ts';
 import type { Edit } from '../edits/edit.ts';
 import { expiryAfter } from '../edits/edit-value.ts';
 import { EMPTY_RECORD, type VersionedRecord } from '../entries/record.ts';
-import { type NewValue, updateRecord, type Writing } from '../merge/update.ts';
+import { type NewValue, updateRecord, type WriteStamp } from '../merge/update.ts';
 import { amountOf } from '../values/amount.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
 import { shownValues } from '../view/whole-values.ts';
-import type { WriteSetting } from '../write/record-writer.ts';
+import type { WriteParameters } from '../write/record-writer.ts';
 import { incrementRecord, overwriteCounter, touchRecord } from './counter.testing.ts';
 
 /** Stands in for a `RecordWriter`, and makes one put, delete, increment or touch as release 0.3.0 did. */
 export class ReleasedWriter {
   record: VersionedRecord | undefined;
   readonly steps = 1;
-  readonly #setting: WriteSetting;
-  readonly #writing: Omit<Writing, 'incarnation'>;
+  readonly #setting: WriteParameters;
+  readonly #writing: Omit<WriteStamp, 'incarnation'>;
 
-  constructor(current: VersionedRecord | undefined, setting: WriteSetting) {
+  constructor(current: VersionedRecord | undefined, setting: WriteParameters) {
     this.record = current;
     this.#setting = setting;
     this.#writing = { dot: setting.firstDot, wallMs: setting.wallMs, session: setting.session };

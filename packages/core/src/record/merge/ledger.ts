@@ -57,7 +57,7 @@ export function ledgerOf(entries: readonly LedgerEntry[], lastTimeMs: number | u
     if (entry.keepUntilMs <= (lastTimeMs ?? 0)) continue;
     const name = `${entry.sibling.dot.store}:${entry.sibling.dot.sequence}`;
     const other = byDot.get(name);
-    byDot.set(name, other ? oneOf(other, entry) : entry);
+    byDot.set(name, other ? preferredEntry(other, entry) : entry);
   }
   const kept: LedgerEntry[] = [];
   let bytes = 0;
@@ -73,7 +73,7 @@ export function ledgerOf(entries: readonly LedgerEntry[], lastTimeMs: number | u
  * Chooses between two ledger entries for the same write. The earlier one stays: a later version of an object may lack a field that this
  * write had lost.
  */
-function oneOf(one: LedgerEntry, other: LedgerEntry): LedgerEntry {
+function preferredEntry(one: LedgerEntry, other: LedgerEntry): LedgerEntry {
   const order =
     other.hiddenAtMs - one.hiddenAtMs ||
     other.keepUntilMs - one.keepUntilMs ||

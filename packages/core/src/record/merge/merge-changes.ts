@@ -36,7 +36,7 @@ export function mergeChanges(local: MergeSide, incoming: MergeSide): MergedChang
       if (Boolean(stays) !== Boolean(own)) outcome.isLocal = false;
       if (Boolean(stays) !== Boolean(theirs)) outcome.isIncoming = false;
       if (!stays) continue;
-      if (!(own && theirs) && areRivals(merged.at(-1), change)) outcome.hasRivals = true;
+      if (!(own && theirs) && areConflicting(merged.at(-1), change)) outcome.hasRivals = true;
       merged.push(change);
     }
     return merged;
@@ -92,7 +92,7 @@ function* paired(
   }
 }
 
-function areRivals(one: CrdtEntry | undefined, other: CrdtEntry): boolean {
+function areConflicting(one: CrdtEntry | undefined, other: CrdtEntry): boolean {
   if (one?.kind !== 'field' || other.kind !== 'field' || one.path !== other.path) return false;
   return one.value !== null && other.value !== null && !sameBytes(one.value, other.value);
 }

@@ -1,7 +1,7 @@
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { CausalMetadata, Incarnation } from '../causality/causal-metadata.ts';
-import { BY_DOT, type Context, hasSeen, vectorBeyond, withinVector } from '../causality/context.ts';
+import { BY_DOT, type Context, coveringVector, hasSeen, withinVector } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { nextTimeMs, TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { covers, descends, join, sequenceIn, type VersionVector, withDot } from '../causality/version-vector.ts';
@@ -17,7 +17,7 @@ import { isValue } from '../legacy/sibling-kinds.ts';
 import { type LedgerPolicy, ledgerEntryOf, mergeLedgers } from './ledger.ts';
 
 /** The circumstances of a write: its dot, the wall-clock time, and what the writer's session had seen. */
-export interface Writing {
+export interface WriteStamp {
   readonly dot: Dot;
   readonly wallMs: number;
   readonly session: VersionVector;
@@ -62,7 +62,7 @@ export function updateRecord(
   const before = current ?? EMPTY_RECORD;
   const seen = seenOf(before, context, ledgerPolicy !== undefined);
   const timeMs = nextTimeMs(wallMs, current);
-  const kept = context ? keptBeside(before, seen, wallMs) : EMPTY_RECORD.siblings;
+  const kept = context ? keptSiblings(before, seen, wallMs) : EMPTY_RECORD.siblings;
   const { body, contentType, expiresAtMs, session, causal } = value;
   const sibling: Sibling = { dot, timeMs, body, contentType, expiresAtMs, session, causal };
   const siblings = kept.length === 0 ? [sibling] : [sibling, ...kept].sort(compareSiblings);
@@ -83,7 +83,7 @@ export function updateRecord(
  * the writes that they deleted. Another replica may have removed them already, and keeping them here would make the two records differ. The
  * same holds for the values of a record that has expired as a whole.
  */
-function keptBeside(before: VersionedRecord, seen: Context, wallMs: number): readonly Sibling[] {
+function keptSiblings(before: VersionedRecord, seen: Context, wallMs: number): readonly Sibling[] {
   const unseen = before.siblings.filter(({ dot: written, body }) => body !== null && !hasSeen(seen, written));
   return unseen.length === 0 || before.siblings.some((one) => isLive(one, wallMs)) ? unseen : [];
 }
@@ -137,7 +137,7 @@ export function hiddenBy(
   const winner = before.siblings[0];
   const isWinnerKnown =
     context === undefined ||
-    (winner !== undefined && hasSeen(context, winner.dot) && descends(before.vector, vectorBeyond(context)));
+    (winner !== undefined && hasSeen(context, winner.dot) && descends(before.vector, coveringVector(context)));
   return before.siblings
     .slice(isWinnerKnown ? 1 : 0)
     .filter((sibling) => sibling.body !== null && hasSeen(seen, sibling.dot))
@@ -149,9 +149,9 @@ export function hiddenBy(
  * may be another store's, which has built on the write. Writes of other stores alone do not count: they may be concurrent anyway, and
  * waiting for a pause in them could starve the client. Neither do changes in place alone, which a put keeps.
  */
-export function isOvertakenAt(store: StoreId, record: VersionedRecord, context: Context, wallMs: number): boolean {
+export function hasNewerWriteAt(store: StoreId, record: VersionedRecord, context: Context, wallMs: number): boolean {
   const { vector, own, shownAs } = context;
-  const seen = vectorBeyond(context);
+  const seen = coveringVector(context);
   if (sequenceIn(record.vector, store) <= sequenceIn(seen, store)) return false;
   const unseen = record.siblings.filter((one) => isValue(one) && !covers(seen, one.dot));
   // Replacing one unchanged sibling adds no conflict. So other siblings are no reason to refuse: the client's own writes may have left them.

@@ -16,7 +16,7 @@ import {
 import { nameOfQuoted, readName, readObject, readQuotedName, readValue, skipValue } from '../values/json-members.ts';
 import { MemberTable } from '../values/member-table.ts';
 import { JsonBase, type MemberChanges, MembersBase, type ObjectMembers } from '../values/object-base.ts';
-import { releasedCollectionOf } from '../values/object-types.ts';
+import { legacyCollectionOf } from '../values/object-types.ts';
 import type { QuotedName } from '../values/paths.ts';
 import { Memo } from './memo.ts';
 
@@ -30,7 +30,7 @@ export type Unreadable = 'damaged' | 'too-large';
 
 /** What an entry of a parsed collection takes in memory besides its bytes, about. */
 const MEMBER_BYTES = 160;
-const remembered = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024, (base) => {
+const parsedCache = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024, (base) => {
   if (base instanceof IndexedBase) return 2 * (base.size * MEMBER_BYTES + base.json.length);
   let bytes = 0;
   for (const [name, value] of typeof base === 'string' ? [] : base.members)
@@ -47,7 +47,7 @@ export function collectionBaseOf(
   if (plainBytes < memoLimits.collectionsFromBytes) return parsed(versions, decompress);
   const label = versions.map(({ dot, timeMs, contentType }) => `${dotText(dot)} ${timeMs} ${contentType}`).join();
   const bodies = versions.map(({ body }) => body);
-  return remembered.get(label, bodies, () =>
+  return parsedCache.get(label, bodies, () =>
     parsed(
       versions.map((version) => ({ ...version, body: new Uint8Array(version.body) })),
       decompress,
@@ -57,7 +57,7 @@ export function collectionBaseOf(
 
 function parsed(versions: readonly StoredCollection[], decompress: Decompress): MembersBase | Unreadable {
   const first = versions[0] as StoredCollection;
-  const released = releasedCollectionOf(typeOfValue(first));
+  const released = legacyCollectionOf(typeOfValue(first));
   try {
     if (released) return new MembersBase(membersOfFieldMap(released, fieldMapOf(versions, decompress)));
     const { body } = decompressed(first, decompress);
@@ -77,7 +77,7 @@ function parsed(versions: readonly StoredCollection[], decompress: Decompress): 
 class IndexedBase extends MembersBase {
   readonly json: Uint8Array;
   /** Where the value of each member begins. */
-  readonly #places = new MemberTable<number>();
+  readonly #offsets = new MemberTable<number>();
   #members: ObjectMembers | undefined;
 
   /** @throws like `membersOfCollection` */
@@ -85,7 +85,7 @@ class IndexedBase extends MembersBase {
     super(new Map());
     this.json = json;
     readEntries(json, (scanner) => {
-      this.#places.set(readName(scanner), scanner.at);
+      this.#offsets.set(readName(scanner), scanner.at);
       skipValue(scanner);
     });
   }
@@ -96,14 +96,14 @@ class IndexedBase extends MembersBase {
   }
 
   override get size(): number {
-    return this.#places.size;
+    return this.#offsets.size;
   }
 
   override find(names: Iterable<QuotedName>): ObjectMembers {
     if (this.#members) return this.#members;
     const found = new Map<QuotedName, Uint8Array>();
     for (const name of names) {
-      const at = this.#places.get(nameOfQuoted(name));
+      const at = this.#offsets.get(nameOfQuoted(name));
       if (at !== undefined) found.set(name, readValue(new JsonScanner(this.json.subarray(at))));
     }
     return found;

@@ -2,7 +2,7 @@ import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import { compareDots, type Dot, dotText, sameDot } from '../causality/dot.ts';
 import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
-import { lastMarkOf, standingCounts, sumOf } from '../entries/counts.ts';
+import { lastMarkOf, liveCounts, sumOf } from '../entries/counts.ts';
 import { byPath, type Count, type CrdtEntry, type FieldEntry } from '../entries/crdt-entry.ts';
 import type { CrdtTable } from '../entries/crdt-table.ts';
 import type { Sibling } from '../entries/record.ts';
@@ -149,14 +149,14 @@ export class ShownObject {
     for (const one of here) {
       if (one.kind !== 'field') continue;
       isWritten = true;
-      const read = this.#isBesidePut(one) ? this.#readByPut(one) : NO_DIGEST;
+      const read = this.#isConcurrentWithPut(one) ? this.#readByPut(one) : NO_DIGEST;
       if (read !== NO_DIGEST && read !== UNKNOWN_DIGEST) return true;
     }
     // An edit that finds no object around its field writes one.
-    return !isWritten && below.some((one) => one.kind === 'field' && this.#isBesidePut(one));
+    return !isWritten && below.some((one) => one.kind === 'field' && this.#isConcurrentWithPut(one));
   }
 
-  #isBesidePut(change: FieldEntry): boolean {
+  #isConcurrentWithPut(change: FieldEntry): boolean {
     return !this.#hasSeenPut(change) && !this.#isSeenByPut(change);
   }
 
@@ -179,7 +179,7 @@ export class ShownObject {
     )
       return only.value ?? undefined;
     const value = this.#withoutCounts(path, held, here, below, choose);
-    const counts = standingCounts(here);
+    const counts = liveCounts(here);
     const [latest] = counts;
     if (!latest) return value;
     const sum = sumOf(counts, here);
@@ -290,9 +290,9 @@ export class ShownObject {
 
   /** Whether the put has left the field alone, or has written the same as the change. `digest` is that of the put's field. */
   #agreesWithPut(change: FieldEntry, digest: number): boolean {
-    const isLeftAlone =
+    const isUnchanged =
       this.#readByPut(change) === digest && !this.#put?.causal?.disputed.includes(digestOfText(change.path));
-    return isLeftAlone || digestOfJson(change.value ?? undefined) === digest;
+    return isUnchanged || digestOfJson(change.value ?? undefined) === digest;
   }
 
   /** The digest of what the client of the put had read in the field of this change. */
@@ -371,7 +371,7 @@ function rivalOf({ dot, timeMs }: CrdtEntry, value: FieldValue): Rival {
 function latestWithValue(changes: Iterable<CrdtEntry>, isExact: boolean): CrdtEntry | undefined {
   let latest: CrdtEntry | undefined;
   for (const group of byPath(changes)) {
-    for (const change of [...group.filter((one) => one.kind === 'field' && one.value), ...standingCounts(group)])
+    for (const change of [...group.filter((one) => one.kind === 'field' && one.value), ...liveCounts(group)])
       if (!latest || (change.timeMs - latest.timeMs || compareDots(change.dot, latest.dot)) > 0) latest = change;
     if (latest && !isExact) break;
   }

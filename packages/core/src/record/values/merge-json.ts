@@ -53,7 +53,7 @@ export function removesField(json: Uint8Array, removeWith: string | undefined): 
  * @throws JsonError if the patch is not a JSON object, RangeError if the patch or the result is too large
  */
 export function mergeJson(target: Uint8Array, patch: Uint8Array, removeWith?: string): Uint8Array | undefined {
-  const merging = new Merging(patch, MERGE_BYTES_MAX);
+  const merging = new MergeBuilder(patch, MERGE_BYTES_MAX);
   const members = readPatch(new JsonScanner(patch), true, (json) => removesField(json, removeWith));
   return patched(target, merging, members);
 }
@@ -68,10 +68,10 @@ export function replaceMembers(
   removals: readonly boolean[],
 ): Uint8Array | undefined {
   const members = readPatch(new JsonScanner(patch), false, (_json, at) => removals[at] === true);
-  return patched(target, new Merging(patch, Number.POSITIVE_INFINITY), members);
+  return patched(target, new MergeBuilder(patch, Number.POSITIVE_INFINITY), members);
 }
 
-function patched(target: Uint8Array, merging: Merging, members: Members): Uint8Array | undefined {
+function patched(target: Uint8Array, merging: MergeBuilder, members: Members): Uint8Array | undefined {
   try {
     const scanner = new JsonScanner(target);
     merging.merge(scanner, members);
@@ -111,7 +111,7 @@ function readPatch(scanner: JsonScanner, isMerge: boolean, removes: IsRemoval): 
 }
 
 /** Builds the result of a merge as a list of byte ranges of the target and the patch, which are copied once at the end. */
-class Merging {
+class MergeBuilder {
   readonly #patch: Uint8Array;
   readonly #bytesMax: number;
   readonly #pieces: { readonly bytes: Uint8Array; readonly from: number; to: number }[] = [];

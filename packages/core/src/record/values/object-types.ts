@@ -7,7 +7,7 @@ export type Collection = 'hash' | 'set';
 export type ObjectType = 'json' | Collection;
 
 /** Release 0.3.0 stored hashes and sets under these types, as the text of a `FieldMap`. Stores, backups and exports still have them. */
-export const RELEASED_COLLECTION_MEDIA: Readonly<Record<Collection, string>> = {
+export const LEGACY_COLLECTION_MEDIA: Readonly<Record<Collection, string>> = {
   hash: 'application/vnd.meridian.hash+json',
   set: 'application/vnd.meridian.set+json',
 };
@@ -19,10 +19,10 @@ export function mediaOf(type: ObjectType): string {
 /** The collection that a content type stands for, in today's format or in that of 0.3.0. */
 export function collectionOf(contentType: string): Collection | undefined {
   if (contentType === COLLECTION_MEDIA.hash) return 'hash';
-  return contentType === COLLECTION_MEDIA.set ? 'set' : releasedCollectionOf(contentType);
+  return contentType === COLLECTION_MEDIA.set ? 'set' : legacyCollectionOf(contentType);
 }
 
-export function releasedCollectionOf(contentType: string): Collection | undefined {
-  if (contentType === RELEASED_COLLECTION_MEDIA.hash) return 'hash';
-  return contentType === RELEASED_COLLECTION_MEDIA.set ? 'set' : undefined;
+export function legacyCollectionOf(contentType: string): Collection | undefined {
+  if (contentType === LEGACY_COLLECTION_MEDIA.hash) return 'hash';
+  return contentType === LEGACY_COLLECTION_MEDIA.set ? 'set' : undefined;
 }

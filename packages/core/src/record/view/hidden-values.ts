@@ -55,7 +55,7 @@ export function needsNewDot({ record }: ShownKey, { version, dot, timeMs }: Whol
 
 function isInLedger(key: ShownKey, loser: WholeValue, all: readonly WholeValue[]): boolean {
   const winner = all.find(({ version }) => version && loser.version && sameDot(version.of, loser.version.of));
-  if (!winner?.conflicts || winner === loser || entriesBeside(key, loser).length === 0) return false;
+  if (!winner?.conflicts || winner === loser || ledgerEntriesWithSameTime(key, loser).length === 0) return false;
   return !hasOnlyCopy(key, loser, winner, winner.conflicts);
 }
 
@@ -64,13 +64,16 @@ export function hasOnlyCopy(key: ShownKey, loser: WholeValue, winner: WholeValue
   const [won, lost] = [digestsAt(key, winner, fields), digestsAt(key, loser, fields)];
   const forms = [
     won,
-    ...entriesBeside(key, loser).map(({ sibling }) => digestsAt(key, sibling as StoredValue, fields)),
+    ...ledgerEntriesWithSameTime(key, loser).map(({ sibling }) => digestsAt(key, sibling as StoredValue, fields)),
   ];
   return !forms.some((kept) => lost.every((digest, at) => [NO_DIGEST, won[at], kept[at]].includes(digest)));
 }
 
 /** The entries of the ledger that have the time of a value, and outlast the next write. */
-function entriesBeside({ record, showing: { nowMs } }: ShownKey, { timeMs }: WholeValue): readonly LedgerEntry[] {
+function ledgerEntriesWithSameTime(
+  { record, viewOptions: { nowMs } }: ShownKey,
+  { timeMs }: WholeValue,
+): readonly LedgerEntry[] {
   const kept = record.ledger.filter(({ keepUntilMs }) => keepUntilMs > nextTimeMs(nowMs, record));
   return kept.filter(({ sibling }) => sibling.timeMs === timeMs && isLive(sibling, nowMs));
 }

@@ -2,14 +2,14 @@
 // docs/internals/changes.md). Nothing here looks into a value, so stores can use it to index their rows.
 
 import {
-  beginningsOf,
   EARLIEST_INCARNATION,
   type Incarnation,
   incarnationOf,
   sameIncarnation,
+  startTimesOf,
 } from '../causality/causal-metadata.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
-import { givesValue, standingCounts } from '../entries/counts.ts';
+import { givesValue, liveCounts } from '../entries/counts.ts';
 import {
   byPath,
   type Count,
@@ -32,9 +32,9 @@ import { KEY_PATH, rootOf } from '../values/paths.ts';
 import { lateChanges } from './late-changes.ts';
 
 /** A count or a mark that release 0.3.0 has stored as a sibling. It stays a sibling until a write replaces it. */
-export type Lifted = (Count | Mark) & { readonly isReleased: true };
+export type LegacyChange = (Count | Mark) & { readonly isReleased: true };
 
-export function isLifted(change: CrdtEntry): change is Lifted {
+export function isLegacyChange(change: CrdtEntry): change is LegacyChange {
   return 'isReleased' in change;
 }
 
@@ -90,7 +90,7 @@ export class KeyParts {
     let table = record.changes ?? CrdtTable.EMPTY;
     let { siblings, changes } = record.siblings.every(isPlain)
       ? { siblings: record.siblings, changes: table.ofKey }
-      : lifted(record, table.ofKey);
+      : withLegacyConverted(record, table.ofKey);
     const incarnations = incarnationsOf(siblings, changes);
     this.incarnation = span
       ? { firstMs: span.fromMs, lastMs: span.beforeMs }
@@ -121,7 +121,7 @@ export class KeyParts {
     this.table = table;
     this.siblings = siblings;
     this.changes = changes;
-    this.counts = standingCounts(changes);
+    this.counts = liveCounts(changes);
     this.stamps = changes.filter((change) => 'type' in change);
     const ttls = changes.filter((change) => change.kind === 'ttl');
     const named = ttls.filter(({ isImplied }) => !isImplied);
@@ -148,7 +148,7 @@ export class KeyParts {
 
   /** A count of release 0.3.0 ends by itself, like a value. All others end together. */
   endOfCount(count: Count, isLww: boolean): number {
-    if (isLifted(count)) return this.#withTtl(nameOf(count), count.endMs);
+    if (isLegacyChange(count)) return this.#withTtl(firstDotOf(count), count.endMs);
     return this.endOfChanges(this.counts, isLww);
   }
 
@@ -214,14 +214,14 @@ function incarnationsOf(siblings: readonly Sibling[], changes: readonly CrdtEntr
 /** An incarnation that showed nothing when the next one began is over. Otherwise the two are one. */
 function presentIncarnation(record: VersionedRecord, incarnations: readonly Incarnation[]): Incarnation {
   if (incarnations.length < 2) return incarnations[0] ?? EARLIEST_INCARNATION;
-  const firstMs = beginningsOf(incarnations).reduce((fromMs, beforeMs) =>
+  const firstMs = startTimesOf(incarnations).reduce((fromMs, beforeMs) =>
     new KeyParts(record, false, { fromMs, beforeMs }).ends.every((endMs) => endMs <= beforeMs) ? beforeMs : fromMs,
   );
   return { firstMs, lastMs: Math.max(...incarnations.map(({ lastMs }) => lastMs)) };
 }
 
 /** The dot by which a TTL names a count. A count gets a new dot with each increment, so this is the dot of its first. */
-export function nameOf({ dot, start }: Count): Dot {
+export function firstDotOf({ dot, start }: Count): Dot {
   return { store: dot.store, sequence: start };
 }
 
@@ -230,9 +230,12 @@ function lastEnd(changes: readonly { readonly endMs: number }[]): number {
 }
 
 /** Reads the internal siblings of release 0.3.0 as changes, and gives its values the expiry times that its TTLs had set. */
-function lifted(record: VersionedRecord, ofKey: readonly CrdtEntry[]): Pick<KeyParts, 'siblings' | 'changes'> {
+function withLegacyConverted(
+  record: VersionedRecord,
+  ofKey: readonly CrdtEntry[],
+): Pick<KeyParts, 'siblings' | 'changes'> {
   const siblings: Sibling[] = [];
-  const changes: (CrdtEntry | Lifted)[] = [...ofKey];
+  const changes: (CrdtEntry | LegacyChange)[] = [...ofKey];
   for (const { sibling, subtotal } of heldValues(record)) {
     const { dot, timeMs, session, expiresAtMs } = sibling;
     const endMs = endOfExpiry(expiresAtMs);

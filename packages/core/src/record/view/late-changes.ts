@@ -14,9 +14,9 @@ import { KEY_PATH } from '../values/paths.ts';
 const NONE: readonly never[] = [];
 
 /** Whether a page has late changes. A key that has outlived a delete keeps the tombstone, so each read would decode all its pages. */
-const searched = new Memo<boolean>(4 * 1024 * 1024, () => 0);
+const pageSearchCache = new Memo<boolean>(4 * 1024 * 1024, () => 0);
 /** The label of a search that found nothing. One read takes its record apart several times, and `searched` compares all bytes each time. */
-const searchedInVain = new WeakMap<CrdtTable, string>();
+const emptySearches = new WeakMap<CrdtTable, string>();
 
 /**
  * The edits of fields that a delete or a loser has seen, and that the record has all the same. TTLs are not among them: without one,
@@ -28,11 +28,11 @@ export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): rea
   const isOfFields = (one: CrdtEntry): boolean => (one.path === KEY_PATH ? 'type' in one : one.kind !== 'mark');
   const isLate = (one: CrdtEntry): boolean => isOfFields(one) && covers(seen, one.dot);
   const label = [...seen].join();
-  if (searchedInVain.get(table) === label) return NONE;
+  if (emptySearches.get(table) === label) return NONE;
   const pages = table.pages.filter((page) =>
-    searched.get(`${label} ${page.firstPath}`, [page.bytes], () => page.changes.some(isLate)),
+    pageSearchCache.get(`${label} ${page.firstPath}`, [page.bytes], () => page.changes.some(isLate)),
   );
-  if (pages.length === 0) searchedInVain.set(table, label);
+  if (pages.length === 0) emptySearches.set(table, label);
   return changesIn(pages).filter(isLate);
 }
 

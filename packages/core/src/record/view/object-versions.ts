@@ -34,13 +34,13 @@ export interface ObjectVersions {
 /** An answer names at most this many fields that are in conflict, and as many overruled removals. */
 export const CONFLICTS_NAMED_MAX = 1_000;
 
-const remembered = new Memo<ObjectVersions>(
+const versionsCache = new Memo<ObjectVersions>(
   16 * 1024 * 1024,
   ({ winner, losers }) => winner.length * (1 + losers.length),
 );
 
 /** Writes out the object of a value. Without `withLosers`, only the winner and `lostRemovals` are set. */
-export function writtenOut({ sources }: ShownValue, object: ShownObject, withLosers: boolean): ObjectVersions {
+export function serializedVersions({ sources }: ShownValue, object: ShownObject, withLosers: boolean): ObjectVersions {
   const compute = (): ObjectVersions => (withLosers ? versionsOf(object, sources[0]?.dot) : winnerAlone(object));
   const pages = object.changes.pagesOfFields(object.root.path).map(({ bytes }) => bytes);
   const bytes = pages.reduce(
@@ -52,7 +52,7 @@ export function writtenOut({ sources }: ShownValue, object: ShownObject, withLos
     ({ dot, timeMs }) => `${dotText(dot)} ${timeMs}`,
   );
   const label = `${withLosers} ${object.type} ${sources.map(({ contentType }) => contentType).join()} ${writes.join()}`;
-  return remembered.get(label, [...sources.map(({ body }) => body), ...pages], () => {
+  return versionsCache.get(label, [...sources.map(({ body }) => body), ...pages], () => {
     const versions = compute();
     return { ...versions, winner: new Uint8Array(versions.winner) };
   });

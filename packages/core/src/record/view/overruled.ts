@@ -12,25 +12,25 @@ import type { WholeValue } from './whole-values.ts';
 const NONE: readonly never[] = [];
 
 /** The deletes, and then the removals of fields, in spite of which a key shows `winner`. That is the first of its `shownValues`. */
-export function overruledIn(record: VersionedRecord, winner: WholeValue, showing: ViewOptions): readonly Removal[] {
+export function overruledIn(record: VersionedRecord, winner: WholeValue, viewOptions: ViewOptions): readonly Removal[] {
   const { siblings } = record;
   const { lostRemovals = NONE } = winner;
   if (lostRemovals.length === 0 && !siblings.some(isTombstone)) return NONE;
   // Beside another value, a put may lack a field because only the other one has ever had it.
   const hasRivalValues = siblings.filter((one) => !isTombstone(one)).length > 1;
   const removals = hasRivalValues ? lostRemovals.filter(({ dot }) => !sameDot(dot, winner.dot)) : lostRemovals;
-  const deletes = lostDeletes(record, showing).map(({ dot, timeMs }) => ({ path: KEY_PATH, dot, timeMs }));
+  const deletes = lostDeletes(record, viewOptions).map(({ dot, timeMs }) => ({ path: KEY_PATH, dot, timeMs }));
   return [...deletes, ...removals].slice(0, CONFLICTS_NAMED_MAX);
 }
 
 /** A put drops the tombstones that it finds, so one beside a value has lost. An edit keeps them, even if it creates the key anew. */
-function lostDeletes(record: VersionedRecord, showing: ViewOptions): readonly Sibling[] {
+function lostDeletes(record: VersionedRecord, viewOptions: ViewOptions): readonly Sibling[] {
   const tombstones = record.siblings.filter(isTombstone);
   const outlivedBy = (changes: readonly CrdtEntry[] = NONE) =>
     tombstones.filter((tombstone) => changes.some((change) => isOfDeletedKey(change, tombstone)));
   // A shortcut for a counter or a hash that was deleted and created again.
   if (tombstones.length === record.siblings.length && outlivedBy(record.changes?.ofKey).length === 0) return NONE;
-  const { values, counts, parts } = new ShownKey(record, showing);
+  const { values, counts, parts } = new ShownKey(record, viewOptions);
   return values.some(({ sources }) => sources.length > 0) ? tombstones : outlivedBy([...counts, ...parts.creations]);
 }
 

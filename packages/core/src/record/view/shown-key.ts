@@ -13,9 +13,9 @@ import { type Amount, amountIn, bodyOfAmount, wholeAmountIn } from '../values/am
 import { type Decompress, decompressed, typeOfValue } from '../values/compressed-value.ts';
 import { EMPTY_OBJECT, isObject, isValidObject } from '../values/json-members.ts';
 import { JsonBase, MembersBase } from '../values/object-base.ts';
-import { collectionOf, mediaOf, type ObjectType, releasedCollectionOf } from '../values/object-types.ts';
+import { collectionOf, legacyCollectionOf, mediaOf, type ObjectType } from '../values/object-types.ts';
 import { OBJECT_TYPES, rootOf } from '../values/paths.ts';
-import { isLifted, KeyParts } from './key-parts.ts';
+import { isLegacyChange, KeyParts } from './key-parts.ts';
 
 /** What readers need to know besides the record. */
 export interface ViewOptions {
@@ -46,17 +46,17 @@ export interface ShownValue extends StoredValue {
  */
 export class ShownKey {
   readonly record: VersionedRecord;
-  readonly showing: ViewOptions;
+  readonly viewOptions: ViewOptions;
   readonly parts: KeyParts;
   /** The counts that have not ended. */
   readonly counts: readonly Count[];
   /** The live values, winner first. Where the last writer wins, readers get only the first. */
   readonly values: readonly ShownValue[];
 
-  constructor(record: VersionedRecord, showing: ViewOptions, parts = new KeyParts(record, showing.isLww)) {
-    const { nowMs, isLww } = showing;
+  constructor(record: VersionedRecord, viewOptions: ViewOptions, parts = new KeyParts(record, viewOptions.isLww)) {
+    const { nowMs, isLww } = viewOptions;
     this.record = record;
-    this.showing = showing;
+    this.viewOptions = viewOptions;
     this.parts = parts;
     this.counts = this.parts.counts.filter((count) => this.parts.endOfCount(count, isLww) > nowMs);
     const held = this.#held();
@@ -68,14 +68,14 @@ export class ShownKey {
 
   /** The same key with all its siblings, also those that lose where the last writer wins. */
   withLosers(): ShownKey {
-    return new ShownKey(this.record, { ...this.showing, isLww: false }, this.withLate().parts);
+    return new ShownKey(this.record, { ...this.viewOptions, isLww: false }, this.withLate().parts);
   }
 
   /** The same key with the changes that have arrived after the write that replaced them. */
   withLate(): ShownKey {
-    const { record, showing, parts } = this;
+    const { record, viewOptions, parts } = this;
     if (parts.late.length === 0) return this;
-    return new ShownKey(record, showing, new KeyParts(record, showing.isLww, undefined, false));
+    return new ShownKey(record, viewOptions, new KeyParts(record, viewOptions.isLww, undefined, false));
   }
 
   /** The incarnation that a write goes on with. It includes every value that is shown, even if a faster clock took that for ended. */
@@ -93,14 +93,14 @@ export class ShownKey {
     if (value.object || value.sources.length === 0) return value.object;
     const type = collectionOf(typeOfValue(value));
     if (!type) return this.#jsonObjectOf(value);
-    const base = collectionBaseOf(value.sources, this.showing.decompress);
+    const base = collectionBaseOf(value.sources, this.viewOptions.decompress);
     return typeof base === 'string' ? base : new ShownObject(type, base, value.sources[0], this.parts.table);
   }
 
   /** The number that a value is, if it can be incremented. */
-  amountOf({ body, object }: ShownValue, needsWhole = false): Amount | undefined {
+  amountOf({ body, object }: ShownValue, requiresInteger = false): Amount | undefined {
     if (object) return undefined;
-    return needsWhole ? wholeAmountIn(body) : amountIn(body);
+    return requiresInteger ? wholeAmountIn(body) : amountIn(body);
   }
 
   /**
@@ -109,7 +109,7 @@ export class ShownKey {
    */
   #compare(left: ShownValue, right: ShownValue): number {
     const [one, other] = [left, right].map(({ object, sources }) =>
-      object || !this.counts.every(isLifted) ? sources[0] : undefined,
+      object || !this.counts.every(isLegacyChange) ? sources[0] : undefined,
     );
     return (
       right.timeMs - left.timeMs || (one && other ? other.timeMs - one.timeMs : 0) || compareDots(right.dot, left.dot)
@@ -117,7 +117,7 @@ export class ShownKey {
   }
 
   #jsonObjectOf(value: ShownValue): ShownObject | undefined {
-    const { body, contentType } = decompressed(value, this.showing.decompress);
+    const { body, contentType } = decompressed(value, this.viewOptions.decompress);
     // JSON was checked when it was written. A value of any other type may hold an object too.
     if (!(contentType === JSON_MEDIA ? isObject(body) : isValidObject(body))) return undefined;
     return new ShownObject('json', new JsonBase(body), value.sources[0], this.parts.table);
@@ -127,11 +127,11 @@ export class ShownKey {
   #held(): readonly ShownValue[] {
     const { parts } = this;
     const merged = new Set<Sibling>();
-    return (parts.values(this.showing.isLww) as readonly StoredValue[]).flatMap((stored) => {
+    return (parts.values(this.viewOptions.isLww) as readonly StoredValue[]).flatMap((stored) => {
       if (merged.has(stored)) return [];
       const contentType = typeOfValue(stored);
-      const isReleased = releasedCollectionOf(contentType) !== undefined;
-      const sources = isReleased ? this.#versionsBeside(stored) : [stored];
+      const isLegacy = legacyCollectionOf(contentType) !== undefined;
+      const sources = isLegacy ? this.#versionsBeside(stored) : [stored];
       for (const source of sources) merged.add(source);
       const value = {
         ...stored,
@@ -140,7 +140,7 @@ export class ShownKey {
         sources,
       };
       const type = collectionOf(contentType) ?? 'json';
-      const object = isReleased || this.#isChanged(type) ? this.objectOf(value) : undefined;
+      const object = isLegacy || this.#isChanged(type) ? this.objectOf(value) : undefined;
       if (typeof object !== 'object') return value;
       const stamp = parts.stamps.find((one) => one.type === type && one.timeMs > stored.timeMs) ?? stored;
       return { ...value, object, timeMs: stamp.timeMs, writer: stamp.dot.store };
@@ -150,7 +150,7 @@ export class ShownKey {
   /** Release 0.3.0 shows all live versions of a hash or set as one, even where the last writer wins. */
   #versionsBeside(version: StoredValue): readonly StoredValue[] {
     const { parts } = this;
-    const isLive = (value: Sibling): boolean => parts.endOfValue(value) > this.showing.nowMs;
+    const isLive = (value: Sibling): boolean => parts.endOfValue(value) > this.viewOptions.nowMs;
     if (!isLive(version)) return [version];
     const values = parts.values(false) as readonly StoredValue[];
     return values.filter((other) => typeOfValue(other) === typeOfValue(version) && isLive(other));
@@ -170,15 +170,15 @@ export class ShownKey {
     const [latest] = counts;
     if (!latest) return values;
     const sum = sumOf(counts, parts.changes);
-    const endMs = Math.max(...counts.map((count) => parts.endOfCount(count, this.showing.isLww)));
-    const isReleased = counts.every(isLifted);
+    const endMs = Math.max(...counts.map((count) => parts.endOfCount(count, this.viewOptions.isLww)));
+    const isLegacy = counts.every(isLegacyChange);
     let isAdded = false;
     const counted = values.map((value) => {
-      const amount = this.amountOf(value, isReleased);
+      const amount = this.amountOf(value, isLegacy);
       if (amount === undefined) return value;
       isAdded = true;
       // A number ends at its own time. Only release 0.3.0 has named the end of the counts instead, if that was later.
-      const expiresAtMs = isReleased ? expiryOfEnd(Math.max(endOfExpiry(value.expiresAtMs), endMs)) : value.expiresAtMs;
+      const expiresAtMs = isLegacy ? expiryOfEnd(Math.max(endOfExpiry(value.expiresAtMs), endMs)) : value.expiresAtMs;
       return { ...value, body: bodyOfAmount(amount + sum), timeMs: Math.max(value.timeMs, latest.timeMs), expiresAtMs };
     });
     return isAdded ? counted : [...counted, madeBy(latest, bodyOfAmount(sum), JSON_MEDIA, endMs)];
@@ -197,7 +197,7 @@ export class ShownKey {
       if (own.length === 0 && !(live.length > 0 && hasFields())) return [];
       // Without a creation it gets the earliest time, so that it never wins over the value that has replaced the object.
       const written = own.length > 0 ? stamp : { dot: stamp.dot, timeMs: 0 };
-      const value = madeBy(written, EMPTY_OBJECT, mediaOf(type), parts.endOfChanges(own, this.showing.isLww));
+      const value = madeBy(written, EMPTY_OBJECT, mediaOf(type), parts.endOfChanges(own, this.viewOptions.isLww));
       return { ...value, object: new ShownObject(type, MembersBase.EMPTY, undefined, table) };
     });
   }

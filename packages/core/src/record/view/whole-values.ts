@@ -5,10 +5,10 @@ import type { Dot } from '../causality/dot.ts';
 import { isLive, type Sibling, type VersionedRecord } from '../entries/record.ts';
 import { AS_PUT, type Removal, type ShownObject } from '../objects/shown-object.ts';
 import { typeOfValue } from '../values/compressed-value.ts';
-import { mediaOf, releasedCollectionOf } from '../values/object-types.ts';
+import { legacyCollectionOf, mediaOf } from '../values/object-types.ts';
 import { isPlainRecord } from './key-parts.ts';
 import type { LosingParty } from './losing-party.ts';
-import { type ObjectVersions, writtenOut } from './object-versions.ts';
+import { type ObjectVersions, serializedVersions } from './object-versions.ts';
 import { ShownKey, type ShownValue, type StoredValue, type ViewOptions } from './shown-key.ts';
 
 /** Tells apart the versions of an object whose fields are in conflict. */
@@ -38,17 +38,19 @@ export interface WholeValue extends StoredValue {
  * The values that a key shows, winner first. A tombstone does not hide values that were written concurrently with it, unless the last
  * writer wins. Then only the winner is shown, and nothing if the winner is a tombstone or has expired.
  */
-export function shownValues(record: VersionedRecord | undefined, showing: ViewOptions): readonly WholeValue[] {
+export function shownValues(record: VersionedRecord | undefined, viewOptions: ViewOptions): readonly WholeValue[] {
   if (!record) return [];
-  if (isAsStored(record)) return liveSiblings(record, showing);
-  const key = new ShownKey(record, showing);
-  return showing.isLww ? key.values.slice(0, 1).map((value) => winnerOf(value)) : wholeValuesOf(key);
+  if (isAsStored(record)) return liveSiblings(record, viewOptions);
+  const key = new ShownKey(record, viewOptions);
+  return viewOptions.isLww ? key.values.slice(0, 1).map((value) => winnerOf(value)) : wholeValuesOf(key);
 }
 
 /** Whether a key shows any value. */
-export function isShown(record: VersionedRecord | undefined, showing: ViewOptions): boolean {
+export function isShown(record: VersionedRecord | undefined, viewOptions: ViewOptions): boolean {
   if (!record) return false;
-  return (isPlainRecord(record) ? liveSiblings(record, showing) : new ShownKey(record, showing).values).length > 0;
+  return (
+    (isPlainRecord(record) ? liveSiblings(record, viewOptions) : new ShownKey(record, viewOptions).values).length > 0
+  );
 }
 
 /** All values of a key. An object whose fields are in conflict comes once more for each party that has lost. */
@@ -68,12 +70,12 @@ export function ownVersionOf(value: ShownValue): WholeValue {
 
 /** A value with the winner in each of its fields. */
 export function winnerOf(value: ShownValue): WholeValue {
-  return value.object ? withWinner(value, writtenOut(value, value.object, false)) : withBody(value, value.body);
+  return value.object ? withWinner(value, serializedVersions(value, value.object, false)) : withBody(value, value.body);
 }
 
 export function versionsOf(value: ShownValue): readonly WholeValue[] {
   if (!value.object) return [winnerOf(value)];
-  const versions = writtenOut(value, value.object, true);
+  const versions = serializedVersions(value, value.object, true);
   const { conflicts, digest, losers } = versions;
   if (losers.length === 0) return [withWinner(value, versions)];
   return [
@@ -111,7 +113,7 @@ function typeOfObject(value: ShownValue, { type }: ShownObject): string {
 /** Whether the siblings of a record are all that there is to show. This runs for every read. */
 function isAsStored(record: VersionedRecord): boolean {
   if (!isPlainRecord(record)) return false;
-  for (const sibling of record.siblings) if (releasedCollectionOf(typeOfValue(sibling))) return false;
+  for (const sibling of record.siblings) if (legacyCollectionOf(typeOfValue(sibling))) return false;
   return true;
 }
 

@@ -1,10 +1,10 @@
 import { invariant } from '../../base/invariant.ts';
 import { join } from '../causality/version-vector.ts';
-import { standingCounts } from '../entries/counts.ts';
+import { liveCounts } from '../entries/counts.ts';
 import type { Count } from '../entries/crdt-entry.ts';
 import type { Amount } from '../values/amount.ts';
 import type { Path } from '../values/paths.ts';
-import { isLifted } from '../view/key-parts.ts';
+import { isLegacyChange } from '../view/key-parts.ts';
 import type { Draft } from './draft.ts';
 
 /** With these, a write still replaces exactly what its client has read if the store has counted so many times since. */
@@ -23,7 +23,7 @@ export function addCount(
   keepsEarlier = false,
 ): void {
   const { dot, incarnation } = draft.writing;
-  const own = standingCounts(draft.at(path)).find((count) => count.dot.store === dot.store && !isLifted(count));
+  const own = liveCounts(draft.at(path)).find((count) => count.dot.store === dot.store && !isLegacyChange(count));
   // A mark names a total by its sequence, so two totals of one count must never share one.
   invariant(
     !own || own.dot.sequence < dot.sequence,

@@ -17,11 +17,11 @@ import {
 } from '../entries/record.ts';
 import { isPlain, LIFETIME } from '../legacy/sibling-kinds.ts';
 import { type LedgerPolicy, ledgerEntryOf, mergeLedgers } from '../merge/ledger.ts';
-import type { Writing } from '../merge/update.ts';
+import type { WriteStamp } from '../merge/update.ts';
 import { COMPRESSED, type Compression } from '../values/compressed-value.ts';
 import { KEY_PATH, type Path, rootOf } from '../values/paths.ts';
 import { hiddenSiblings, lateValues, needsNewDot } from '../view/hidden-values.ts';
-import { isLifted } from '../view/key-parts.ts';
+import { isLegacyChange } from '../view/key-parts.ts';
 import { awaitsLateChanges } from '../view/late-changes.ts';
 import type { ShownKey } from '../view/shown-key.ts';
 import type { WholeValue } from '../view/whole-values.ts';
@@ -34,7 +34,7 @@ export interface WriteRules {
 }
 
 /** The record after a write, and the dot that the write has in it. */
-export interface Written {
+export interface WrittenRecord {
   readonly record: VersionedRecord;
   readonly dot: Dot;
 }
@@ -46,7 +46,7 @@ export interface Written {
 export class Draft {
   /** What the key showed before this write. */
   readonly key: ShownKey;
-  readonly writing: Writing;
+  readonly writing: WriteStamp;
   readonly rules: WriteRules;
   readonly timeMs: number;
   /** The stored siblings that stay: values, tombstones, and the TTLs of release 0.3.0. */
@@ -60,7 +60,7 @@ export class Draft {
   readonly #hidden: LedgerEntry[] = [];
 
   /** `losers` go to the ledger. Those that need a new dot take the first ones, and the write gets the next. */
-  constructor(key: ShownKey, writing: Writing, rules: WriteRules, losers: readonly WholeValue[] = []) {
+  constructor(key: ShownKey, writing: WriteStamp, rules: WriteRules, losers: readonly WholeValue[] = []) {
     let taken = 0;
     const hidden = losers.map((one) => (needsNewDot(key, one) ? { ...one, dot: dotAfter(writing.dot, taken++) } : one));
     this.key = key;
@@ -154,7 +154,7 @@ export class Draft {
   /** Gives the marks among `changes` the dot of this write, so that no replica takes them for replaced. */
   renewMarks(changes: Iterable<CrdtEntry>): void {
     for (const mark of changes) {
-      if (mark.kind !== 'mark' || isLifted(mark)) continue;
+      if (mark.kind !== 'mark' || isLegacyChange(mark)) continue;
       this.#remove(mark);
       this.mark(mark.path, mark.of, { sequence: mark.upTo, total: mark.total }, mark.isInexact);
     }
@@ -181,14 +181,14 @@ export class Draft {
     );
     // A mark of release 0.3.0 is part of a sibling. If that goes, the mark has to be written anew.
     for (const change of this.#ofKey)
-      if (change.kind === 'mark' && isLifted(change) && !this.#holds(change.dot)) {
+      if (change.kind === 'mark' && isLegacyChange(change) && !this.#holds(change.dot)) {
         this.#remove(change);
         this.mark(KEY_PATH, change.of, { sequence: change.upTo, total: change.total });
       }
     for (const mark of this.#marks.values()) this.add(mark);
     for (const change of finishedBy(dot.store, this.#ofKey)) this.#remove(change);
 
-    const subtotals = this.#ofKey.filter((change) => change.kind === 'count' && isLifted(change));
+    const subtotals = this.#ofKey.filter((change) => change.kind === 'count' && isLegacyChange(change));
     const kept =
       subtotals.length === 0
         ? []
@@ -196,7 +196,7 @@ export class Draft {
     const siblings = [...this.siblings, ...kept].sort(compareSiblings);
     const removed = new Set([...parts.table.ofKey, ...this.#droppedFields]);
     const changes = parts.table.with(removed, [
-      ...this.#ofKey.filter((change) => !isLifted(change)),
+      ...this.#ofKey.filter((change) => !isLegacyChange(change)),
       ...this.#addedFields,
     ]);
     const vector = withDot(join(record.vector, seen), dot);
@@ -226,7 +226,7 @@ export class Draft {
   #dropEndedValues(): void {
     const { key } = this;
     if (this.siblings.length === 0) return;
-    const losers = key.showing.isLww ? hiddenSiblings(key) : [];
+    const losers = key.viewOptions.isLww ? hiddenSiblings(key) : [];
     this.#hide(losers);
     const staying = [
       ...key.values.flatMap(({ sources }) => sources),

@@ -1,23 +1,23 @@
 import { EMPTY_VECTOR, join } from '../causality/version-vector.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge } from '../edits/edit.ts';
 import type { EditRefusal } from '../edits/edit-refusals.ts';
-import { counterOf, expiryAfter, namedExpiryOf, stepOf } from '../edits/edit-value.ts';
+import { counterOf, expiryAfter, explicitExpiryOf, stepOf } from '../edits/edit-value.ts';
 import { planFields } from '../edits/field-plan.ts';
 import { endOfExpiry, type Stamp } from '../entries/crdt-entry.ts';
 import { CrdtTable, totalOf } from '../entries/crdt-table.ts';
 import type { VersionedRecord } from '../entries/record.ts';
 import { LIFETIME } from '../legacy/sibling-kinds.ts';
-import type { Writing } from '../merge/update.ts';
+import type { WriteStamp } from '../merge/update.ts';
 import { ShownObject } from '../objects/shown-object.ts';
 import { type Amount, amountText } from '../values/amount.ts';
 import { plainBytesOf } from '../values/compressed-value.ts';
 import { MERGE_BYTES_MAX } from '../values/merge-json.ts';
 import { MembersBase } from '../values/object-base.ts';
 import { KEY_PATH } from '../values/paths.ts';
-import { isLifted, nameOf } from '../view/key-parts.ts';
+import { firstDotOf, isLegacyChange } from '../view/key-parts.ts';
 import { ShownKey, type ShownValue } from '../view/shown-key.ts';
 import { addCount } from './add-count.ts';
-import { Draft, type WriteRules, type Written } from './draft.ts';
+import { Draft, type WriteRules, type WrittenRecord } from './draft.ts';
 import { losersEndedBy, writeFields } from './field-writes.ts';
 
 /** The most room that the changes of an object may take. Only very long paths get here before `MERGE_BYTES_MAX` is reached. */
@@ -25,17 +25,22 @@ export const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
 /** To show a change, a reader scans the stored value once for each level above it. This limits the value's size times that depth. */
 export const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
 /** A change takes at least so many more bytes in its page than in the JSON that shows it. */
-const UNSHOWN_BYTES_MIN = 12;
+const CHANGE_OVERHEAD_BYTES_MIN = 12;
 
 /** A record after an edit, with what the client is told. */
-export interface EditedRecord extends Written {
+export interface EditedRecord extends WrittenRecord {
   readonly expiresAtMs: number | null;
   /** See `Edited.counter`. */
   readonly counter?: string | undefined;
 }
 
 /** Applies an edit to a key of an eventual namespace, by adding changes to its record. */
-export function editRecord(key: ShownKey, edit: Edit, writing: Writing, rules: WriteRules): EditedRecord | EditRefusal {
+export function editRecord(
+  key: ShownKey,
+  edit: Edit,
+  writing: WriteStamp,
+  rules: WriteRules,
+): EditedRecord | EditRefusal {
   const [winner] = key.values;
   if (!winner && !createsKey(edit)) return 'absent';
   if (edit.kind === 'merge' || edit.kind === 'increment-fields') return editFields(key, edit, writing, rules);
@@ -49,7 +54,7 @@ function increment(draft: Draft, edit: Increment): EditedRecord | EditRefusal {
   const { key } = draft;
   let number: ShownValue | undefined;
   let before: Amount | undefined = key.values.length === 0 ? 0n : undefined;
-  for (const value of key.showing.isLww ? key.values.slice(0, 1) : key.values) {
+  for (const value of key.viewOptions.isLww ? key.values.slice(0, 1) : key.values) {
     [number, before] = [value, key.amountOf(value, edit.needsWhole)];
     if (before !== undefined) break;
   }
@@ -64,7 +69,7 @@ function increment(draft: Draft, edit: Increment): EditedRecord | EditRefusal {
 function editFields(
   key: ShownKey,
   edit: Merge | FieldIncrement,
-  writing: Writing,
+  writing: WriteStamp,
   rules: WriteRules,
 ): EditedRecord | EditRefusal {
   const [winner] = key.values;
@@ -104,21 +109,21 @@ function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): 
 /** Writes a TTL if the edit names one, or an implied one if it creates the key. Returns when `edited` expires afterwards. */
 function applyTtl(draft: Draft, edit: Edit, edited: ShownValue | undefined): number | null {
   const { key, writing } = draft;
-  const isNamed = namedExpiryOf(edit, !edited, writing.wallMs) !== undefined;
+  const isExplicit = explicitExpiryOf(edit, !edited, writing.wallMs) !== undefined;
   const expiresAtMs = expiryAfter(edit, edited, writing.wallMs);
-  if (edited && !isNamed) return expiresAtMs;
+  if (edited && !isExplicit) return expiresAtMs;
   draft.drop(draft.ofKey.filter(({ kind }) => kind === 'ttl'));
   draft.siblings = draft.siblings.filter(({ contentType }) => contentType !== LIFETIME);
   const over = [
     ...key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot)),
-    ...key.counts.filter(isLifted).map(nameOf),
+    ...key.counts.filter(isLegacyChange).map(firstDotOf),
   ];
   const session = edit.kind === 'touch' ? writing.session : EMPTY_VECTOR;
   draft.add({
     kind: 'ttl',
     ...draft.writtenAt(KEY_PATH),
     endMs: endOfExpiry(expiresAtMs),
-    isImplied: !isNamed,
+    isImplied: !isExplicit,
     over,
     session,
   });
@@ -132,7 +137,7 @@ function hasOutgrown(key: ShownKey, after: VersionedRecord): boolean {
   if (changeBytes > CHANGES_BYTES_MAX) return true;
   const storedBytes = Math.max(0, ...siblings.map(plainBytesOf));
   if (storedBytes + changeBytes <= MERGE_BYTES_MAX) return false;
-  if (storedBytes + changeBytes - UNSHOWN_BYTES_MIN * totalOf(changes.pages, 'changes') <= MERGE_BYTES_MAX)
+  if (storedBytes + changeBytes - CHANGE_OVERHEAD_BYTES_MIN * totalOf(changes.pages, 'changes') <= MERGE_BYTES_MAX)
     return false;
-  return (new ShownKey(after, key.showing).values[0]?.object?.json().length ?? 0) > MERGE_BYTES_MAX;
+  return (new ShownKey(after, key.viewOptions).values[0]?.object?.json().length ?? 0) > MERGE_BYTES_MAX;
 }

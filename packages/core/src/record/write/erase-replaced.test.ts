@@ -5,7 +5,7 @@ import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
 import { mediaOf } from '../values/object-types.ts';
 import { contextOfValue } from '../view/contexts.ts';
 import { ShownKey } from '../view/shown-key.ts';
-import { hasUnshown, withoutReplaced } from './erase-replaced.ts';
+import { mayHaveHiddenData, withoutReplaced } from './erase-replaced.ts';
 import { hset, merge, put, Replicas, remove, sadd, srem } from './replicas.testing.ts';
 
 const { decompress } = NO_COMPRESSION;
@@ -16,7 +16,7 @@ function erase(replicas: Replicas, at = 0, isLww = false): boolean {
   const key = () => new ShownKey(replicas.record(at)!, { nowMs: replicas.nowMs, isLww, decompress });
   const erased = withoutReplaced(key(), NO_COMPRESSION);
   if (erased) replicas.bytes[at] = encodeRecord(erased);
-  return hasUnshown(key());
+  return mayHaveHiddenData(key());
 }
 
 const textOf = (replicas: Replicas, at = 0) => Buffer.from(replicas.bytes[at] ?? []).toString('latin1');

@@ -6,7 +6,7 @@ import { changesIn } from '../entries/crdt-table.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
 import { isPlain } from '../legacy/sibling-kinds.ts';
 import { type Compression, plainBytesOf, typeOfValue } from '../values/compressed-value.ts';
-import { type ObjectType, releasedCollectionOf } from '../values/object-types.ts';
+import { legacyCollectionOf, type ObjectType } from '../values/object-types.ts';
 import { OBJECT_TYPES, rootOf } from '../values/paths.ts';
 import { BLANK, blanked, storedAt } from '../values/stored-fields.ts';
 import { hiddenValues } from '../view/hidden-values.ts';
@@ -28,11 +28,11 @@ export function withoutReplaced(key: ShownKey, { compress }: Compression): Versi
 
 /** A folded value wins over its other forms whatever its length, also over one whose fold has replaced the changes that hide its blanks. */
 function mayBeBlanked(stored: Sibling): boolean {
-  return isPlain(stored) && !stored.causal?.foldedMs && !isReleasedCollection(stored);
+  return isPlain(stored) && !stored.causal?.foldedMs && !isLegacyCollection(stored);
 }
 
-function isReleasedCollection(stored: Sibling): boolean {
-  return stored.body !== null && releasedCollectionOf(typeOfValue(stored as StoredValue)) !== undefined;
+function isLegacyCollection(stored: Sibling): boolean {
+  return stored.body !== null && legacyCollectionOf(typeOfValue(stored as StoredValue)) !== undefined;
 }
 
 function blankedBody(key: ShownKey, stored: Sibling): Uint8Array | undefined {
@@ -50,10 +50,10 @@ function fieldsOf({ parts }: ShownKey, type: ObjectType): readonly FieldEntry[] 
 }
 
 /** Whether the record may have a value, or a member of a set, that no read of the key returns. Only a delete of the key ends those. */
-export function hasUnshown(key: ShownKey): boolean {
-  const { record, parts, values, showing } = key;
+export function mayHaveHiddenData(key: ShownKey): boolean {
+  const { record, parts, values, viewOptions } = key;
   const isShown = ({ dot }: Sibling) => values.some(({ sources }) => sources.some((one) => sameDot(one.dot, dot)));
-  const hidesSome = (one: Sibling) => !isShown(one) || isReleasedCollection(one) || blankedBody(key, one) !== undefined;
+  const hidesSome = (one: Sibling) => !isShown(one) || isLegacyCollection(one) || blankedBody(key, one) !== undefined;
   const hasStrayFields = (type: ObjectType) =>
     !values.some(({ object }) => object?.type === type) && fieldsOf(key, type).some(({ value }) => value);
   return (
@@ -62,6 +62,6 @@ export function hasUnshown(key: ShownKey): boolean {
     [...parts.former, ...parts.late].some((change) => change.kind === 'field') ||
     OBJECT_TYPES.some(hasStrayFields) ||
     fieldsOf(key, 'set').some(({ value }) => !value) ||
-    (showing.isLww && hiddenValues(key).length > 0)
+    (viewOptions.isLww && hiddenValues(key).length > 0)
   );
 }

@@ -10,7 +10,7 @@ import type { ShownObject } from '../objects/shown-object.ts';
 import { plainBytesOf, typeOfValue } from '../values/compressed-value.ts';
 import { digestOfJson, NO_DIGEST, UNKNOWN_DIGEST } from '../values/digests.ts';
 import { EMPTY_OBJECT } from '../values/json-members.ts';
-import { type ObjectType, releasedCollectionOf } from '../values/object-types.ts';
+import { legacyCollectionOf, type ObjectType } from '../values/object-types.ts';
 import { nameBelow, namesIn, type Path, pathOf, rootOf } from '../values/paths.ts';
 import { blanked, storedAt } from '../values/stored-fields.ts';
 import { CONTEXT_TALLIES_MAX } from '../view/contexts.ts';
@@ -75,7 +75,7 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
     // A field that is missing already may still be in conflict, if a removal has won it.
     const isUnknown = step.before === undefined && others.length === 0 && !here.some(({ kind }) => kind === 'field');
     // What is blanked in the stored value must lie under a change.
-    if (!step.value && isUnknown && (!stored[0]?.has(path) || pathsAround(object.type, path).some(isReplaced)))
+    if (!step.value && isUnknown && (!stored[0]?.has(path) || enclosingPaths(object.type, path).some(isReplaced)))
       continue;
     written.add(path);
     draft.drop(here);
@@ -121,7 +121,7 @@ function wasReplaced(value: CrdtEntry['dot'], here: readonly CrdtEntry[]): boole
 }
 
 /** The paths of the objects that a field lies in, without the outermost. */
-function pathsAround(type: ObjectType, path: Path): readonly Path[] {
+function enclosingPaths(type: ObjectType, path: Path): readonly Path[] {
   const paths: Path[] = [];
   for (let outer = rootOf(type); outer !== path; outer += nameBelow(outer, path)) paths.push(outer);
   return paths.slice(1);
@@ -138,13 +138,13 @@ function isLarge(before: SetStep['before']): boolean {
 function earlierOf(here: readonly CrdtEntry[], below: readonly CrdtEntry[], countMax: number): FieldEntry['earlier'] {
   const last = here.find((change) => change.kind === 'field');
   const others = [...here, ...below].filter((one) => one !== last && one.kind !== 'mark');
-  const all = [...(last ? [...last.earlier, { dot: last.dot, was: last.was }] : []), ...forgotten(others)];
+  const all = [...(last ? [...last.earlier, { dot: last.dot, was: last.was }] : []), ...lastDotPerStore(others)];
   if (all.length <= countMax) return all;
   const [from, count] = [Math.min(1, countMax), all.length - countMax + 1];
-  return all.toSpliced(from, count, ...forgotten(all.slice(from, from + count)));
+  return all.toSpliced(from, count, ...lastDotPerStore(all.slice(from, from + count)));
 }
 
-function forgotten(changes: readonly Pick<CrdtEntry, 'dot'>[]): FieldEntry['earlier'] {
+function lastDotPerStore(changes: readonly Pick<CrdtEntry, 'dot'>[]): FieldEntry['earlier'] {
   const dots = changes.map(({ dot }) => dot).sort(compareDots);
   return [...new Map(dots.map((dot) => [dot.store, { dot, was: UNKNOWN_DIGEST }])).values()];
 }
@@ -157,7 +157,7 @@ function placeAmong(changes: readonly CrdtEntry[]): number | undefined {
 
 /** The versions that go to the ledger, because these steps end one of their conflicts, or overwrite a member of what has lost. */
 export function losersEndedBy(key: ShownKey, type: ObjectType, steps: readonly FieldStep[]): readonly WholeValue[] {
-  if (!key.showing.isLww || key.parts.stamps.length === 0) return [];
+  if (!key.viewOptions.isLww || key.parts.stamps.length === 0) return [];
   const sets = steps.filter(({ kind }) => kind === 'set');
   if (sets.length === 0 || plainBytesIn({ ...key.record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX) return [];
   const values = wholeValuesOf(key);
@@ -183,7 +183,7 @@ function dropSpareRemovals(draft: Draft, objects: readonly ShownObject[], added:
 function blankStored(draft: Draft, object: ShownObject, fields: ReadonlyMap<Path, Uint8Array>): void {
   const source = draft.key.values[0]?.sources[0];
   const stored = source && (draft.siblings.find(({ dot }) => sameDot(dot, source.dot)) as StoredValue | undefined);
-  if (!stored || !isPlain(stored) || releasedCollectionOf(typeOfValue(stored))) return;
+  if (!stored || !isPlain(stored) || legacyCollectionOf(typeOfValue(stored))) return;
   const body = blanked(object, fields);
   if (!body || body.length >= plainBytesOf(stored)) return;
   const { body: compressed, contentType } = draft.rules.compression.compress({

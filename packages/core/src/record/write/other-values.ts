@@ -5,14 +5,14 @@ import { sameBytes } from '../../base/bytes.ts';
 import { BY_DOT, type Context } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
-import { lastMarkOf, standingCounts } from '../entries/counts.ts';
+import { lastMarkOf, liveCounts } from '../entries/counts.ts';
 import { byPath, type Count, type CrdtEntry, type FieldEntry } from '../entries/crdt-entry.ts';
 import { changesIn } from '../entries/crdt-table.ts';
 import { type Sibling, withChanges } from '../entries/record.ts';
 import { isPlain } from '../legacy/sibling-kinds.ts';
 import { typeOfValue } from '../values/compressed-value.ts';
 import { EMPTY_OBJECT, isObject } from '../values/json-members.ts';
-import { collectionOf, releasedCollectionOf } from '../values/object-types.ts';
+import { collectionOf, legacyCollectionOf } from '../values/object-types.ts';
 import { KEY_PATH, type Path } from '../values/paths.ts';
 import { digestOfValue } from '../view/contexts.ts';
 import { sameLoser } from '../view/losing-party.ts';
@@ -40,14 +40,14 @@ export interface OtherValues {
 }
 
 /** Whether values can keep their dots. The ledger takes them where the last writer wins, and the forms of 0.3.0 are more than values. */
-export function canFold({ record, showing }: ShownKey): boolean {
-  return !showing.isLww && record.siblings.every((one) => isPlain(one) && !releasedCollectionOf(typeOfValue(one)));
+export function canFold({ record, viewOptions }: ShownKey): boolean {
+  return !viewOptions.isLww && record.siblings.every((one) => isPlain(one) && !legacyCollectionOf(typeOfValue(one)));
 }
 
 /** For a write that replaces all changes, and the value with the digest `shownAs` if there is one. */
 export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFold: boolean): OtherValues {
   const versions = new Map(key.values.map((value) => [value, versionsOf(value)]));
-  const isNamed = (one: WholeValue): boolean => digestOfValue(one, key.showing.decompress) === shownAs;
+  const isNamed = (one: WholeValue): boolean => digestOfValue(one, key.viewOptions.decompress) === shownAs;
   const named = shownAs === undefined || shownAs === BY_DOT ? undefined : [...versions.values()].flat().find(isNamed);
   const owner = named && key.values.find((value) => versions.get(value)?.includes(named));
   const others = key.values.filter((value) => value !== owner);
@@ -158,7 +158,7 @@ function mayShowMore({ record, parts }: ShownKey, { object }: ShownValue, { vect
   return [...byPath(parts.table.below(object.root.path))].some(
     (group) =>
       group.some(({ kind, dot }) => kind === 'field' && isTaken(dot)) ||
-      standingCounts(group).some((count) => isTaken(count.dot) || isPartlyTaken(count, group)),
+      liveCounts(group).some((count) => isTaken(count.dot) || isPartlyTaken(count, group)),
   );
 }
 
@@ -173,9 +173,9 @@ function otherVersions(
   { vector, version }: Context,
 ): readonly WholeValue[] | undefined {
   if (version === undefined) return [];
-  const { record, showing } = key;
+  const { record, viewOptions } = key;
   const seenChanges = record.changes?.filter(({ dot, kind }) => kind !== 'field' || covers(vector, dot));
-  const read = versionsIn(new ShownKey(withChanges(record, seenChanges), showing), value).flatMap(
+  const read = versionsIn(new ShownKey(withChanges(record, seenChanges), viewOptions), value).flatMap(
     (one) => one.version ?? [],
   );
   const own = read.find(({ digest }) => digest === version);
@@ -184,8 +184,8 @@ function otherVersions(
   if (own) {
     const losers = all.slice(1).filter((one) => read.some(({ loser }) => sameLoser(loser, one.version?.loser)));
     // An unseen change can turn a conflict around: a party that had lost now wins, and the client's version has become a loser.
-    const hasTurned = losers.length < Math.min(read.length, all.length) - 1;
-    return hasTurned ? [all[0] as WholeValue, ...losers] : losers;
+    const isReversed = losers.length < Math.min(read.length, all.length) - 1;
+    return isReversed ? [all[0] as WholeValue, ...losers] : losers;
   }
   return isSettled(present, key, value, vector) ? [] : undefined;
 }
@@ -203,7 +203,7 @@ function isSettled(present: ShownKey, key: ShownKey, value: ShownValue, read: Ve
     one.kind === 'field' && isSeen(one) && !!one.value && !isObject(one.value);
   const seen = [...byPath(changesIn(key.parts.table.pagesOfFields()))].flatMap((group) => [
     ...group.filter(isSeenValue),
-    ...standingCounts(group),
+    ...liveCounts(group),
   ]);
   const edits = changesIn(present.parts.table.pagesOfFields()).filter(
     (one): one is FieldEntry => one.kind === 'field' && !isSeen(one),
@@ -231,7 +231,7 @@ function versionsIn(key: ShownKey, value: ShownValue): readonly WholeValue[] {
  * The key without the increments that the client has not seen, and without new rivals of the changes that it has seen. Other unseen changes
  * stay, because what they have replaced is no longer known. So does a rival that alone hides the field of a stored value, which may be blanked.
  */
-function withoutUnseenRivals({ record, parts, showing }: ShownKey, context: Context): ShownKey {
+function withoutUnseenRivals({ record, parts, viewOptions }: ShownKey, context: Context): ShownKey {
   const isSeen = ({ dot }: CrdtEntry): boolean => covers(context.vector, dot);
   const unseen = [...byPath(changesIn(parts.table.pages))].flatMap((group) => {
     const seen = group.filter((one): one is FieldEntry => one.kind === 'field' && isSeen(one));
@@ -247,5 +247,5 @@ function withoutUnseenRivals({ record, parts, showing }: ShownKey, context: Cont
       ? { ...count, dot: { ...count.dot, sequence: seen.sequence }, total: seen.total }
       : [];
   });
-  return new ShownKey(withChanges(record, parts.table.with(new Set(unseen), seenParts)), showing);
+  return new ShownKey(withChanges(record, parts.table.with(new Set(unseen), seenParts)), viewOptions);
 }

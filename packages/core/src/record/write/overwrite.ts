@@ -2,7 +2,7 @@
 
 import { invariant } from '../../base/invariant.ts';
 import { EARLIEST_INCARNATION, NO_PATHS } from '../causality/causal-metadata.ts';
-import { BY_DOT, type Context, hasSeen, vectorBeyond, withinVector } from '../causality/context.ts';
+import { BY_DOT, type Context, coveringVector, hasSeen, withinVector } from '../causality/context.ts';
 import { sameDot } from '../causality/dot.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
 import { byPath, type CrdtEntry, expiryOfEnd } from '../entries/crdt-entry.ts';
@@ -10,16 +10,16 @@ import { changesIn } from '../entries/crdt-table.ts';
 import { earlyPathOf } from '../entries/early-marks.ts';
 import type { Sibling } from '../entries/record.ts';
 import { LIFETIME, plainOf } from '../legacy/sibling-kinds.ts';
-import { type NewValue, seenOf, type Writing } from '../merge/update.ts';
+import { type NewValue, seenOf, type WriteStamp } from '../merge/update.ts';
 import { PUT_PARTY } from '../objects/shown-object.ts';
 import { KEY_PATH, type Path } from '../values/paths.ts';
 import { losersOf } from '../view/hidden-values.ts';
 import { isOutermostOf } from '../view/losing-party.ts';
 import type { ShownKey } from '../view/shown-key.ts';
 import { type WholeValue, wholeValuesOf } from '../view/whole-values.ts';
-import { Draft, storedFormOf, type WriteRules, type Written } from './draft.ts';
+import { Draft, storedFormOf, type WriteRules, type WrittenRecord } from './draft.ts';
 import type { Folded } from './other-values.ts';
-import { countsBeyond, isTakenWhole, seenTotalOf, totalsAt } from './seen-counts.ts';
+import { countsBeyond, isFullyReplaced, seenTotalOf, totalsAt } from './seen-counts.ts';
 
 /**
  * Writes a value or a tombstone in place of the values and changes that `context` has seen, or of all if there is none. If `folded` is
@@ -29,18 +29,18 @@ export function overwrite(
   key: ShownKey,
   context: Context | undefined,
   value: NewValue,
-  writing: Writing,
+  writing: WriteStamp,
   rules: WriteRules,
   folded?: readonly Folded[],
-): Written {
+): WrittenRecord {
   // If other values stay, a vector beyond the record's would replace those that have yet to arrive.
   const seen =
-    folded && context ? withinVector(context, key.record.vector) : seenOf(key.record, context, key.showing.isLww);
+    folded && context ? withinVector(context, key.record.vector) : seenOf(key.record, context, key.viewOptions.isLww);
   // Where the last writer wins, a put cannot replace writes that its store lacks, and only hides them when they arrive. So a delete of
   // that put must remove them too, or they would show again.
-  const readBefore = key.showing.isLww && !value.body ? value.causal?.seen : undefined;
+  const readBefore = key.viewOptions.isLww && !value.body ? value.causal?.seen : undefined;
   const replaced = readBefore ? { ...seen, vector: join(seen.vector, readBefore) } : seen;
-  const draft = new Draft(key, writing, rules, key.showing.isLww ? replacedLosers(key, context, replaced) : []);
+  const draft = new Draft(key, writing, rules, key.viewOptions.isLww ? replacedLosers(key, context, replaced) : []);
   const { dot } = draft.writing;
 
   const ofFields = changesIn(key.parts.table.pagesOfFields());
@@ -88,7 +88,7 @@ function foldedSibling(
 
 function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen: Context): void {
   const isReplaced = (change: CrdtEntry): boolean =>
-    covers(seen.vector, change.dot) || (change.kind === 'count' && isTakenWhole(change, seen));
+    covers(seen.vector, change.dot) || (change.kind === 'count' && isFullyReplaced(change, seen));
   draft.drop(changes.filter(isReplaced));
   if (path !== KEY_PATH && changes.every(({ kind }) => kind === 'field')) return;
   for (const [store, total] of totalsAt(path, seen) ?? []) {
@@ -107,7 +107,7 @@ function replacedLosers(key: ShownKey, context: Context | undefined, seen: Conte
   const { record, values, parts } = key;
   const [winner] = values;
   if (!winner) return [];
-  const isWinnerKnown = !context || (hasSeen(context, winner.dot) && descends(record.vector, vectorBeyond(context)));
+  const isWinnerKnown = !context || (hasSeen(context, winner.dot) && descends(record.vector, coveringVector(context)));
   if (isWinnerKnown && values.length === 1 && parts.stamps.length === 0) return [];
   const all = wholeValuesOf(key);
   return [...all.slice(0, isWinnerKnown ? 0 : 1), ...losersOf(key, all)].filter(

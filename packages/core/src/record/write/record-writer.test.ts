@@ -4,7 +4,7 @@ import { recordDeadFromMs } from '../codec/record-codec.ts';
 import { totalOf } from '../entries/crdt-table.ts';
 import type { VersionedRecord } from '../entries/record.ts';
 import { BACKWARDS, NO_COMPRESSION } from '../values/compressed-value.testing.ts';
-import { RELEASED_COLLECTION_MEDIA } from '../values/object-types.ts';
+import { LEGACY_COLLECTION_MEDIA } from '../values/object-types.ts';
 import { CONTEXT_TALLIES_MAX, contextOfAll, contextOfValue } from '../view/contexts.ts';
 import type { WholeValue } from '../view/whole-values.ts';
 import { SPARE_REMOVALS_KEPT } from './field-writes.ts';
@@ -297,7 +297,7 @@ describe('a record of release 0.3.0', () => {
         { values: [[name, '1']], counts: [['n', '2']], seen: [] },
         undefined,
         undefined,
-        RELEASED_COLLECTION_MEDIA.hash,
+        LEGACY_COLLECTION_MEDIA.hash,
       );
     replicas.write(0, version('a'));
     replicas.write(1, version('b'));

@@ -6,7 +6,7 @@ import {
   incarnationOf,
   NO_PATHS,
 } from '../causality/causal-metadata.ts';
-import { BY_DOT, type Context, NOTHING_SEEN, type SeenIncarnation, vectorBeyond } from '../causality/context.ts';
+import { BY_DOT, type Context, coveringVector, NOTHING_SEEN, type SeenIncarnation } from '../causality/context.ts';
 import { type Dot, dotAfter } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import type { VersionVector } from '../causality/version-vector.ts';
@@ -15,12 +15,12 @@ import type { Edit } from '../edits/edit.ts';
 import type { EditRefusal } from '../edits/edit-refusals.ts';
 import { type CrdtEntry, endOfExpiry } from '../entries/crdt-entry.ts';
 import { EMPTY_RECORD, type VersionedRecord } from '../entries/record.ts';
-import { isOvertakenAt, type NewValue, updateRecord, type Writing } from '../merge/update.ts';
+import { hasNewerWriteAt, type NewValue, updateRecord, type WriteStamp } from '../merge/update.ts';
 import { inheritedIn } from '../view/contexts.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
 import { ShownKey, type ViewOptions } from '../view/shown-key.ts';
 import { isShown } from '../view/whole-values.ts';
-import { storedFormOf, type WriteRules, type Written } from './draft.ts';
+import { storedFormOf, type WriteRules, type WrittenRecord } from './draft.ts';
 import { type EditedRecord, editRecord } from './edit-record.ts';
 import { canFold, type Folded, type OtherValues, othersByDigest, othersByDot } from './other-values.ts';
 import { overwrite } from './overwrite.ts';
@@ -29,7 +29,7 @@ import { touchDeleted } from './touch-deleted.ts';
 import { hasUnseenFieldOf, hasUnseenWrite } from './unseen-writes.ts';
 import { disputedBy, incarnationAfter, incarnationWith, seenBy, winsBefore } from './write-metadata.ts';
 
-export interface WriteSetting extends WriteRules {
+export interface WriteParameters extends WriteRules {
   /** The dot of the first step. Each further step takes the next sequence. */
   readonly firstDot: Dot;
   readonly wallMs: number;
@@ -51,13 +51,13 @@ export class RecordWriter {
   #record: VersionedRecord | undefined;
   #key: ShownKey | undefined;
   #steps = 0;
-  readonly #setting: WriteSetting;
-  readonly #showing: ViewOptions;
+  readonly #setting: WriteParameters;
+  readonly #viewOptions: ViewOptions;
 
-  constructor(current: VersionedRecord | undefined, setting: WriteSetting) {
+  constructor(current: VersionedRecord | undefined, setting: WriteParameters) {
     this.#record = current;
     this.#setting = setting;
-    this.#showing = {
+    this.#viewOptions = {
       nowMs: setting.wallMs,
       isLww: setting.ledgerPolicy !== undefined,
       decompress: setting.compression.decompress,
@@ -76,7 +76,7 @@ export class RecordWriter {
   /** Whether the key shows a value. */
   get hasValue(): boolean {
     const record = this.#record;
-    return !record || isPlainRecord(record) ? isShown(record, this.#showing) : this.#shown.values.length > 0;
+    return !record || isPlainRecord(record) ? isShown(record, this.#viewOptions) : this.#shown.values.length > 0;
   }
 
   /**
@@ -88,7 +88,7 @@ export class RecordWriter {
     const { firstDot, wallMs } = this.#setting;
     const context = sent && withoutHiddenTotals(sent, record.vector);
     if (context && refusesOverlap) {
-      if (isOvertakenAt(firstDot.store, record, context, wallMs) || this.#isNewKeyAfter(context)) return 'overtaken';
+      if (hasNewerWriteAt(firstDot.store, record, context, wallMs) || this.#isNewKeyAfter(context)) return 'overtaken';
       if (this.#isShortenedAfter(context, value)) return 'overtaken';
       if (context.fieldTotals?.size === 0 && !descends(record.vector, context.vector)) return 'unknown-counts';
     }
@@ -116,12 +116,12 @@ export class RecordWriter {
       fieldTotals,
     };
     if (value.body || others.isFound)
-      this.#writeBeside(all ? { ...others, context: all } : others, value, context.incarnation);
+      this.#writeKeepingOthers(all ? { ...others, context: all } : others, value, context.incarnation);
     return undefined;
   }
 
   /** Whether a write has come in since the client's read that the client does not want to pass (`RefusedOverlap`). */
-  isOvertaken(context: Context, by: 'region' | 'all'): boolean {
+  hasInterveningWrite(context: Context, by: 'region' | 'all'): boolean {
     const [record, { firstDot, wallMs }] = [this.#record, this.#setting];
     const sawNothing = context.vector.size === 0 && !context.own && context.shownAs === undefined;
     // What has come and gone since a read that found nothing is of no account.
@@ -129,7 +129,7 @@ export class RecordWriter {
     if (by === 'all' && (sawNothing || hasUnseenWrite(record, context))) return true;
     const { store } = firstDot;
     return (
-      isOvertakenAt(store, record, context, wallMs) ||
+      hasNewerWriteAt(store, record, context, wallMs) ||
       hasUnseenFieldOf(store, record, context) ||
       this.#isNewKeyAfter(context)
     );
@@ -151,7 +151,7 @@ export class RecordWriter {
   }
 
   get #shown(): ShownKey {
-    this.#key ??= new ShownKey(this.#record ?? EMPTY_RECORD, this.#showing);
+    this.#key ??= new ShownKey(this.#record ?? EMPTY_RECORD, this.#viewOptions);
     return this.#key;
   }
 
@@ -185,7 +185,11 @@ export class RecordWriter {
     else this.#advance(overwrite(this.#shown, context, value, writing, rules, folded));
   }
 
-  #writeBeside({ context, folded, rewritten }: OtherValues, value: NewValue, read: SeenIncarnation | undefined): void {
+  #writeKeepingOthers(
+    { context, folded, rewritten }: OtherValues,
+    value: NewValue,
+    read: SeenIncarnation | undefined,
+  ): void {
     const { compression, session } = this.#setting;
     const causal = this.#causalMetadataOf(context, value, read);
     // The other values lack what the client has read beyond this store, so that must still apply to them when it arrives.
@@ -206,8 +210,8 @@ export class RecordWriter {
   ): CausalMetadata {
     const record = this.#record ?? EMPTY_RECORD;
     const incarnation = this.#incarnationOf(body !== null);
-    const isBehind = body && context && !descends(record.vector, vectorBeyond(context));
-    const { isLww } = this.#showing;
+    const isBehind = body && context && !descends(record.vector, coveringVector(context));
+    const { isLww } = this.#viewOptions;
     // Even unseen siblings lose to this write and leave the record. Only their causal metadata says which writes were replaced before they
     // arrived.
     const inherited = isLww ? inheritedIn(record) : undefined;
@@ -238,12 +242,12 @@ export class RecordWriter {
     return next;
   }
 
-  #nextWriting(incarnation: Incarnation): Writing {
+  #nextWriting(incarnation: Incarnation): WriteStamp {
     const { firstDot, wallMs, session } = this.#setting;
     return { dot: dotAfter(firstDot, this.#steps), wallMs, session, incarnation };
   }
 
-  #advance({ record, dot }: Written): void {
+  #advance({ record, dot }: WrittenRecord): void {
     this.#record = record;
     this.#key = undefined;
     this.#steps = dot.sequence - this.#setting.firstDot.sequence + 1;

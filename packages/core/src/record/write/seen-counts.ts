@@ -4,13 +4,13 @@ import type { StoreId } from '../../base/ids.ts';
 import { type Context, OF_OTHER_VALUE } from '../causality/context.ts';
 import type { Total } from '../causality/totals.ts';
 import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
-import { standingCounts } from '../entries/counts.ts';
+import { liveCounts } from '../entries/counts.ts';
 import { byPath, type Count } from '../entries/crdt-entry.ts';
 import { type CrdtTable, changesIn } from '../entries/crdt-table.ts';
 import { ALL_FIELDS } from '../entries/early-marks.ts';
 import { digestOfText } from '../values/digests.ts';
 import { KEY_PATH, type Path } from '../values/paths.ts';
-import { nameOf } from '../view/key-parts.ts';
+import { firstDotOf } from '../view/key-parts.ts';
 
 export function totalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {
   const ofField = (digest: number) => {
@@ -29,16 +29,16 @@ export function seenTotalOf({ path, dot, earlier }: Count, context: Context): To
 }
 
 /** A count is replaced as a whole if the context has its present total, or has seen its start and has no total for it. */
-export function isTakenWhole(count: Count, context: Context): boolean {
+export function isFullyReplaced(count: Count, context: Context): boolean {
   const total = seenTotalOf(count, context);
-  return total ? total.sequence >= count.dot.sequence : covers(context.vector, nameOf(count));
+  return total ? total.sequence >= count.dot.sequence : covers(context.vector, firstDotOf(count));
 }
 
 /** Whether the client has seen a part of a count in a field, and nothing says how much. */
 export function hasSeenUnknownPart(table: CrdtTable, context: Context): boolean {
   const pages = table.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
   const isUnknown = (count: Count): boolean =>
-    !covers(context.vector, count.dot) && covers(context.vector, nameOf(count)) && !seenTotalOf(count, context);
+    !covers(context.vector, count.dot) && covers(context.vector, firstDotOf(count)) && !seenTotalOf(count, context);
   return changesIn(pages).some((change) => change.kind === 'count' && isUnknown(change));
 }
 
@@ -49,7 +49,7 @@ export function hasSeenUnknownPart(table: CrdtTable, context: Context): boolean 
 export function mayHaveSeenCounts(table: CrdtTable, held: VersionVector, { vector, own, totals }: Context): boolean {
   if (!own || vector.size > 0 || totals?.size || covers(held, own)) return false;
   const tallied = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
-  return [table.ofKey, ...byPath(tallied)].some((changes) => standingCounts(changes).length > 0);
+  return [table.ofKey, ...byPath(tallied)].some((changes) => liveCounts(changes).length > 0);
 }
 
 /** The counts of fields that a client has seen beyond the vector `held`, each with the digest of its path. */

@@ -2,9 +2,9 @@
 // and their edits outlive the delete. Without the TTL they would never end (law 7 of docs/internals/changes.md).
 
 import type { Edit } from '../edits/edit.ts';
-import { namedExpiryOf } from '../edits/edit-value.ts';
+import { explicitExpiryOf } from '../edits/edit-value.ts';
 import type { Sibling } from '../entries/record.ts';
-import type { Writing } from '../merge/update.ts';
+import type { WriteStamp } from '../merge/update.ts';
 import { KEY_PATH } from '../values/paths.ts';
 import type { ShownKey } from '../view/shown-key.ts';
 import { Draft, type WriteRules } from './draft.ts';
@@ -14,9 +14,14 @@ import type { EditedRecord } from './edit-record.ts';
  * Keeps the TTL of a touch beside the tombstones of a key that had changes and no end. It is `undefined` for any other edit or key, so
  * a delete is followed by at most one such write. The TTL is an implied one, so that it prolongs no value, and gives way to any other.
  */
-export function touchDeleted(key: ShownKey, edit: Edit, writing: Writing, rules: WriteRules): EditedRecord | undefined {
-  const endMs = edit.kind === 'touch' ? namedExpiryOf(edit, false, writing.wallMs) : undefined;
-  if (!endMs || !isDeletedWithoutEnd(key)) return undefined;
+export function touchDeleted(
+  key: ShownKey,
+  edit: Edit,
+  writing: WriteStamp,
+  rules: WriteRules,
+): EditedRecord | undefined {
+  const endMs = edit.kind === 'touch' ? explicitExpiryOf(edit, false, writing.wallMs) : undefined;
+  if (!endMs || !isDeletedWithoutExpiry(key)) return undefined;
   const draft = new Draft(key, writing, rules);
   draft.add({
     kind: 'ttl',
@@ -29,7 +34,7 @@ export function touchDeleted(key: ShownKey, edit: Edit, writing: Writing, rules:
   return { record: draft.result(), dot: draft.writing.dot, expiresAtMs: endMs };
 }
 
-function isDeletedWithoutEnd({ record, parts }: ShownKey): boolean {
+function isDeletedWithoutExpiry({ record, parts }: ShownKey): boolean {
   const isEndless = ({ body, expiresAtMs }: Sibling): boolean => body === null && expiresAtMs === null;
   return (
     record.siblings.some(({ causal }) => causal?.seen.size) &&

@@ -1,7 +1,7 @@
 // Whether a record has writes that a client had not read. An update would then rather begin again.
 
 import type { StoreId } from '../../base/ids.ts';
-import { type Context, hasSeen, vectorBeyond } from '../causality/context.ts';
+import { type Context, coveringVector, hasSeen } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { descends } from '../causality/version-vector.ts';
 import type { CrdtEntry } from '../entries/crdt-entry.ts';
@@ -19,11 +19,11 @@ export type RefusedOverlap = boolean | 'region' | 'all';
 /** Whether the record has anything that the client has not seen. */
 export function hasUnseenWrite(record: VersionedRecord, context: Context): boolean {
   const { vector, own } = context;
-  if (vector.size > 0) return !descends(vectorBeyond(context), record.vector);
+  if (vector.size > 0) return !descends(coveringVector(context), record.vector);
   // The context of a single value does not say which others its client has read.
   const isReplaced =
     own !== undefined &&
-    descends(record.vector, vectorBeyond(context)) &&
+    descends(record.vector, coveringVector(context)) &&
     !record.siblings.some(({ dot }) => sameDot(dot, own));
   return isReplaced || unseenChanges(record, context).some(({ kind }) => kind === 'field');
 }
@@ -37,7 +37,7 @@ export function hasUnseenFieldOf(store: StoreId, record: VersionedRecord, contex
  * Makes a merge concurrent with the fields that other stores have set since its client's read, as if those had arrived a moment later. An
  * edit by itself replaces all that its store has. Returns `undefined` if only a whole write can replace exactly what the client has read.
  */
-export function besideUnseen(
+export function keepUnseenChanges(
   before: VersionedRecord,
   after: VersionedRecord,
   context: Context,

@@ -1,7 +1,7 @@
 // Works out the causal metadata of a write (causality/causal-metadata.ts).
 
 import { type Incarnation, NO_PATHS } from '../causality/causal-metadata.ts';
-import { type Context, hasSeen, type SeenIncarnation, vectorBeyond } from '../causality/context.ts';
+import { type Context, coveringVector, hasSeen, type SeenIncarnation } from '../causality/context.ts';
 import { sameDot } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
@@ -94,9 +94,9 @@ export function winsBefore(
   // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so are these.
   const { own, shownAs } = context;
   const previous = own && shownAs === undefined ? siblings.find(({ dot }) => sameDot(dot, own)) : undefined;
-  const isKnown = descends(vector, vectorBeyond(context)) && !previous?.causal?.wins.includes(UNKNOWN_DIGEST);
+  const isKnown = descends(vector, coveringVector(context)) && !previous?.causal?.wins.includes(UNKNOWN_DIGEST);
   // The context of a single value does not say what else its client has read.
-  const hasReadHidden = descends(context.vector.size > 0 ? vectorBeyond(context) : vector, hidden);
+  const hasReadHidden = descends(context.vector.size > 0 ? coveringVector(context) : vector, hidden);
   return isKnown && hasReadHidden ? known : [...known, UNKNOWN_DIGEST];
 }
 
@@ -121,8 +121,8 @@ function knownWins(key: ShownKey, context: Context): readonly number[] {
 }
 
 function valueReadWith(key: ShownKey, context: Context): ShownValue | undefined {
-  const { record, showing } = key;
-  const { values } = showing.isLww && record.siblings.length > 1 ? key.withLosers() : key;
+  const { record, viewOptions } = key;
+  const { values } = viewOptions.isLww && record.siblings.length > 1 ? key.withLosers() : key;
   return (
     values.find(({ dot }) => context.own && sameDot(dot, context.own)) ??
     values.find(({ dot }) => hasSeen(context, dot))

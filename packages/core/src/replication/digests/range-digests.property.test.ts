@@ -15,7 +15,7 @@ import { dot, record, sibling } from '../../record/entries/record.testing.ts';
 import { type Chunk, ChunkList, emptyChunk } from './chunk-list.ts';
 import { countRow, endsChunk, type ScanRules } from './chunk-scan.ts';
 import { PeerDigests } from './peer-digests.ts';
-import { decodeRanges, differingRanges, encodeRanges, type Pair, rangesOf } from './range-digests.ts';
+import { decodeRanges, differingRanges, encodeRanges, rangesOf, type StorePair } from './range-digests.ts';
 
 const ID = 'shop.1' as NamespaceId;
 const START = recordKey(ID, '');
@@ -33,7 +33,7 @@ const rules: Omit<ScanRules, 'digests'> = {
 };
 const isOn = (key: RecordKey, store: StoreName) => rules.replicas(key).some((replica) => replica.store === store);
 const DIGESTS = new Map([LEFT, RIGHT].map((store) => [store, new PeerDigests(store)]));
-const pairAt = (self: StoreName, peer: StoreName): Pair => ({
+const pairAt = (self: StoreName, peer: StoreName): StorePair => ({
   digestOf: (chunk) => DIGESTS.get(self)!.sharedWith(peer, chunk),
   isShared: (key) => isOn(key, LEFT) && isOn(key, RIGHT),
   hash: testHash,

@@ -14,7 +14,7 @@ export interface RangeDigest {
 }
 
 /** Two stores that compare the keys that both hold. */
-export interface Pair {
+export interface StorePair {
   /** The digest of those keys in one of this store's chunks. */
   readonly digestOf: (chunk: Chunk) => bigint;
   readonly isShared: (key: RecordKey) => boolean;
@@ -26,7 +26,7 @@ export interface Pair {
  * both stores, so that the other store can find the same boundary. Only the last range may end elsewhere: it ends where `chunks` end, and
  * the next list of ranges must begin there.
  */
-export function rangesOf(chunks: readonly Chunk[], pair: Pair, keys: number): readonly RangeDigest[] {
+export function rangesOf(chunks: readonly Chunk[], pair: StorePair, keys: number): readonly RangeDigest[] {
   const ranges: RangeDigest[] = [];
   let digest = 0n;
   chunks.forEach((chunk, at) => {
@@ -56,7 +56,7 @@ export function differingRanges(
   { after, upTo }: DigestRange,
   chunks: readonly Chunk[],
   theirs: readonly RangeDigest[],
-  pair: Pair,
+  pair: StorePair,
 ): readonly DigestRange[] {
   const places = new Map(theirs.map(({ end }, at) => [end, at]));
   const differing: DigestRange[] = [];

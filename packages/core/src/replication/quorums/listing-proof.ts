@@ -29,10 +29,10 @@ export interface Proven {
  * key is absent. If the result is `undefined`, the caller must read the key from a quorum. The rows must have been read after the
  * client's request began, from stores that may count in a quorum.
  */
-export function provenBy(shown: RowsByReplica, quorum: Quorum): Proven | undefined {
-  if (!isEnough(quorum, shown)) return undefined;
-  const [first] = shown.values();
-  return isRegisterBytes(first as Uint8Array) ? registerIn(shown, quorum) : recordIn(shown, quorum);
+export function provenBy(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | undefined {
+  if (!isEnough(quorum, rowsByReplica)) return undefined;
+  const [first] = rowsByReplica.values();
+  return isRegisterBytes(first as Uint8Array) ? registerIn(rowsByReplica, quorum) : recordIn(rowsByReplica, quorum);
 }
 
 /**
@@ -56,8 +56,8 @@ export function mayBeLeftOut(row: Uint8Array): boolean {
  * majority could include a disk that has since been lost and replaced. A read detects this by sending the store ids of all replicas
  * with its query, but a listing does not send them.
  */
-function registerIn(shown: RowsByReplica, quorum: Quorum): Proven | undefined {
-  const states = [...shown].map(([store, row]) => ({ store, ...decodeRegister(row) }));
+function registerIn(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | undefined {
+  const states = [...rowsByReplica].map(([store, row]) => ({ store, ...decodeRegister(row) }));
   let chosen: Proposal | undefined;
   for (const { committed } of states)
     if (committed && (!chosen || compareBallots(committed.ballot, chosen.ballot) > 0)) chosen = committed;
@@ -78,13 +78,13 @@ function registerIn(shown: RowsByReplica, quorum: Quorum): Proven | undefined {
  * Finds the current record of a key in an eventual namespace, by merging the rows that the replicas returned for a listing. The result
  * counts only if a majority already holds the merged record, because otherwise read repair is needed first (`readQuorum`).
  */
-function recordIn(shown: RowsByReplica, quorum: Quorum): Proven | undefined {
-  const rows = [...shown.values()];
+function recordIn(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | undefined {
+  const rows = [...rowsByReplica.values()];
   const first = rows[0] as Uint8Array;
   if (rows.every((row) => sameBytes(row, first))) return { record: decodeRecord(first) };
-  let read = startRead([...shown.keys()], quorum);
-  for (const [store, bytes] of shown) read = addReply(read, store, decodeRecord(bytes));
+  let read = startRead([...rowsByReplica.keys()], quorum);
+  for (const [store, bytes] of rowsByReplica) read = addReply(read, store, decodeRecord(bytes));
   const stale = staleReplicas(read);
-  const upToDate = new Set([...shown.keys()].filter((store) => !stale.includes(store)));
+  const upToDate = new Set([...rowsByReplica.keys()].filter((store) => !stale.includes(store)));
   return isEnough(quorum, upToDate) ? { record: read.merged } : undefined;
 }

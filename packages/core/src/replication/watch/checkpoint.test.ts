@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type NamespaceId, NO_SEQUENCE, type Sequence, type StoreId, type StoreName } from '../../base/ids.ts';
-import { type Checkpoint, stepFrom, type View } from './checkpoint.ts';
+import { type Checkpoint, cursorActionFor, type View } from './checkpoint.ts';
 
 const [US, EU, AP] = ['us-1.a', 'eu-1.a', 'ap-1.a'] as [StoreId, StoreId, StoreId];
 const basis = { namespace: 'default.1' as NamespaceId, isLww: false, file: 1, epoch: 8, ids: [US, EU, AP] };
@@ -27,13 +27,13 @@ const inEu: View = { ...inUs, assignment: 2, sources: [EU] };
 
 describe('a watcher with a cursor', () => {
   it('goes on at its offsets with the same sources', () => {
-    expect(stepFrom(checkpoint, inUs)).toEqual({ kind: 'stays', checkpoint });
+    expect(cursorActionFor(checkpoint, inUs)).toEqual({ kind: 'stays', checkpoint });
   });
 
   it('begins at the watermark in other sources, and has no watermark then', () => {
     const offsets = new Map([[EU, { ...offset, sequence: 30, untraced: null }]]);
     const moved = { ...checkpoint, assignment: 2, offsets, watermark: undefined };
-    expect(stepFrom(checkpoint, inEu)).toEqual({ kind: 'moves', checkpoint: moved });
+    expect(cursorActionFor(checkpoint, inEu)).toEqual({ kind: 'moves', checkpoint: moved });
   });
 
   it.each<[string, string, View]>([
@@ -44,12 +44,12 @@ describe('a watcher with a cursor', () => {
     ['the namespace was created anew', 'namespace', { ...inUs, namespace: 'default.2' as NamespaceId }],
     ['conflicts are shown in another way', 'namespace', { ...inUs, isLww: true }],
   ])('is reset if %s', (_why, reason, view) => {
-    expect(stepFrom(checkpoint, view)).toEqual({ kind: 'reset', reason });
+    expect(cursorActionFor(checkpoint, view)).toEqual({ kind: 'reset', reason });
   });
 });
 
 it('another cluster file resets a watcher only until the layout has been changed online', () => {
-  const steps = [0, 8].map((epoch) => stepFrom({ ...checkpoint, epoch }, { ...inUs, epoch, file: 2 }));
+  const steps = [0, 8].map((epoch) => cursorActionFor({ ...checkpoint, epoch }, { ...inUs, epoch, file: 2 }));
   expect(steps.map(({ kind }) => kind)).toEqual(['reset', 'stays']);
 });
 
@@ -58,17 +58,17 @@ describe('a watcher of one partition', () => {
 
   it('goes on at its offset with a cursor that has the sources of all partitions', () => {
     const whole = { ...checkpoint, assignment: 7, offsets: new Map([...checkpoint.offsets, [AP, offset]]) };
-    expect(stepFrom(whole, inUs, focus)).toEqual({ kind: 'stays', checkpoint });
-    expect(stepFrom({ ...whole, assignment: 8 }, inUs, focus).kind).toBe('moves');
+    expect(cursorActionFor(whole, inUs, focus)).toEqual({ kind: 'stays', checkpoint });
+    expect(cursorActionFor({ ...whole, assignment: 8 }, inUs, focus).kind).toBe('moves');
   });
 
   it('is reset by a new disk only if that store may have held its keys', () => {
     const ids = [US, EU, 'ap-1.b' as StoreId];
-    expect(stepFrom(checkpoint, { ...inUs, ids }, focus)).toEqual({
+    expect(cursorActionFor(checkpoint, { ...inUs, ids }, focus)).toEqual({
       kind: 'stays',
       checkpoint: { ...checkpoint, ids },
     });
-    expect(stepFrom(checkpoint, { ...inUs, ids, epoch: 15 }, focus).kind).toBe('reset');
-    expect(stepFrom(checkpoint, { ...inUs, ids: [US, 'eu-1.b' as StoreId, AP] }, focus).kind).toBe('reset');
+    expect(cursorActionFor(checkpoint, { ...inUs, ids, epoch: 15 }, focus).kind).toBe('reset');
+    expect(cursorActionFor(checkpoint, { ...inUs, ids: [US, 'eu-1.b' as StoreId, AP] }, focus).kind).toBe('reset');
   });
 });

@@ -69,7 +69,7 @@ export type CursorAction =
   | { readonly kind: 'stays' | 'moves'; readonly checkpoint: Checkpoint };
 
 /** Decides whether a watcher goes on at its offsets, moves to other stores, or needs the whole state. */
-export function stepFrom(checkpoint: Checkpoint, view: View, focus?: Focus): CursorAction {
+export function cursorActionFor(checkpoint: Checkpoint, view: View, focus?: Focus): CursorAction {
   if (checkpoint.namespace !== view.namespace || checkpoint.isLww !== view.isLww) return reset('namespace');
   if (checkpoint.epoch === 0 && checkpoint.file !== view.file) return reset('layout');
   // The watcher may hold writes that were lost with that disk, and no event would take them back.

@@ -11,7 +11,7 @@ export function isInScope(key: string, { text, isPrefix }: WatchScope): boolean 
 }
 
 /** Whether all keys of the scope have the same partition as its text. */
-export function isOfOnePartition({ text, isPrefix }: WatchScope, partitionBy: PartitionBy | undefined): boolean {
+export function isSinglePartition({ text, isPrefix }: WatchScope, partitionBy: PartitionBy | undefined): boolean {
   return !isPrefix || decidingPrefixOf(text, partitionBy) !== undefined;
 }
 

@@ -18,7 +18,7 @@ export function assertInOrder(rows: readonly RowOffset[], from: SourceOffset): v
 }
 
 /** Checks a step by which a watcher at `before` goes on without a reset. */
-export function assertGoesOn(
+export function assertValidContinuation(
   before: Checkpoint,
   { kind, checkpoint }: Exclude<CursorAction, { kind: 'reset' }>,
   view: View,

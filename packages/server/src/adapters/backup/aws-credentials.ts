@@ -27,8 +27,8 @@ const COMMAND_MS_MAX = 60_000;
 /** Temporary credentials are replaced this long before they expire, so that no request is refused. */
 const RENEWED_BEFORE_MS = 5 * 60_000;
 /** After this time the command runs again even if it named no end, because its keys may have been changed. */
-const KEPT_MS_MAX = 10 * 60_000;
-const WITHOUT_END_MS = 5_000;
+const CACHED_MS_MAX = 10 * 60_000;
+const NO_EXPIRATION_CACHE_MS = 5_000;
 
 /**
  * Returns a function that gives valid credentials, which may change with time. Without a source, they come from the environment,
@@ -61,7 +61,7 @@ function fromLibrary(): () => Promise<AwsCredentials> {
       provider = import('@aws-sdk/credential-provider-node').then(({ defaultProvider }) =>
         defaultProvider({ ignoreCache: true }),
       );
-      untilMs = Date.now() + WITHOUT_END_MS;
+      untilMs = Date.now() + NO_EXPIRATION_CACHE_MS;
     }
     const found = await (await provider)().catch(({ name }: Error) => {
       // Its message may repeat an answer, which may have a secret.
@@ -105,7 +105,7 @@ function fromCommand(commandLine: string): () => Promise<AwsCredentials> {
       const { AccessKeyId, SecretAccessKey, SessionToken, Expiration } = answer;
       const credentials = checked('The credentials command', AccessKeyId, SecretAccessKey, SessionToken);
       const expiresMs = typeof Expiration === 'string' ? Date.parse(Expiration) : Number.POSITIVE_INFINITY;
-      untilMs = Math.min(expiresMs - RENEWED_BEFORE_MS, Date.now() + KEPT_MS_MAX);
+      untilMs = Math.min(expiresMs - RENEWED_BEFORE_MS, Date.now() + CACHED_MS_MAX);
       return credentials;
     } finally {
       if (last) last.untilMs = untilMs;

@@ -10,7 +10,7 @@ import {
   newHeader,
   openHeader,
 } from './age-file.ts';
-import { compressObject, expandObject } from './object-coding.ts';
+import { compressObject, decompressObject } from './object-coding.ts';
 
 /**
  * Opening a header takes ten times as long as the rest of a small segment, and a week has 60,000 of them for each store. So segments share
@@ -62,7 +62,7 @@ export class CodedBackup implements Backup {
   }
 
   async decode(name: string, stored: Uint8Array): Promise<Uint8Array> {
-    const content = expandObject(isAge(stored) ? await this.#decrypt(name, stored) : stored);
+    const content = decompressObject(isAge(stored) ? await this.#decrypt(name, stored) : stored);
     if (!content) throw new BackupTargetError('DAMAGED', `The backup is damaged: ${name} cannot be read.`);
     return content;
   }

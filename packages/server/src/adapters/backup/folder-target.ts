@@ -61,7 +61,7 @@ export async function openFolderTarget(root: string, mustExist = false): Promise
       if (error.code !== 'ENOENT') throw error;
       if (mustExist) throw new BackupTargetError('NOT_FOUND', `There is no directory ${root}.`);
       // Another node may create it at the same time.
-      await mkdir(root, 0o700).catch(unless('EEXIST'));
+      await mkdir(root, 0o700).catch(ignoreCode('EEXIST'));
       await syncDirectories(root, root);
     });
     return new FolderTarget(root, folderModeIn((await stat(root)).mode), run);
@@ -94,7 +94,7 @@ class FolderTarget implements BackupTarget {
 
   write(name: string, bytes: Uint8Array): Promise<void> {
     return this.#use(name, async (path) => {
-      if (!(await isThere(path))) await this.#create(path, bytes);
+      if (!(await isExistingFile(path))) await this.#create(path, bytes);
       // Also for an object that was there, because its writer may have crashed before it did this.
       await syncDirectories(dirname(path), dirname(path) === this.#durableFolder ? path : this.#partials);
       this.#durableFolder = dirname(path);
@@ -103,7 +103,7 @@ class FolderTarget implements BackupTarget {
 
   read(name: string): Promise<Uint8Array> {
     return this.#use(name, async (path) => {
-      const bytes = await readFile(path).catch(unless('ENOENT'));
+      const bytes = await readFile(path).catch(ignoreCode('ENOENT'));
       if (bytes) return bytes;
       await access(this.#root);
       throw new BackupTargetError('NOT_FOUND', `The backup directory ${this.#root} has no object ${name}.`);
@@ -111,7 +111,7 @@ class FolderTarget implements BackupTarget {
   }
 
   has(name: string): Promise<boolean> {
-    return this.#use(name, isThere);
+    return this.#use(name, isExistingFile);
   }
 
   async *list(prefix: string): AsyncGenerator<BackupObject> {
@@ -158,10 +158,10 @@ class FolderTarget implements BackupTarget {
 
   /** Runs only once: if the folder for partial objects is missing later, the disk is no longer mounted, and writes must fail. */
   async #prepare(): Promise<void> {
-    await mkdir(this.#partials, this.#folderMode).catch(unless('EEXIST'));
+    await mkdir(this.#partials, this.#folderMode).catch(ignoreCode('EEXIST'));
     for (const file of await readdir(this.#partials)) {
       const path = join(this.#partials, file);
-      const mtimeMs = (await stat(path).catch(unless('ENOENT')))?.mtimeMs ?? Number.POSITIVE_INFINITY;
+      const mtimeMs = (await stat(path).catch(ignoreCode('ENOENT')))?.mtimeMs ?? Number.POSITIVE_INFINITY;
       // It may belong to another user.
       if (mtimeMs < Date.now() - ABANDONED_AFTER_MS) await rm(path, { force: true }).catch(() => undefined);
     }
@@ -180,7 +180,7 @@ class FolderTarget implements BackupTarget {
       if (name.endsWith('/')) yield* this.#walk(name, prefix);
       else {
         // It may have been removed since.
-        const found = await this.#run(() => stat(join(this.#root, name))).catch(unless('ENOENT'));
+        const found = await this.#run(() => stat(join(this.#root, name))).catch(ignoreCode('ENOENT'));
         if (found) yield { name, bytes: found.size };
       }
     }
@@ -188,10 +188,11 @@ class FolderTarget implements BackupTarget {
 }
 
 /** A folder does not count, so that creating the object fails. */
-const isThere = async (path: string): Promise<boolean> => (await stat(path).catch(unless('ENOENT')))?.isFile() ?? false;
+const isExistingFile = async (path: string): Promise<boolean> =>
+  (await stat(path).catch(ignoreCode('ENOENT')))?.isFile() ?? false;
 
 /** Handles a rejection: ignores this code, and throws everything else. */
-function unless(code: string): (error: NodeJS.ErrnoException) => undefined {
+function ignoreCode(code: string): (error: NodeJS.ErrnoException) => undefined {
   return (error) => {
     if (error.code !== code) throw error;
   };

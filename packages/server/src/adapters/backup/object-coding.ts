@@ -22,15 +22,15 @@ export function compressObject(bytes: Uint8Array): Promise<Buffer> {
 }
 
 /** `undefined` if the object is damaged. */
-export function expandObject(bytes: Uint8Array): Uint8Array | undefined {
+export function decompressObject(bytes: Uint8Array): Uint8Array | undefined {
   const coding = bytes[0] === GZIP_FIRST_BYTE ? 'gzip' : 'zstd';
-  if (coding === 'zstd' && !hasZstd) return expandInJavaScript(withoutEmptyFrame(bytes));
+  if (coding === 'zstd' && !hasZstd) return decompressInJavaScript(withoutEmptyFrame(bytes));
   const content = expand(bytes, coding, OBJECT_BYTES_MAX);
   return typeof content === 'string' ? undefined : content;
 }
 
 /** fzstd ignores the checksum that ends a frame: the low four bytes of the XXH64 of its content (RFC 8878, 3.1.1). */
-function expandInJavaScript(frame: Uint8Array): Uint8Array | undefined {
+function decompressInJavaScript(frame: Uint8Array): Uint8Array | undefined {
   const parts: Uint8Array[] = [];
   let bytes = 0;
   const reader = new Decompress((part) => {

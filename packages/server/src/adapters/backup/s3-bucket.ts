@@ -37,7 +37,7 @@ interface Answer {
   readonly bytes: Buffer;
 }
 
-const TRIES_MAX = 5;
+const ATTEMPTS_MAX = 5;
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [100, 5_000];
 const ANSWER_MS_MAX = 30_000;
 /** Large bodies get more time, enough for the slowest useful connection. */
@@ -45,7 +45,8 @@ const BYTES_PER_MS_MIN = 50;
 /** More than any object has, even with a record of `RECORD_BYTES_MAX`. A wrong server must not fill the memory. */
 const ANSWER_BYTES_MAX = 128 * 1024 * 1024;
 /** Refusals that a later try can get past: damage on the way, a slow upload, or two writers at once. */
-const PASSING = /^(BadDigest|XAmzContentSHA256Mismatch|RequestTimeout|ConditionalRequestConflict|OperationAborted)$/;
+const TRANSIENT_CODES =
+  /^(BadDigest|XAmzContentSHA256Mismatch|RequestTimeout|ConditionalRequestConflict|OperationAborted)$/;
 
 /** Sends requests to a bucket of S3, or of storage with the same API. */
 export class S3Bucket {
@@ -70,22 +71,22 @@ export class S3Bucket {
       answer.status < 300 || alsoGood.includes(answer.status) || alsoGood.includes(errorCode(answer));
     for (let tries = 1; ; tries++) {
       const region = this.#region;
-      const outcome = await this.#try(request, region).catch((error: Error) => error);
+      const outcome = await this.#attempt(request, region).catch((error: Error) => error);
       if (outcome instanceof BackupTargetError) throw outcome;
       if (!(outcome instanceof Error) && isGood(outcome)) return outcome;
       const named = outcome instanceof Error ? region : (regionIn(outcome) ?? region);
-      if (tries === TRIES_MAX || (named === region && !isPassing(outcome))) throw this.#failure(request, outcome);
+      if (tries === ATTEMPTS_MAX || (named === region && !isTransient(outcome))) throw this.#failure(request, outcome);
       if (named !== region) this.#region = named;
       else await sleep(jitteredBackoffMs(tries, PAUSE_MS_MIN, PAUSE_MS_MAX, systemRandom));
     }
   }
 
   /** The error for an answer that S3 would not give. */
-  noS3(): BackupTargetError {
+  notS3Error(): BackupTargetError {
     return new BackupTargetError('INVALID', `${this.#label} does not respond like S3. Check the endpoint.`);
   }
 
-  async #try({ method, name, query = {}, headers = {}, body }: S3Request, region: string): Promise<Answer> {
+  async #attempt({ method, name, query = {}, headers = {}, body }: S3Request, region: string): Promise<Answer> {
     const { prefix, credentials, answerMsMax = ANSWER_MS_MAX } = this.#place;
     const key = name === undefined ? '' : `/${(prefix + name).split('/').map(encoded).join('/')}`;
     const search = Object.entries(query).map((pair) => pair.map(encoded).join('='));
@@ -117,7 +118,7 @@ export class S3Bucket {
       for await (const piece of answer!) {
         pieces.push(piece);
         bytes += piece.length;
-        if (bytes > ANSWER_BYTES_MAX) throw this.noS3();
+        if (bytes > ANSWER_BYTES_MAX) throw this.notS3Error();
       }
       return { status: answer!.statusCode!, headers: answer!.headers, bytes: Buffer.concat(pieces) };
     } catch (error) {
@@ -173,14 +174,14 @@ function meaningOf(answer: Answer, name: string | undefined): readonly [BackupTa
   if (code === 'RequestTimeTooSkewed') return ['DENIED', 'rejects requests because the clock of this machine is wrong'];
   if (status === 401 || status === 403 || /Token/.test(code))
     return ['DENIED', 'rejects the credentials, or they lack permission'];
-  return isPassing(answer) ? ['UNREACHABLE', 'fails'] : ['INVALID', 'rejects the request'];
+  return isTransient(answer) ? ['UNREACHABLE', 'fails'] : ['INVALID', 'rejects the request'];
 }
 
-const isPassing = (outcome: Answer | Error): boolean =>
+const isTransient = (outcome: Answer | Error): boolean =>
   outcome instanceof Error ||
   outcome.status === 429 ||
   (outcome.status >= 500 && outcome.status !== 501 && outcome.status !== 507) ||
-  PASSING.test(errorCode(outcome));
+  TRANSIENT_CODES.test(errorCode(outcome));
 
 const errorCode = ({ bytes }: Answer): string =>
   /<Code>(\w{1,64})<\/Code>/.exec(bytes.toString('latin1', 0, 4_096))?.[1] ?? '';

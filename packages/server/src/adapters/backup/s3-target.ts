@@ -67,7 +67,7 @@ export class S3Target implements BackupTarget {
       }
       const isTruncated = textOf(page, 'IsTruncated') === 'true';
       const next = isTruncated ? textOf(page, 'NextContinuationToken') : undefined;
-      if (isTruncated && (!next || next === token)) throw this.#bucket.noS3();
+      if (isTruncated && (!next || next === token)) throw this.#bucket.notS3Error();
       token = next;
     } while (token !== undefined);
     yield* found.sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -87,7 +87,7 @@ export class S3Target implements BackupTarget {
       query: { 'list-type': '2', prefix: fullPrefix, ...query },
     });
     const page = bytes.toString();
-    if (!page.includes('<ListBucketResult')) throw this.#bucket.noS3();
+    if (!page.includes('<ListBucketResult')) throw this.#bucket.notS3Error();
     return page;
   }
 }

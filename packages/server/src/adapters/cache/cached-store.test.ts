@@ -308,7 +308,7 @@ describe('a node that freezes between its read and its fill', () => {
       await putText(store, A, 'two');
       await other.write(store.id, [{ key: A, entry: entryOf(store.id, 2, 'two', clock.wallMs()) }]);
       server.flushAll();
-      await other.look(store.id, 2 as Sequence, [A]);
+      await other.lookup(store.id, 2 as Sequence, [A]);
       store.release();
       await stalled;
       await time.sleep(5);
@@ -337,7 +337,7 @@ describe('two nodes that fill at the same time', () => {
       store.hold();
       const slow = cached.getRecent(A);
       await time.sleep(1);
-      const [look] = await other.look(store.id, store.sequence, [A]);
+      const [look] = await other.lookup(store.id, store.sequence, [A]);
       await putText(store, A, 'two');
       const entry = entryOf(store.id, 2, 'two', clock.wallMs());
       await other.fill(store.id, [{ key: A, entry, lease: look?.lease }]);

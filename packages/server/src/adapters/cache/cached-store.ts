@@ -1,7 +1,7 @@
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import type { CacheEntry, CacheLook, CacheMetrics } from '../../ports/cache.ts';
+import type { CacheEntry, CacheLookup, CacheMetrics } from '../../ports/cache.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
   type ChangesPage,
@@ -52,7 +52,7 @@ export interface CachedStoreOptions extends Omit<GuardedCacheOptions, 'counters'
  * alive until the next major garbage collection.
  */
 interface Lookup {
-  answer: Promise<CacheLook | undefined> | undefined;
+  answer: Promise<CacheLookup | undefined> | undefined;
 }
 
 /** A read of the store that is in progress. */
@@ -138,16 +138,16 @@ export class CachedStore implements Store {
       return this.#readStore(key, isEnough, undefined);
     }
     const lookup = this.#lookUp(id, key);
-    const look = await lookup.answer;
+    const lookupResult = await lookup.answer;
     lookup.answer = undefined;
     if (this.#lookups.get(key) === lookup) this.#lookups.delete(key);
-    const found = look?.entry && this.#usable(id, key, look.entry, isEnough);
+    const found = lookupResult?.entry && this.#usable(id, key, lookupResult.entry, isEnough);
     if (found) {
       this.#counters.hits += 1;
       return found;
     }
-    if (!look?.entry) this.#counters.misses += 1;
-    return this.#readStore(key, isEnough, look);
+    if (!lookupResult?.entry) this.#counters.misses += 1;
+    return this.#readStore(key, isEnough, lookupResult);
   }
 
   /** While true, other nodes may have changed any key without this node's knowledge. */
@@ -169,7 +169,7 @@ export class CachedStore implements Store {
     }
     const current = this.#lookups.get(key);
     if (current) return current;
-    const lookup = { answer: this.#cache.look(id, this.#store.sequence, key) };
+    const lookup = { answer: this.#cache.lookup(id, this.#store.sequence, key) };
     this.#lookups.set(key, lookup);
     return lookup;
   }
@@ -196,7 +196,7 @@ export class CachedStore implements Store {
   async #readStore(
     key: RecordKey,
     isEnough: ((claims: VersionVector) => boolean) | undefined,
-    look: CacheLook | undefined,
+    lookupResult: CacheLookup | undefined,
   ): Promise<RecentRecord> {
     const current = this.#reads.get(key);
     if (current && this.#canJoin(current, isEnough)) {
@@ -206,7 +206,7 @@ export class CachedStore implements Store {
     }
     const read = this.#startRead(key);
     const row = await read.row;
-    if (look) this.#fill(key, read, row, look);
+    if (lookupResult) this.#fill(key, read, row, lookupResult);
     return { record: row?.record, ageMs: 0 };
   }
 
@@ -238,11 +238,16 @@ export class CachedStore implements Store {
     return claims;
   }
 
-  #fill(key: RecordKey, { store, claims, atMs }: StoreRead, row: StoredRow | undefined, look: CacheLook): void {
-    if (!look.lease && !look.entry) return;
+  #fill(
+    key: RecordKey,
+    { store, claims, atMs }: StoreRead,
+    row: StoredRow | undefined,
+    lookupResult: CacheLookup,
+  ): void {
+    if (!lookupResult.lease && !lookupResult.entry) return;
     if (this.#isClosed || store !== this.#store.id || (row && row.record.length > this.#valueBytesMax)) return;
     const sequence = row ? row.sequence : (claims.get(store) ?? NO_SEQUENCE);
-    this.#cache.fill(store, { key, lease: look.lease, entry: { record: row?.record, sequence, claims, atMs } });
+    this.#cache.fill(store, { key, lease: lookupResult.lease, entry: { record: row?.record, sequence, claims, atMs } });
   }
 
   async update<Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result> {

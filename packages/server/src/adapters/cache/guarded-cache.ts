@@ -1,5 +1,5 @@
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import { type Cache, CacheDemotedError, type CacheFill, type CacheLook, type CacheWrite } from '../../ports/cache.ts';
+import { type Cache, CacheDemotedError, type CacheFill, type CacheLookup, type CacheWrite } from '../../ports/cache.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { Batcher } from '../batcher.ts';
@@ -30,7 +30,7 @@ export interface GuardedCacheOptions {
 
 interface Batchers {
   readonly store: StoreId;
-  readonly looks: Batcher<RecordKey, CacheLook>;
+  readonly looks: Batcher<RecordKey, CacheLookup>;
   readonly fills: Batcher<CacheFill, unknown>;
   readonly writes: Batcher<CacheWrite, unknown>;
 }
@@ -78,7 +78,7 @@ export class GuardedCache {
   }
 
   /** `undefined` if the cache was skipped, or did not answer in time. */
-  look(store: StoreId, reached: Sequence, key: RecordKey): Promise<CacheLook | undefined> {
+  lookup(store: StoreId, reached: Sequence, key: RecordKey): Promise<CacheLookup | undefined> {
     if (!this.breaker.isClosed) return Promise.resolve(undefined);
     this.#reached = reached;
     return this.#batchersOf(store).looks.ask(key);
@@ -120,15 +120,15 @@ export class GuardedCache {
     const limits = { clock: this.#clock, itemsMax: () => BATCH_KEYS_MAX, bytesMax: BATCH_BYTES_MAX };
     this.#batchers = {
       store,
-      looks: new Batcher({ ...limits, send: (keys) => this.#look(store, keys) }),
+      looks: new Batcher({ ...limits, send: (keys) => this.#lookup(store, keys) }),
       fills: new Batcher({ ...limits, send: (fills) => this.#fill(store, fills) }),
       writes: new Batcher({ ...limits, send: (writes) => this.#write(store, writes) }),
     };
     return this.#batchers;
   }
 
-  #look(store: StoreId, keys: readonly RecordKey[]): Promise<readonly CacheLook[] | undefined> {
-    return this.#call(this.#timeoutMs, () => this.#cache.look(store, this.#reached, keys));
+  #lookup(store: StoreId, keys: readonly RecordKey[]): Promise<readonly CacheLookup[] | undefined> {
+    return this.#call(this.#timeoutMs, () => this.#cache.lookup(store, this.#reached, keys));
   }
 
   async #fill(store: StoreId, fills: readonly CacheFill[]): Promise<undefined> {
@@ -148,7 +148,7 @@ export class GuardedCache {
 
   #call<Answer>(timeoutMs: number, ask: () => Promise<Answer>): Promise<Answer | undefined> {
     if (!this.breaker.isClosed) return Promise.resolve(undefined);
-    return this.#within(timeoutMs, ask, (isAnswered) => {
+    return this.#withTimeout(timeoutMs, ask, (isAnswered) => {
       if (isAnswered) this.breaker.succeeded();
       else this.breaker.failed();
     });
@@ -156,10 +156,10 @@ export class GuardedCache {
 
   #probe(): Promise<boolean> {
     const ask = (): Promise<boolean> => this.#cache.probe().then(() => true);
-    return this.#within(PROBE_TIMEOUT_MS, ask, () => undefined).then((answer) => answer === true);
+    return this.#withTimeout(PROBE_TIMEOUT_MS, ask, () => undefined).then((answer) => answer === true);
   }
 
-  #within<Answer>(
+  #withTimeout<Answer>(
     timeoutMs: number,
     ask: () => Promise<Answer>,
     onSettled: (isAnswered: boolean) => void,

@@ -6,7 +6,7 @@ import { compress, decompress, expand, hasZstd } from './codings.ts';
 import type { CompressionJob, Results } from './compression-thread.ts';
 
 /** Up to this many plain bytes, the work takes less time than to pass it to a thread. gzip compresses ten times slower. */
-const AT_ONCE_BYTES_MAX = 32 * 1024;
+const INLINE_BYTES_MAX = 32 * 1024;
 /** About 20 ms of work. While more than this waits for a thread, new values stay uncompressed. */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024;
 /** The file that threads run. `bin/bundle-server.mjs` builds it beside the other files of the bundle. */
@@ -19,7 +19,7 @@ export class ThreadedCompressor implements Compressor {
   readonly #threads = Array.from({ length: Math.max(1, availableParallelism() >> 2) }, () => new Thread());
 
   compress(bytes: Uint8Array, coding: Coding): Uint8Array | undefined | Promise<Uint8Array | undefined> {
-    if (coding === 'zstd' && bytes.length <= AT_ONCE_BYTES_MAX) return compress(bytes, coding);
+    if (coding === 'zstd' && bytes.length <= INLINE_BYTES_MAX) return compress(bytes, coding);
     const thread = this.#leastBusy();
     if (thread.waitingBytes >= WAITING_BYTES_MAX) return undefined;
     const weight = coding === 'zstd' ? bytes.length : 10 * bytes.length;
@@ -30,8 +30,8 @@ export class ThreadedCompressor implements Compressor {
   }
 
   expand(bytes: Uint8Array, coding: Coding, bytesMax: number): Expanded | Promise<Expanded> {
-    if (bytes.length <= AT_ONCE_BYTES_MAX) {
-      const small = expand(bytes, coding, Math.min(bytesMax, AT_ONCE_BYTES_MAX));
+    if (bytes.length <= INLINE_BYTES_MAX) {
+      const small = expand(bytes, coding, Math.min(bytesMax, INLINE_BYTES_MAX));
       if (small !== 'too-large') return small;
     }
     const job = { kind: 'expand', bytes: new Uint8Array(bytes), coding, bytesMax } as const;
@@ -43,7 +43,7 @@ export class ThreadedCompressor implements Compressor {
 
   decompress(frames: readonly Frame[]): readonly Uint8Array[] | Promise<readonly Uint8Array[]> {
     const bytes = frames.reduce((sum, { plainBytes }) => sum + plainBytes, 0);
-    if (bytes <= 4 * AT_ONCE_BYTES_MAX) return frames.map(decompress);
+    if (bytes <= 4 * INLINE_BYTES_MAX) return frames.map(decompress);
     const copies = frames.map(({ frame, plainBytes }) => ({ frame: new Uint8Array(frame), plainBytes }));
     return this.#leastBusy().run({ kind: 'decompress', frames: copies }, bytes / 2) as Promise<readonly Uint8Array[]>;
   }

@@ -24,7 +24,7 @@ interface Answer {
  * Looks up names in a child process, which has threads of its own. One is started when a lookup needs it. If no process can
  * be started, or one is killed, `otherwise` answers.
  */
-export function lookupInChildProcess(otherwise: Lookup, lifetimeMs = LIFETIME_MS): Lookup {
+export function lookupInChildProcess(fallback: Lookup, lifetimeMs = LIFETIME_MS): Lookup {
   let child: LookupProcess | undefined;
   const ask = async (query: LookupQuery): Promise<Answer | undefined> => {
     if (!child?.takesLookups) child = new LookupProcess(lifetimeMs);
@@ -32,7 +32,7 @@ export function lookupInChildProcess(otherwise: Lookup, lifetimeMs = LIFETIME_MS
   };
   return async (query) => {
     const answer = await ask(query).catch(() => undefined);
-    if (!answer) return otherwise(query);
+    if (!answer) return fallback(query);
     if (answer.error) throw Object.assign(new Error(), answer.error);
     return answer.addresses;
   };

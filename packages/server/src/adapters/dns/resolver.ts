@@ -17,7 +17,7 @@ export interface LookupQuery {
 export type Addresses = readonly LookupAddress[];
 export type Lookup = (query: LookupQuery) => Promise<Addresses>;
 
-export interface ResolverParts {
+export interface ResolverDependencies {
   readonly clock: Pick<Clock, 'timer'>;
   /** Is cheap, but has room for only two lookups at a time, and takes their threads from the disk. */
   readonly inThisProcess: Lookup;
@@ -41,12 +41,12 @@ interface Name {
  * thread, but knows neither `/etc/hosts` nor search domains.
  */
 export class Resolver {
-  readonly #parts: ResolverParts;
+  readonly #dependencies: ResolverDependencies;
   readonly #names = new BoundedMap<string, Name>(NAMES_MAX);
   #hangingHere = 0;
 
-  constructor(parts: ResolverParts) {
-    this.#parts = parts;
+  constructor(dependencies: ResolverDependencies) {
+    this.#dependencies = dependencies;
   }
 
   /**
@@ -66,12 +66,12 @@ export class Resolver {
   #refresh(name: Name, query: LookupQuery): Promise<Addresses> {
     return new Promise((resolve, reject) => {
       let hangs = false;
-      const cancel = this.#parts.clock.timer(HANGING_MS, () => {
+      const cancel = this.#dependencies.clock.timer(HANGING_MS, () => {
         hangs = true;
         if (name.lastGood) resolve(name.lastGood);
       });
       const asking =
-        name.hangs || this.#hangingHere > 0 ? this.#parts.inOtherProcess(query) : this.#askHereFirst(query);
+        name.hangs || this.#hangingHere > 0 ? this.#dependencies.inOtherProcess(query) : this.#askHereFirst(query);
       const end = (addresses: Addresses | undefined, error?: unknown): void => {
         cancel();
         Object.assign(name, { lastGood: addresses, running: undefined, hangs });
@@ -86,7 +86,7 @@ export class Resolver {
 
   /** If no answer comes, the lookup may only be waiting behind others. So the other process is asked too. */
   #askHereFirst(query: LookupQuery): Promise<Addresses> {
-    const { clock, inThisProcess, inOtherProcess } = this.#parts;
+    const { clock, inThisProcess, inOtherProcess } = this.#dependencies;
     return new Promise((resolve, reject) => {
       let hangs = false;
       const cancel = clock.timer(HANGING_MS, () => {

@@ -2,7 +2,7 @@ import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { KeptLog } from '../../../../../test/conformance/transport-networks.ts';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { type IssuerKey, newKey } from './issuer.testing.ts';
-import { IssuerKeys, KEYS_KEPT_MS, NoKeys } from './issuer-keys.ts';
+import { IssuerKeys, KEYS_KEPT_MS, KeysUnavailableError } from './issuer-keys.ts';
 
 const HOUR_MS = 3_600_000;
 const REFRESH_MS = 300_000;
@@ -82,10 +82,10 @@ describe('the keys of an issuer', () => {
       'warn cannot refresh the signing keys of a JWT issuer; using the cached keys until they expire {"event":"jwt.keys_stale","issuer":"https://a","reason":"ECONNREFUSED","keptForHours":24}',
     ]);
     await passes(2 * HOUR_MS);
-    await expect(find('first')).rejects.toThrow(NoKeys);
+    await expect(find('first')).rejects.toThrow(KeysUnavailableError);
     expect(server.changes).toBe(2);
     expect(log.lines).toHaveLength(2);
-    await expect(renew()).rejects.toThrow(NoKeys);
+    await expect(renew()).rejects.toThrow(KeysUnavailableError);
     server.load = async () => textOf(first);
     await passes(20_000);
     expect((await find('first')).type).toBe('public');
@@ -99,7 +99,7 @@ describe('the keys of an issuer', () => {
       failure = error;
     });
     await time.run(() => failure !== undefined);
-    expect(failure).toBeInstanceOf(NoKeys);
+    expect(failure).toBeInstanceOf(KeysUnavailableError);
     expect(time.nowMs).toBe(2_000);
     expect(server.loads).toBe(1);
   });

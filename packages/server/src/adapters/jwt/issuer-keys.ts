@@ -22,7 +22,7 @@ const WAIT_MS = 2_000;
 const PAUSE_MS = 10_000;
 
 /** The issuer's keys cannot be loaded, so it may have a key that fits. */
-export class NoKeys extends Error {
+export class KeysUnavailableError extends Error {
   override readonly name = 'NoKeys';
 }
 
@@ -65,7 +65,7 @@ export class IssuerKeys {
 
   /** The known key for a token. @throws NoKeys, and what `createLocalJWKSet` throws */
   readonly find = async (header: CompactJWSHeaderParameters, token: FlattenedJWSInput) => {
-    if (!this.#find) throw new NoKeys();
+    if (!this.#find) throw new KeysUnavailableError();
     return this.#find(header, token);
   };
 
@@ -80,7 +80,7 @@ export class IssuerKeys {
     const isDue = isLoading || nowMs - this.#renewedAtMs >= PAUSE_MS;
     if (!isLoading && isDue) this.#renewedAtMs = nowMs;
     if (isDue) await this.#loadWithin(WAIT_MS);
-    if (this.#loading !== undefined || this.#problem !== undefined) throw new NoKeys();
+    if (this.#loading !== undefined || this.#problem !== undefined) throw new KeysUnavailableError();
     return isDue;
   }
 

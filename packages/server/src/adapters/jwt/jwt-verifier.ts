@@ -3,7 +3,7 @@ import { decodeJwt, errors, type JWTPayload, type JWTVerifyOptions, jwtVerify } 
 import type { Clock } from '../../ports/clock.ts';
 import type { JwtVerifier, RefusedJwt, VerifiedJwt } from '../../ports/jwt-verifier.ts';
 import type { Log } from '../../ports/log.ts';
-import { IssuerKeys, NoKeys } from './issuer-keys.ts';
+import { IssuerKeys, KeysUnavailableError } from './issuer-keys.ts';
 import { loadKeys } from './load-keys.ts';
 
 /** How old the keys of a server get. A new key is loaded at once when a token needs it. */
@@ -38,7 +38,7 @@ export function jwtVerifier(rules: readonly IssuerRule[], { clock, log }: System
         const found = ofIssuer.find(({ rule }) => audiences.includes(rule.audience));
         return found ? await verifyWith(found.rule, found.keys, token, nowMs) : { problem: 'other audience' };
       } catch (error) {
-        return error instanceof NoKeys ? UNCHECKED : { problem: problemOf(error) };
+        return error instanceof KeysUnavailableError ? UNCHECKED : { problem: problemOf(error) };
       }
     },
     unavailable: () => [...new Set(issuers.filter(({ keys }) => keys.hasFailed).map(({ rule }) => rule.issuer))],
@@ -73,15 +73,15 @@ async function verifyWith(
     requiredClaims: ['exp'],
   };
   const claims = await verifiedClaims(token, keys, options).catch(async (error: unknown) => {
-    if (!hasNoFittingKey(error) || !(await keys.renew())) throw error;
+    if (!hasNoMatchingKey(error) || !(await keys.renew())) throw error;
     return verifiedClaims(token, keys, options);
   });
   return { rule, claims, expiresAtMs: ((claims.exp as number) + clockToleranceSeconds) * 1_000 };
 }
 
-function hasNoFittingKey(error: unknown): boolean {
+function hasNoMatchingKey(error: unknown): boolean {
   return (
-    error instanceof NoKeys ||
+    error instanceof KeysUnavailableError ||
     error instanceof errors.JWKSNoMatchingKey ||
     error instanceof errors.JWSSignatureVerificationFailed
   );

@@ -17,7 +17,7 @@ import {
 } from './stored-form.ts';
 
 /** Calls `write` when it is the batch's turn, with the format that the store has then. */
-type Take = (
+type SubmitBatch = (
   write: (format: number) => Promise<void>,
   head: Head | undefined,
   records: number,
@@ -31,7 +31,7 @@ type Take = (
 export class Batch {
   readonly #batch: LevelBatch;
   readonly #onNewKey: (key: RecordKey) => void;
-  readonly #take: Take;
+  readonly #submit: SubmitBatch;
   readonly #withChecksums: boolean;
   #head: Head | undefined;
   #records: number;
@@ -45,13 +45,13 @@ export class Batch {
     records: number,
     withChecksums: boolean,
     onNewKey: (key: RecordKey) => void,
-    take: Take,
+    submit: SubmitBatch,
   ) {
     this.#withChecksums = withChecksums;
     this.#onNewKey = onNewKey;
     this.#batch = batch;
     this.#records = records;
-    this.#take = take;
+    this.#submit = submit;
   }
 
   get rows(): number {
@@ -117,7 +117,7 @@ export class Batch {
       if (this.#head) this.#batch.put(HEAD_KEY, jsonBytes({ format, ...this.#head }));
       return this.#batch.write({ sync: true });
     };
-    await this.#take(write, this.#head, this.#records, this.#stale);
+    await this.#submit(write, this.#head, this.#records, this.#stale);
   }
 
   /** Frees the batch without writing it. */

@@ -4,10 +4,10 @@ import { FIRST_KEY, LAST_KEY, NOTHING } from './stored-form.ts';
 import type { VerifiedTables } from './verified/verified-tables.ts';
 
 /** The largest number of SSTables that one compaction is expected to rewrite. */
-const SORTED_FILES_MAX = 26;
+const COMPACTED_FILES_MAX = 26;
 const PIECE_TABLES = 8;
 /** Appended to a key, this makes one that follows closely and cannot exist, because it is not UTF-8. */
-const JUST_BEHIND = Buffer.of(0, 0xff);
+const JUST_AFTER = Buffer.of(0, 0xff);
 
 export interface CompactionLimits {
   /** The size of LevelDB's own memtable, which it writes to an SSTable when it is full. LevelDB keeps at most two of them. */
@@ -39,7 +39,7 @@ export class Compactor {
   /** Whether the files may hold replaced or removed rows from before LevelDB was opened. `#stale` does not count those. */
   #mayHaveOlder = true;
   /** The disk space that LevelDB may need at any moment: for flushing its own memtables, and for the output of one compaction. */
-  bytesToSort = 0;
+  bytesToCompact = 0;
 
   constructor(level: LevelHandle, tables: VerifiedTables, limits: CompactionLimits, database: CompactedDatabase) {
     this.#level = level;
@@ -58,7 +58,7 @@ export class Compactor {
   async measure(): Promise<void> {
     this.#bytes = await this.#level.bytesIn(FIRST_KEY, LAST_KEY);
     const { bufferBytes, fileBytes, largeFileBytes = fileBytes } = this.#limits;
-    this.bytesToSort = 2 * bufferBytes + Math.min(this.#bytes, SORTED_FILES_MAX * largeFileBytes);
+    this.bytesToCompact = 2 * bufferBytes + Math.min(this.#bytes, COMPACTED_FILES_MAX * largeFileBytes);
   }
 
   bytesIn({ first, last }: LevelKeyRange): Promise<number> {
@@ -123,7 +123,7 @@ export class Compactor {
       this.#tables.list();
       const starts = [first, ...(await this.#tables.coldReads.run(() => this.#tables.tableStarts(first, last)))];
       const batch = this.#level.batch();
-      for (const start of starts) batch.del(Buffer.concat([Buffer.from(start), JUST_BEHIND]));
+      for (const start of starts) batch.del(Buffer.concat([Buffer.from(start), JUST_AFTER]));
       return batch.write({ sync: true });
     });
     await this.#database.settle();

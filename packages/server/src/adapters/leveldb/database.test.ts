@@ -33,7 +33,7 @@ async function reopened(): Promise<Database> {
 it('filters all keys, also those that are written meanwhile, without reading a record', async () => {
   const database = await reopened();
   const checkScan = vi.spyOn(VerifiedTables.prototype, 'checkScan');
-  database.keepKeysFiltered();
+  database.refreshKeyFilter();
   await write(database, [LATE], 1_000);
   await expect.poll(() => database.mayHold(ABSENT), { interval: 5 }).toBe(false);
   expect([...KEYS, LATE].filter((key) => !database.mayHold(key))).toEqual([]);
@@ -43,7 +43,7 @@ it('filters all keys, also those that are written meanwhile, without reading a r
 it('uses no filter if the index lacks a key', async () => {
   const database = await reopened();
   await database.correct([Buffer.from(KIND.index + numberText(1))], new Map(), []);
-  database.keepKeysFiltered();
+  database.refreshKeyFilter();
   // This waits for the filter.
   await database.compactor.eraseRemoved();
   expect(database.mayHold(KEYS[0] as RecordKey)).toBe(true);

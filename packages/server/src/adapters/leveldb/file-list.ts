@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DamageFound } from './damage/damaged-file.ts';
-import { hasRecordBehind, wholeChanges } from './damage/log-records.ts';
+import { hasIntactRecordAfter, intactChanges } from './damage/log-records.ts';
 import type { TableSizes } from './damage/table-monitor.ts';
 import { LevelByteReader } from './sstable/byte-reader.ts';
 import { isUnreadable, keyOf, type TableSpan, tableName } from './sstable/table-file.ts';
@@ -31,9 +31,9 @@ export async function readFileList(path: string): Promise<FileList> {
   const name = /^(MANIFEST-\d+)\n$/.exec(String(await readIfReadable(join(path, 'CURRENT'))))?.[1];
   if (name === undefined) throw damaged('CURRENT');
   const bytes = (await readIfReadable(join(path, name))) ?? Buffer.alloc(0);
-  const { changes, end } = wholeChanges(bytes);
+  const { changes, end } = intactChanges(bytes);
   const list = listOf(changes);
-  if (!list || !mayBeCut(path, bytes, end, list)) throw damaged(name);
+  if (!list || !isSafeToTruncate(path, bytes, end, list)) throw damaged(name);
   // Detect a manifest that has lost a record, because LevelDB would open without an error and delete the SSTables that are not listed. The
   // sign is that the log file named in the manifest is gone, while a later one exists. That cannot happen otherwise: LevelDB deletes a log
   // file only after it has synced a manifest record that names a later one.
@@ -47,8 +47,8 @@ export async function readFileList(path: string): Promise<FileList> {
  * Whether nothing is lost if a manifest ends with its intact records, which make up `list`. A power loss can tear the last record. And after a
  * write of a record has failed, LevelDB may append others, but deletes no more files. Then all that `list` names must still be there.
  */
-function mayBeCut(path: string, bytes: Buffer, end: number, list: FileList | undefined): boolean {
-  if (!hasRecordBehind(bytes, end)) return true;
+function isSafeToTruncate(path: string, bytes: Buffer, end: number, list: FileList | undefined): boolean {
+  if (!hasIntactRecordAfter(bytes, end)) return true;
   if (!list) return false;
   const log = `${String(list.logNumber).padStart(6, '0')}.log`;
   return [log, ...[...list.tables.keys()].map(tableName)].every((name) => existsSync(join(path, name)));
@@ -92,8 +92,8 @@ export async function cutTornFileList(path: string): Promise<boolean> {
   const current = await readFile(join(path, 'CURRENT'), 'utf8');
   const file = join(path, current.trimEnd());
   const bytes = await readFile(file);
-  const { changes, end } = wholeChanges(bytes);
-  if (end === bytes.length || !mayBeCut(path, bytes, end, listOf(changes))) return false;
+  const { changes, end } = intactChanges(bytes);
+  if (end === bytes.length || !isSafeToTruncate(path, bytes, end, listOf(changes))) return false;
   await truncate(file, end);
   return true;
 }
@@ -109,7 +109,7 @@ export async function cutDamagedLogs(path: string, { logNumber }: FileList): Pro
   if (oldest === undefined) return;
   for (const name of later) await truncate(join(path, name));
   const bytes = await readIfReadable(join(path, oldest));
-  const { end } = wholeChanges(bytes ?? Buffer.alloc(0));
+  const { end } = intactChanges(bytes ?? Buffer.alloc(0));
   if (end !== bytes?.length) await truncate(join(path, oldest), end);
 }
 

@@ -8,7 +8,7 @@ export interface LevelKeyRange {
   last: string;
 }
 
-interface Littered extends LevelKeyRange {
+interface GarbageRange extends LevelKeyRange {
   bytes: number;
 }
 
@@ -26,7 +26,7 @@ const ENTRY_BYTES = 24;
  * for ever.
  */
 export class Garbage {
-  readonly #ranges = new Map<string, Littered>();
+  readonly #ranges = new Map<string, GarbageRange>();
 
   /** Whether some range may be due. */
   get isLarge(): boolean {
@@ -36,9 +36,9 @@ export class Garbage {
 
   /** Returns whether the commit has made any. */
   add({ rows, removed }: CommitChanges): boolean {
-    let hasMade = removed.length > 0;
+    let hasGarbage = removed.length > 0;
     for (const { key, replaced } of removed) this.#addRow(key, key.length + (replaced?.record.length ?? 0));
-    if (hasMade) {
+    if (hasGarbage) {
       const { gte: first, lt: last } = rangeOf(KIND.index);
       this.#addRange(KIND.index, {
         first,
@@ -50,16 +50,16 @@ export class Garbage {
       const shrunk = (replaced?.record.length ?? 0) - record.length;
       if (shrunk < SHRUNK_BYTES_MIN) continue;
       this.#addRow(key, shrunk);
-      hasMade = true;
+      hasGarbage = true;
     }
-    return hasMade;
+    return hasGarbage;
   }
 
   #addRow(key: RecordKey, bytes: number): void {
     this.#addRange(KIND.record + namespaceIdOf(key), { first: KIND.record + key, last: KIND.record + key, bytes });
   }
 
-  #addRange(name: string, more: Littered): void {
+  #addRange(name: string, more: GarbageRange): void {
     const known = this.#ranges.get(name);
     if (!known) {
       this.#ranges.set(name, more);

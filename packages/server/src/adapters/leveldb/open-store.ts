@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { type StoreId, storeIdFor, storeNameOf } from '@meridian/core/base/ids';
 import { type Store, StoreOpenError } from '../../ports/store.ts';
 import type { StoreState } from '../commit-batch.ts';
-import { lastWriteOf, ReleasedStore } from '../lmdb/released-store.ts';
+import { LegacyLmdbStore, lastWriteOf } from '../lmdb/released-store.ts';
 import type { FileLock } from '../system/file-lock.ts';
 import {
   type DamagedFile,
@@ -19,7 +19,13 @@ import { TableMonitor } from './damage/table-monitor.ts';
 import { Database, type DatabaseLimits, type StoredMetadata, UnknownFormat } from './database.ts';
 import { DiskSpace, OPEN_BYTES_MIN, RESERVE_BYTES } from './directory/disk-space.ts';
 import { PinnedDirectory } from './directory/pinned-directory.ts';
-import { birthOf, makeDirectory, outliveBirth, syncDirectories, unusedName } from './directory/store-directory.ts';
+import {
+  creationTimeOf,
+  makeDirectory,
+  syncDirectories,
+  touchAfterCreation,
+  unusedName,
+} from './directory/store-directory.ts';
 import { lockStore } from './directory/store-lock.ts';
 import { EmbeddedStore, type EmbeddedStoreOptions, FULL_CODES, ID_LENGTH } from './embedded-store.ts';
 import { cutDamagedLogs, liveSpans, readFileList } from './file-list.ts';
@@ -29,7 +35,7 @@ import { PendingRows } from './memtable/pending-rows.ts';
 import { messageOf } from './message-of.ts';
 import { emptyState, migrateFromLmdb, rowsOf } from './migration/migrate-from-lmdb.ts';
 import { inspectTables } from './repair/inspect-tables.ts';
-import { isOnlyUnrepaired, repairStore } from './repair/repair-store.ts';
+import { needsOnlyRepair, repairStore } from './repair/repair-store.ts';
 import { holdsState, type Origin, ROWS_FOLDER } from './stored-form.ts';
 import { ensureTestedVersions } from './tested-versions.ts';
 import { type LogCheckpoint, type RoomCheck, writeRows } from './write-rows.ts';
@@ -48,8 +54,8 @@ const FOLDER = 'leveldb';
 const ASIDE = `${FOLDER}-until-`;
 
 /** Scales LevelDB's buffers and files to the size of the disk. Larger ones save compaction work, but need more free space. */
-function limitsFor({ bytesInAll }: DiskSpace): DatabaseLimits {
-  const shareOf = (share: number, bytesMax: number) => Math.min(Math.max(bytesInAll / share, MEBIBYTE), bytesMax);
+function limitsFor({ totalBytes }: DiskSpace): DatabaseLimits {
+  const shareOf = (share: number, bytesMax: number) => Math.min(Math.max(totalBytes / share, MEBIBYTE), bytesMax);
   return {
     cacheBytes: 32 * MEBIBYTE,
     bufferBytes: shareOf(256, 32 * MEBIBYTE),
@@ -81,12 +87,12 @@ export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<
   try {
     lock = lockStore(path);
     const syncParents = async () => (made ? syncDirectories(dirname(resolve(path)), made) : undefined);
-    return await openPinned({ ...within(directory, options), syncParents }, space, lock);
+    return await openPinned({ ...withPinnedPaths(directory, options), syncParents }, space, lock);
   } catch (error) {
     await directory.check();
     lock?.free();
     await directory.close();
-    throw directory.shownError(error);
+    throw directory.errorWithConfiguredPath(error);
   }
 }
 
@@ -98,16 +104,17 @@ interface OpenOptions extends EmbeddedStoreOptions {
 }
 
 /** Returns options whose paths lead through the pinned directory. Their callbacks still get the configured path. */
-function within(directory: PinnedDirectory, options: EmbeddedStoreOptions): Omit<OpenOptions, 'syncParents'> {
+function withPinnedPaths(directory: PinnedDirectory, options: EmbeddedStoreOptions): Omit<OpenOptions, 'syncParents'> {
   return {
     ...options,
     directory,
     path: directory.path,
     folder: join(directory.path, FOLDER),
-    onError: (error) => options.onError?.(directory.shownError(error)),
-    onPutAside: (folder) => options.onPutAside?.(directory.shown(folder)),
-    onSalvaging: (reason) => options.onSalvaging?.(directory.shown(reason)),
-    onSalvaged: (replaced) => options.onSalvaged?.({ ...replaced, folder: directory.shown(replaced.folder) }),
+    onError: (error) => options.onError?.(directory.errorWithConfiguredPath(error)),
+    onMovedAside: (folder) => options.onMovedAside?.(directory.withConfiguredPath(folder)),
+    onSalvaging: (reason) => options.onSalvaging?.(directory.withConfiguredPath(reason)),
+    onSalvaged: (replaced) =>
+      options.onSalvaged?.({ ...replaced, folder: directory.withConfiguredPath(replaced.folder) }),
   };
 }
 
@@ -173,7 +180,7 @@ async function salvageDamaged(damage: DamageFound, options: OpenOptions, space: 
 async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
   const { folder } = options;
   const reported = await readReport(folder);
-  if (reported?.length === 0 && (await isOnlyUnrepaired(folder, options.onInspecting))) await removeReport(folder);
+  if (reported?.length === 0 && (await needsOnlyRepair(folder, options.onInspecting))) await removeReport(folder);
   else if (reported) throw damageIn(folder, reported);
   const monitor = new TableMonitor(join(folder, ROWS_FOLDER), space, options.monitorLimits);
   try {
@@ -204,10 +211,10 @@ async function openLocked(
   const { path, folder } = options;
   const limits = options.sizes ?? limitsFor(space);
   let { database, isNew } = await openDatabase(folder, limits, monitor);
-  let released: ReleasedStore | undefined;
+  let released: LegacyLmdbStore | undefined;
   try {
     let found = await readState(database, path);
-    released = await releasedAt(path, found);
+    released = await openLmdbStoreAt(path, found);
     ensureOwn(released?.state.id ?? found?.state.id, options);
     if (found && !found.head.isSound) {
       // The opening has moved LevelDB's own log into a table. Now its files must hold still.
@@ -225,20 +232,30 @@ async function openLocked(
       ({ database, isNew } = await openDatabase(folder, limits, monitor));
     }
     const opened = current
-      ? await bringUp(database, current, space, options)
-      : await begin(database, released, space, options);
-    const birth = bornAs(await birthOf(join(folder, SEGMENT_FILES[0])), opened.origin);
+      ? await recover(database, current, space, options)
+      : await createOrMigrate(database, released, space, options);
+    const birth = reportedCreationTime(await creationTimeOf(join(folder, SEGMENT_FILES[0])), opened.origin);
     if (released) {
       await released.close();
       released = undefined;
-      await ReleasedStore.flagAsCopy(path);
+      await LegacyLmdbStore.flagAsCopy(path);
     }
     // Salvage and migration replace these files, so they are watched only from here on.
     const fixed = [ROWS_FOLDER, ...SEGMENT_FILES].map((name) => join(FOLDER, name));
     await options.directory.watch(fixed, [join(FOLDER, ROWS_FOLDER, 'CURRENT')]);
     const reopen = () => reopenDatabase(join(folder, ROWS_FOLDER), limits, monitor);
-    const removeNames = () => removeLogOf(join(folder, ROWS_FOLDER));
-    return new EmbeddedStore({ ...options, ...opened, database, reopen, removeNames, space, lock, birth, monitor });
+    const removeDiagnosticLog = () => removeLogOf(join(folder, ROWS_FOLDER));
+    return new EmbeddedStore({
+      ...options,
+      ...opened,
+      database,
+      reopen,
+      removeDiagnosticLog,
+      space,
+      lock,
+      birth,
+      monitor,
+    });
   } catch (error) {
     await database.close();
     // If the store was new, delete what was made of it, because the operator may roll back to an earlier release that needs the space.
@@ -297,15 +314,15 @@ function ensureOwn(id: StoreId | undefined, { path, storeName }: OpenOptions): v
  * So a migrated store goes on reporting the creation time of its LMDB file. It reports the real time, `birth`, only if the new files have
  * been copied since the migration.
  */
-function bornAs(birth: string | undefined, origin: Origin | undefined): string | undefined {
+function reportedCreationTime(birth: string | undefined, origin: Origin | undefined): string | undefined {
   return origin && birth === origin.birth ? origin.formerBirth : birth;
 }
 
 /** Opens the LMDB store that an earlier release has left in the folder, if any. Once the migration is final, that store is ignored. */
-async function releasedAt(path: string, found: StoredMetadata | undefined): Promise<ReleasedStore | undefined> {
+async function openLmdbStoreAt(path: string, found: StoredMetadata | undefined): Promise<LegacyLmdbStore | undefined> {
   if (found?.isFinal) return undefined;
   try {
-    return await ReleasedStore.open(path);
+    return await LegacyLmdbStore.open(path);
   } catch (error) {
     // The old LMDB store cannot be opened. That is harmless if it was migrated and shows no write since, because LevelDB has all its data.
     const lastWrite = await lastWriteOf(path);
@@ -321,13 +338,13 @@ async function releasedAt(path: string, found: StoredMetadata | undefined): Prom
  * The folder may instead hold a complete store that is out of date, because an earlier release has run after a rollback. That store is
  * moved aside, not deleted, because in a cluster with one region it may be the only copy of some writes.
  */
-async function clear(found: StoredMetadata | undefined, { path, folder, onPutAside }: OpenOptions): Promise<void> {
+async function clear(found: StoredMetadata | undefined, { path, folder, onMovedAside }: OpenOptions): Promise<void> {
   if (!found) return removeRows(folder);
   // The name may be taken, because there may have been two rollbacks at the same sequence.
   const aside = unusedName(join(path, ASIDE + found.state.sequence));
   await rename(folder, aside);
   await mkdir(folder, 0o700);
-  onPutAside?.(aside);
+  onMovedAside?.(aside);
 }
 
 /** Deletes LevelDB's folder. It is renamed first, because an interrupted deletion would leave a folder that LevelDB cannot open. */
@@ -414,9 +431,9 @@ interface Opened {
 }
 
 /** Creates a new store, or migrates the one that an earlier release has written. */
-async function begin(
+async function createOrMigrate(
   database: Database,
-  released: ReleasedStore | undefined,
+  released: LegacyLmdbStore | undefined,
   space: DiskSpace,
   { path, folder, storeName, random, syncParents, limits = FLUSH_LIMITS, onProgress = () => undefined }: OpenOptions,
 ): Promise<Opened> {
@@ -426,13 +443,13 @@ async function begin(
     // The log's files must be durable before LevelDB's metadata refers to them.
     await syncDirectories(folder, folder);
     await syncParents();
-    await outliveBirth(join(folder, SEGMENT_FILES[0]));
+    await touchAfterCreation(join(folder, SEGMENT_FILES[0]));
     if (!released) {
       const state = emptyState(storeIdFor(storeName, random.id(ID_LENGTH)));
       await writeRows(database, new PendingRows(state), checkpointOf(log), hasRoomFor, false);
       return { log, state, isNew: true, origin: undefined };
     }
-    const birth = await birthOf(join(folder, SEGMENT_FILES[0]));
+    const birth = await creationTimeOf(join(folder, SEGMENT_FILES[0]));
     // LevelDB data that was moved aside after a rollback may hold writes that peers have seen, but that the LMDB store lacks. In that case,
     // report the creation time of the new files. The node takes the changed time for a restored backup, and asks all peers for lost writes.
     const isOlder = (await readdir(path)).some((name) => name.startsWith(ASIDE));
@@ -450,7 +467,7 @@ async function begin(
 }
 
 /** Recovers an existing store: replays the commits that only the write-ahead log has into LevelDB. */
-async function bringUp(
+async function recover(
   database: Database,
   { head, state, origin }: StoredMetadata,
   space: DiskSpace,

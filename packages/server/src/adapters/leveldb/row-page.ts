@@ -5,7 +5,7 @@ import type { PageLimits, RowPage, StoredRow } from '../../ports/store.ts';
 export class RowPageBuilder {
   readonly #limits: PageLimits;
   readonly #rows: StoredRow[] = [];
-  #lookedAt = 0;
+  #examined = 0;
   #bytes = 0;
   #leftOutUpTo: RecordKey | undefined;
 
@@ -16,18 +16,18 @@ export class RowPageBuilder {
   /** Whether the page has reached its limit of rows or bytes. A page always accepts its first row. */
   get isFull(): boolean {
     const { rowsMax, bytesMax } = this.#limits;
-    return this.#lookedAt > 0 && (this.#lookedAt >= rowsMax || this.#bytes >= bytesMax);
+    return this.#examined > 0 && (this.#examined >= rowsMax || this.#bytes >= bytesMax);
   }
 
   add(row: StoredRow): void {
-    this.#lookedAt++;
+    this.#examined++;
     this.#leftOutUpTo = undefined;
     this.#rows.push(row);
     this.#bytes += row.key.length + row.record.length;
   }
 
   leaveOut(key: RecordKey): void {
-    this.#lookedAt++;
+    this.#examined++;
     this.#leftOutUpTo = key;
   }
 

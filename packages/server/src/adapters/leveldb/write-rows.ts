@@ -16,7 +16,7 @@ const AHEAD = { times: 3, rowsMax: 4_096 };
  * Checks whether the disk has room for this many bytes. LevelDB must never hit a full disk, because it then refuses writes until it is
  * reopened. `makesRoom` says that the write consists only of removals.
  */
-export type RoomCheck = (bytes: number, makesRoom?: boolean) => boolean;
+export type RoomCheck = (bytes: number, freesSpace?: boolean) => boolean;
 
 export type LogCheckpoint = Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>;
 
@@ -34,7 +34,7 @@ export class RowWriter {
   readonly #hasRoomFor: RoomCheck;
   readonly #rowsWaiting: () => number;
   #batch: Batch;
-  #restAfter = ROWS_AT_ONCE;
+  #rowsUntilPause = ROWS_AT_ONCE;
   #waitingBefore = 0;
 
   /**
@@ -60,15 +60,15 @@ export class RowWriter {
   add(row: PendingRow): false | Promise<boolean> {
     this.#batch.change(row);
     const isFull = this.#batch.rows >= BATCH.rows || this.#batch.bytes >= BATCH.bytes;
-    return (--this.#restAfter === 0 || isFull) && this.#rest(isFull);
+    return (--this.#rowsUntilPause === 0 || isFull) && this.#pause(isFull);
   }
 
-  async #rest(isFull: boolean): Promise<boolean> {
+  async #pause(isFull: boolean): Promise<boolean> {
     await (isFull ? this.write() : new Promise(setImmediate));
     const waiting = this.#rowsWaiting();
     const ahead = Math.min(AHEAD.rowsMax, AHEAD.times * (waiting - this.#waitingBefore));
     this.#waitingBefore = waiting;
-    this.#restAfter = Math.max(ROWS_AT_ONCE, waiting >>> 6, ahead);
+    this.#rowsUntilPause = Math.max(ROWS_AT_ONCE, waiting >>> 6, ahead);
     return isFull;
   }
 
@@ -96,15 +96,17 @@ export async function writeRows(
   rows: PendingRows,
   log: LogCheckpoint,
   hasRoomFor: RoomCheck,
-  mayHaveSome: boolean,
+  mayBePartlyFlushed: boolean,
   running?: RunningStore,
 ): Promise<void> {
-  if (mayHaveSome && !database.isSettled) await database.settle();
+  if (mayBePartlyFlushed && !database.isSettled) await database.settle();
   const writer = new RowWriter(database, hasRoomFor, running?.rowsWaiting);
   try {
     for (const row of rows.all()) {
       running?.onRow(row.key);
-      const waiting = writer.add(mayHaveSome ? await database.withoutBlocking(() => asItIsNow(database, row)) : row);
+      const waiting = writer.add(
+        mayBePartlyFlushed ? await database.withoutBlocking(() => replacingStoredRow(database, row)) : row,
+      );
       if (waiting) await waiting;
     }
     writer.batch.changeState(rows.before, rows.after, log);
@@ -119,7 +121,7 @@ export async function writeRows(
  * Prepares a row for a flush that may be a repeat. It looks up which row LevelDB holds for the key now, and returns `row` marked as
  * replacing that one, so that the right index entries are deleted.
  */
-function asItIsNow(database: Database, row: PendingRow): PendingRow {
+function replacingStoredRow(database: Database, row: PendingRow): PendingRow {
   const held = database.read(row.key);
   return { ...row, replaces: held?.sequence ?? 0, replacesDeadFromMs: held && deadFromMs(held.record) } as PendingRow;
 }

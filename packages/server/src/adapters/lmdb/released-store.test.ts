@@ -67,9 +67,9 @@ describe('a store that an earlier release has kept in LMDB', () => {
   it('is taken over again after a rollback, and the writes in between are put aside', async () => {
     await withStore(path, (store) => put(store, 'later', 'new'));
     await writeAsReleased(['logged', 'rolled-back']);
-    const onPutAside = vi.fn();
-    expect(await withStore(path, allChanges, { onPutAside })).toEqual([...CONTENTS, 'rolled-back=log@4']);
-    expect(readdirSync(onPutAside.mock.lastCall?.[0])).toContain('rows');
+    const onMovedAside = vi.fn();
+    expect(await withStore(path, allChanges, { onMovedAside })).toEqual([...CONTENTS, 'rolled-back=log@4']);
+    expect(readdirSync(onMovedAside.mock.lastCall?.[0])).toContain('rows');
   });
 
   it('is removed when the upgrade is finished, and never stands in for lost rows', async () => {

@@ -5,7 +5,7 @@ import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type * as lmdb from 'lmdb';
 import { type StoredRow, StoreOpenError } from '../../ports/store.ts';
 import type { StoreState } from '../commit-batch.ts';
-import { birthOf, syncDirectories } from '../leveldb/directory/store-directory.ts';
+import { creationTimeOf, syncDirectories } from '../leveldb/directory/store-directory.ts';
 import { readSequence, SEQUENCE_BYTES } from '../leveldb/key-codec.ts';
 import { CommitLog, SEGMENT_FILES } from '../leveldb/log/commit-log.ts';
 import type { LogEntry } from '../leveldb/log/log-entry.ts';
@@ -17,19 +17,19 @@ import { checkDataFile, DATA_FILE, LOCK_FILE } from './data-file.ts';
 const FORMATS: readonly number[] = [2, 3];
 
 /** Programs of earlier releases refuse a store of this format in one line. */
-const FORMAT_ELSEWHERE = 4;
+const FORMAT_MIGRATED = 4;
 /** For a machine without the package `lmdb`. They refuse it too, because it is not a database. */
-const TEXT_ELSEWHERE = 'The rows of this store are in LevelDB. Earlier releases of Meridian cannot open it.\n';
+const TEXT_MIGRATED = 'The rows of this store are in LevelDB. Earlier releases of Meridian cannot open it.\n';
 
 /** Release 0.2.0 leaves a copy of its rows there if it is killed while it moves a store to new files. */
 const UNFINISHED_FOLDER = 'new-files';
 
 /** In which file a store was when it last knew that it was up to date (`node/store/notes/disk-notes.ts`). */
 const BIRTH_NOTE = Buffer.from('note/lies-in');
-const BIRTH_ELSEWHERE = Buffer.from('taken-over');
+const BIRTH_MIGRATED = Buffer.from('taken-over');
 
 /** A store that an earlier release has kept in LMDB, with a log of commits that its trees may lack. It is only read. */
-export class ReleasedStore {
+export class LegacyLmdbStore {
   /** That of the trees. */
   readonly state: StoreState;
   /** What the trees lack, in order. */
@@ -43,7 +43,7 @@ export class ReleasedStore {
   private constructor(
     root: Root,
     records: Tree,
-    { state, entries, lastCommit, birth }: Pick<ReleasedStore, 'state' | 'entries' | 'lastCommit' | 'birth'>,
+    { state, entries, lastCommit, birth }: Pick<LegacyLmdbStore, 'state' | 'entries' | 'lastCommit' | 'birth'>,
   ) {
     this.#root = root;
     this.#records = records;
@@ -57,7 +57,7 @@ export class ReleasedStore {
    * Opens the one at `path`. `undefined` if there is none, or it is not needed any more.
    * @throws StoreOpenError UNREADABLE, UNKNOWN_FORMAT, NOT_WRITABLE
    */
-  static async open(path: string): Promise<ReleasedStore | undefined> {
+  static async open(path: string): Promise<LegacyLmdbStore | undefined> {
     if (!(await checkDataFile(path))) return undefined;
     const root = await openTrees(path);
     try {
@@ -69,11 +69,11 @@ export class ReleasedStore {
       const { log, entries } = await CommitLog.open(path, head.logNumber, head.logSalt ?? 0, head.logBytes, true);
       await log.close();
       const records = root.openDB<Buffer, Buffer>({ name: 'records', ...BINARY });
-      return new ReleasedStore(root, records, {
+      return new LegacyLmdbStore(root, records, {
         state: stateOf(root, head),
         entries,
         lastCommit: `${head.id} ${log.number}`,
-        birth: await birthOf(join(path, DATA_FILE)),
+        birth: await creationTimeOf(join(path, DATA_FILE)),
       });
     } catch (error) {
       await root.close();
@@ -106,7 +106,7 @@ export class ReleasedStore {
     const root = openLmdb<Buffer, Buffer>({ path, noSubdir: false, maxDbs: 3, ...BINARY });
     try {
       const known = root.get(BIRTH_NOTE);
-      if (known && !known.equals(BIRTH_ELSEWHERE)) await root.put(BIRTH_NOTE, BIRTH_ELSEWHERE);
+      if (known && !known.equals(BIRTH_MIGRATED)) await root.put(BIRTH_NOTE, BIRTH_MIGRATED);
     } finally {
       await root.close();
     }
@@ -124,12 +124,12 @@ export async function lastWriteOf(path: string): Promise<string | undefined> {
 }
 
 /** The files in which an earlier release has left rows. Its data file is only a marker once its log is gone. */
-export async function releasedFilesIn(path: string): Promise<readonly string[]> {
+export async function legacyLmdbFilesIn(path: string): Promise<readonly string[]> {
   return (await lastWriteOf(path)) === undefined ? [] : [DATA_FILE, ...SEGMENT_FILES];
 }
 
 /** Removes what earlier releases would open. They refuse the store from then on. Durable when it resolves. */
-export async function forgetReleasedStore(path: string): Promise<void> {
+export async function removeLegacyLmdbStore(path: string): Promise<void> {
   const folder = join(path, 'elsewhere');
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder);
@@ -137,10 +137,10 @@ export async function forgetReleasedStore(path: string): Promise<void> {
   try {
     const { open: openLmdb } = await import('lmdb');
     const root = openLmdb<Buffer, Buffer>({ path: folder, noSubdir: false, maxDbs: 3, ...BINARY });
-    await root.put(Buffer.from('state'), Buffer.from(JSON.stringify({ format: FORMAT_ELSEWHERE })));
+    await root.put(Buffer.from('state'), Buffer.from(JSON.stringify({ format: FORMAT_MIGRATED })));
     await root.close();
   } catch {
-    await writeFile(file, TEXT_ELSEWHERE, { flush: true });
+    await writeFile(file, TEXT_MIGRATED, { flush: true });
   }
   await rename(file, join(path, DATA_FILE));
   await syncDirectories(path, join(path, DATA_FILE));
@@ -182,7 +182,7 @@ function headOf(root: Root, path: string): Head | undefined {
   if (!bytes) return undefined;
   const head = parse(bytes) as Head;
   if (FORMATS.includes(head.format)) return head;
-  if (head.format === FORMAT_ELSEWHERE)
+  if (head.format === FORMAT_MIGRATED)
     throw new StoreOpenError(
       'UNREADABLE',
       `the store at ${path} cannot be opened: its leveldb directory is missing or empty`,

@@ -5,7 +5,7 @@ import { type Image, type LuaHost, LuaModule, libraryReplyOf, OUT_OF_MEMORY } fr
 import { PRELUDE } from './prelude.ts';
 
 /** The limits and callbacks for one run of a script. If a callback throws, the run ends, and `Interpreter.run` rethrows the exception. */
-export interface Surroundings extends Pick<LuaHost, 'clockMs' | 'onError'> {
+export interface RunEnvironment extends Pick<LuaHost, 'clockMs' | 'onError'> {
   /** Lua raises an error after this many instructions. The script can catch that error, unless `onError` throws. */
   readonly instructionsMax: number;
   /** Returns the reply in RESP. */
@@ -24,7 +24,7 @@ const LOGGED_BYTES_MAX = 1024;
 /** The offset of the read-only flag within a table, in this build of Lua. */
 const READ_ONLY_OFFSET = 8;
 
-const STARTING: Surroundings = {
+const STARTING: RunEnvironment = {
   instructionsMax: ALL_INSTRUCTIONS,
   call: () => '',
   clockMs: () => 0,
@@ -37,26 +37,26 @@ const STARTING: Surroundings = {
  * same replies again behaves the same again.
  */
 export class Interpreter {
-  #around = STARTING;
+  #environment = STARTING;
   #protocol: 2 | 3 = 2;
   #logged: string[] = [];
   readonly #host: LuaHost = {
-    call: (words) => libraryReplyOf(this.#around.call(words, this.#protocol)),
+    call: (words) => libraryReplyOf(this.#environment.call(words, this.#protocol)),
     sha1: (text) => createHash('sha1').update(text, 'latin1').digest('hex'),
     log: (text) => this.#logged.length < LOGGED_MAX && this.#logged.push(text.slice(0, LOGGED_BYTES_MAX)),
     setProtocol: (protocol) => {
       this.#protocol = protocol;
     },
-    clockMs: () => this.#around.clockMs(),
-    onError: () => this.#around.onError(),
+    clockMs: () => this.#environment.clockMs(),
+    onError: () => this.#environment.onError(),
   };
   #lua = new LuaModule(this.#host);
   readonly #blank = prepared(this.#lua);
   /** The cache of compiled scripts. It maps the hash of a script to a snapshot of the memory after compiling that script. */
   readonly #images = new BoundedMap<string, Image>(IMAGES_MAX);
 
-  run(script: Script, around: Surroundings): ScriptEnd {
-    [this.#around, this.#protocol, this.#logged] = [around, 2, []];
+  run(script: Script, environment: RunEnvironment): ScriptEnd {
+    [this.#environment, this.#protocol, this.#logged] = [environment, 2, []];
     try {
       const message = this.#load(script);
       if (message !== undefined) return { kind: 'invalid', message };
@@ -85,7 +85,12 @@ export class Interpreter {
   }
 
   #reply({ source, keys, args, protocol, seed }: Script): string {
-    const result = this.#lua.evaluate(`return __run(${protocol},${seed})`, keys, args, this.#around.instructionsMax);
+    const result = this.#lua.evaluate(
+      `return __run(${protocol},${seed})`,
+      keys,
+      args,
+      this.#environment.instructionsMax,
+    );
     if (typeof result === 'string') return result;
     const [text = '', line] = result;
     if (line === undefined) return `$${text.length}\r\n${text}\r\n`;

@@ -86,13 +86,13 @@ export class LongRuns {
           reply = await host.call(words, protocol);
         } catch (thrown) {
           // An empty reply abandons the script and lets the thread be reused, which is much faster than starting a new thread.
-          if (await thread.ask('')) this.#rest(thread);
+          if (await thread.ask('')) this.#returnToPool(thread);
           throw thrown;
         }
         outcome = (await thread.ask(reply))?.[0];
       }
       if (!outcome) return this.#isClosed ? BUSY : { kind: 'stopped', limit: 'time' };
-      this.#rest(thread);
+      this.#returnToPool(thread);
       return outcome[1] as ScriptEnd;
     } finally {
       clearTimeout(late);
@@ -100,7 +100,7 @@ export class LongRuns {
     }
   }
 
-  #rest(thread: Thread): void {
+  #returnToPool(thread: Thread): void {
     if (thread.isEnded) return;
     this.#idle.set(
       thread,

@@ -1,6 +1,6 @@
 import { isMainThread, type MessagePort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { guessFor } from './guesses.ts';
-import { ALL_INSTRUCTIONS, Interpreter, type Surroundings } from './interpreter.ts';
+import { ALL_INSTRUCTIONS, Interpreter, type RunEnvironment } from './interpreter.ts';
 import { type ScriptCall, type ScriptOutcome, type ScriptRun, scriptOf } from './runs.ts';
 import { bytesOf, SHORT_BYTES_MAX, SHORT_COMMANDS_MAX, SHORT_INSTRUCTIONS } from './short-limits.ts';
 
@@ -76,12 +76,12 @@ class Runner {
   };
 
   /** Runs the script from its start, and replays the replies that are already known. Only the commands after those go to `around.call`. */
-  #run(run: ScriptRun, around: Surroundings): ScriptOutcome[1] {
+  #run(run: ScriptRun, environment: RunEnvironment): ScriptOutcome[1] {
     const [replies] = run;
     let sent = 0;
-    const call: Surroundings['call'] = (words, protocol) => replies[sent++] ?? around.call(words, protocol);
+    const call: RunEnvironment['call'] = (words, protocol) => replies[sent++] ?? environment.call(words, protocol);
     try {
-      return this.#interpreter.run(scriptOf(run), { ...around, call });
+      return this.#interpreter.run(scriptOf(run), { ...environment, call });
     } catch (thrown) {
       if (thrown !== ABANDONED) throw thrown;
       return undefined;

@@ -23,8 +23,8 @@ import {
   type Address,
   addressesOf,
   addressText,
+  CLOSE_TIMEOUT_MS,
   CONNECT_TIMEOUT_MS,
-  GOODBYE_MS,
   POOL_IDLE_MS,
   type PostgresSettings,
 } from './settings.ts';
@@ -34,7 +34,7 @@ import { Timelines } from './timelines.ts';
 /** One loss makes at most one transaction per node of the store go missing. */
 const MISSING_KEPT = 256;
 /** Each look opens a connection to every other host. */
-const LOOK_EVERY_MS = 5_000;
+const PROMOTION_CHECK_EVERY_MS = 5_000;
 /** Longer than a search of the hosts takes. */
 const REJECTION_MS = 10_000;
 
@@ -76,7 +76,7 @@ export class Connections {
   /** The server of the latest connection. */
   #server: ServerIdentity | undefined;
   #rejection: { readonly text: string; readonly untilMs: number } | undefined;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #promotionCheckedAtMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   constructor({ settings, clock, counters, log }: ConnectionsOptions) {
@@ -124,10 +124,10 @@ export class Connections {
   }
 
   /** Without a synchronous standby, a former primary goes on committing, so no failure reveals that another host was promoted. */
-  lookForPromotionIfDue(): void {
+  checkForPromotionIfDue(): void {
     const nowMs = this.#clock.monotonicMs();
-    if (!this.#server || nowMs - this.#lookedAtMs < LOOK_EVERY_MS) return;
-    this.#lookedAtMs = nowMs;
+    if (!this.#server || nowMs - this.#promotionCheckedAtMs < PROMOTION_CHECK_EVERY_MS) return;
+    this.#promotionCheckedAtMs = nowMs;
     for (const address of this.#addresses.filter((one) => one !== this.#address))
       this.#probe(address, false).then(
         (other) => this.#onOtherPrimary(other),
@@ -206,7 +206,7 @@ export class Connections {
 
   /** Closes one connection in the background. Over TLS, the server would log two errors if it were just dropped. */
   end(client: Client): void {
-    const cancel = this.#clock.timer(GOODBYE_MS, () => drop(client));
+    const cancel = this.#clock.timer(CLOSE_TIMEOUT_MS, () => drop(client));
     client.end().then(cancel, cancel);
   }
 
@@ -214,7 +214,7 @@ export class Connections {
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const probe of this.#probes) drop(probe);
-    const cancel = this.#clock.timer(GOODBYE_MS, () => this.#dropAll());
+    const cancel = this.#clock.timer(CLOSE_TIMEOUT_MS, () => this.#dropAll());
     const streams = [...this.#open].map(({ connection }) => connection.stream).filter((stream) => !stream.closed);
     const closed = streams.map((stream) => new Promise((resolve) => stream.once('close', resolve)));
     await this.#pool?.end();

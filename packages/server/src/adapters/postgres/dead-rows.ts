@@ -48,7 +48,7 @@ export function noteDeadRows(
   }
   if (keys.length === 0) return [];
   const noted = bind(statements[how], byteaArray(keys), bigintArray(times), bigintArray(sequences));
-  return [noted, bind(statements.askOlder)];
+  return [noted, bind(statements.requestLegacyScan)];
 }
 
 /**

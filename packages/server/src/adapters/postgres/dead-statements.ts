@@ -34,7 +34,7 @@ export function deadStatementsFor(schema: string) {
         BETWEEN (SELECT 1000 * extract(epoch FROM now() + interval '1 minute')::bigint - ${HIDDEN}) AND given.dead_from OFFSET 0))
         ${insert} SELECT * FROM wanted ${update}`,
     ),
-    askOlder: named(
+    requestLegacyScan: named(
       'dead_ask_older',
       `INSERT INTO "${schema}".dead_walk (one, place) VALUES (1, '${ONLY_FOR_OLDER}') ON CONFLICT (one) DO NOTHING`,
     ),
@@ -76,9 +76,9 @@ function pageText(schema: string): string {
 }
 
 /** The first entries of one kind, whose numbers are stored less `less`. */
-function entriesText(schema: string, less: number): string {
-  return `(SELECT key, dead_from + ${less} AS dead_from, sequence + ${less} AS noted FROM "${schema}".dead_rows AS entry
-    WHERE dead_from <= $1::bigint - ${less} AND (dead_from, sequence) > ($2::bigint - ${less}, $3::bigint - ${less})
+function entriesText(schema: string, offset: number): string {
+  return `(SELECT key, dead_from + ${offset} AS dead_from, sequence + ${offset} AS noted FROM "${schema}".dead_rows AS entry
+    WHERE dead_from <= $1::bigint - ${offset} AND (dead_from, sequence) > ($2::bigint - ${offset}, $3::bigint - ${offset})
     ORDER BY entry.dead_from, entry.sequence LIMIT $4)`;
 }
 

@@ -1,6 +1,6 @@
 import type { ClientBase, QueryResult } from 'pg';
 import { PostgresFailure } from './failures.ts';
-import { unlessUnknown } from './session-settings.ts';
+import { ignoreUnsupported } from './session-settings.ts';
 import { BEGIN } from './statements.ts';
 
 /** How a distributed engine differs from PostgreSQL. test/support/postgres/imitated-engines.ts imitates each difference. */
@@ -32,7 +32,9 @@ const ENGINES: readonly DistributedEngine[] = [
 
 /** Returns `undefined` for PostgreSQL, and for every engine that is treated like it. @throws PostgresFailure */
 export async function distributedEngineOf(client: ClientBase): Promise<DistributedEngine | undefined> {
-  const answer = await client.query<{ banner: string }>('SELECT pg_catalog.version() AS banner').catch(unlessUnknown);
+  const answer = await client
+    .query<{ banner: string }>('SELECT pg_catalog.version() AS banner')
+    .catch(ignoreUnsupported);
   return ENGINES.find(({ banner }) => banner.test(answer?.rows[0]?.banner ?? ''));
 }
 

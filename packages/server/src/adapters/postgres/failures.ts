@@ -37,16 +37,16 @@ export function failureOf(error: unknown): PostgresFailure {
   if (error instanceof DatabaseError) return serverFailure(error);
   const { code, message } = error as NodeJS.ErrnoException;
   const reason = code === undefined ? oneLine(String(message)) : (SYSTEM_REASONS.get(code) ?? code);
-  return new PostgresFailure(isOurs(error) ? 'refused' : 'lost', reason, code);
+  return new PostgresFailure(isProgrammingError(error) ? 'refused' : 'lost', reason, code);
 }
 
 /** A bug in this program, which a new connection does not fix. */
-function isOurs(error: unknown): boolean {
+function isProgrammingError(error: unknown): boolean {
   return error instanceof TypeError || error instanceof RangeError || error instanceof SyntaxError;
 }
 
 function serverFailure({ code = '', message }: DatabaseError): PostgresFailure {
-  const isQuiet = QUIET_CLASSES.has(code.slice(0, 2));
+  const isQuiet = REDACTED_CLASSES.has(code.slice(0, 2));
   const text = isQuiet ? `SQLSTATE ${code}` : `${oneLine(message)} (SQLSTATE ${code})`;
   return new PostgresFailure(kindOf(code), text, code, true);
 }
@@ -75,13 +75,13 @@ const LOST: ReadonlySet<string> = new Set(['25006', '25P01', '25P02', '25P03', '
 const LOST_CLASSES: ReadonlySet<string> = new Set(['08', '53', '57', '58', 'XX']);
 
 /** Messages about wrong data and violated constraints quote values. */
-const QUIET_CLASSES: ReadonlySet<string> = new Set(['21', '22', '23']);
+const REDACTED_CLASSES: ReadonlySet<string> = new Set(['21', '22', '23']);
 
 /** When a store is opened, these are reported at once: waiting does not change credentials, databases or privileges. */
-const HOPELESS_CLASSES: ReadonlySet<string> = new Set(['28', '3D', '42']);
+const PERMANENT_CLASSES: ReadonlySet<string> = new Set(['28', '3D', '42']);
 
 export function isPermanent({ kind, code = '' }: PostgresFailure): boolean {
-  return kind === 'refused' && HOPELESS_CLASSES.has(code.slice(0, 2));
+  return kind === 'refused' && PERMANENT_CLASSES.has(code.slice(0, 2));
 }
 
 const SYSTEM_REASONS: ReadonlyMap<string, string> = new Map([

@@ -2,7 +2,7 @@ import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { failureOf, isPermanent, PostgresFailure } from './failures.ts';
 import { isNewer, type ServerIdentity } from './server-identity.ts';
 import { type Address, addressText } from './settings.ts';
-import { CONTENT, type Content, type Finding } from './store-content.ts';
+import { CONTENT, type Content, type TransactionPresence } from './store-content.ts';
 
 /** How long the other hosts have to respond once a primary with data is found. A dead machine would otherwise cost the whole timeout. */
 const OTHERS_MS = 1_000;
@@ -12,7 +12,7 @@ export interface Primary {
   readonly identity: ServerIdentity | undefined;
   readonly content: Content;
   /** Whether it has the latest transaction that this process knows of, if there is one. */
-  readonly latest: Finding | undefined;
+  readonly latest: TransactionPresence | undefined;
   /** Whether its commits wait for no standby. Otherwise it may respond, and yet never commit again. */
   readonly commitsAlone: boolean;
 }

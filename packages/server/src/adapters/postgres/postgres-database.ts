@@ -64,9 +64,19 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   );
   const retries = new Retries({ clock, random, withinMs: retryMs });
   const largeRows = new LargeRows();
-  const parts = { connections, statements, largeRows, random, clock, retries, counters, transactionsKept, crashSafety };
-  const transactions = new PostgresTransactions(parts);
-  const reads = new PostgresReads(parts);
+  const dependencies = {
+    connections,
+    statements,
+    largeRows,
+    random,
+    clock,
+    retries,
+    counters,
+    transactionsKept,
+    crashSafety,
+  };
+  const transactions = new PostgresTransactions(dependencies);
+  const reads = new PostgresReads(dependencies);
   const deadRows = new DeadRows(reads, statements.dead);
   const inspection = new Inspection(reads, settings.schema, clock);
   const presence = user && new Presence({ connections, reads, clock }, user);
@@ -120,7 +130,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
         // The store polls its state while it is in use, so these need no timer that would keep an idle database awake.
         void inspection.runIfDue();
         void presence?.renewIfDue();
-        connections.lookForPromotionIfDue();
+        connections.checkForPromotionIfDue();
         return reads.readState(seen);
       }),
     forgetRows: () => largeRows.clear(),

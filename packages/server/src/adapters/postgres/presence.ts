@@ -3,11 +3,11 @@
 
 import type { Clock } from '../../ports/clock.ts';
 import { StoreOpenError } from '../../ports/store.ts';
-import { REST_MS_MAX } from '../shared-store/shared-view.ts';
+import { IDLE_MS_MAX } from '../shared-store/shared-view.ts';
 import type { Connections } from './connections.ts';
 import { bind } from './pipeline.ts';
 import { type PostgresReads, rowsOf } from './reads.ts';
-import { GOODBYE_MS, placeOf } from './settings.ts';
+import { CLOSE_TIMEOUT_MS, placeOf } from './settings.ts';
 import { named, type Statement } from './statement.ts';
 
 /** How often a node that is not idle checks that its row exists. */
@@ -17,7 +17,7 @@ const RESTORE_MS = 4 * CHECK_MS;
 const AFTER_FAILURE_MS = 10_000;
 const RENEW_MS = 600_000;
 /** An idle node renews its row only when it wakes. The rest allows for clock skew. */
-const VALID_MS = REST_MS_MAX + 3 * RENEW_MS;
+const VALID_MS = IDLE_MS_MAX + 3 * RENEW_MS;
 const ALL_ROWS = "tag LIKE 'node:%'";
 /** A lost row is restored anyway, and waiting for a stopped standby would block a read connection. */
 const WITHOUT_WAIT = named('without_wait', "SELECT set_config('synchronous_commit', 'off', true)");
@@ -39,7 +39,7 @@ interface Entry extends Pick<DatabaseUser, 'cluster' | 'node' | 'fingerprint'> {
   readonly atMs: number;
 }
 
-interface Parts {
+interface Dependencies {
   readonly connections: Connections;
   readonly reads: PostgresReads;
   readonly clock: Clock;
@@ -59,16 +59,16 @@ function statementsFor(schema: string) {
 }
 
 export class Presence {
-  readonly #parts: Parts;
+  readonly #dependencies: Dependencies;
   readonly #user: DatabaseUser;
   readonly #sql: ReturnType<typeof statementsFor>;
   #dueAtMs = Number.NEGATIVE_INFINITY;
   #running: Promise<void> | undefined;
 
-  constructor(parts: Parts, user: DatabaseUser) {
-    this.#parts = parts;
+  constructor(dependencies: Dependencies, user: DatabaseUser) {
+    this.#dependencies = dependencies;
     this.#user = user;
-    this.#sql = statementsFor(parts.connections.settings.schema);
+    this.#sql = statementsFor(dependencies.connections.settings.schema);
   }
 
   /**
@@ -78,7 +78,7 @@ export class Presence {
   async rejectOtherClusters(): Promise<void> {
     const entries = await this.#ofOtherClusters();
     if (entries.length === 0) return;
-    const { clock, connections } = this.#parts;
+    const { clock, connections } = this.#dependencies;
     const idle = entries.find((entry) => this.#mayBeIdle(entry));
     if (idle) {
       const sql = `DELETE FROM ${connections.settings.schema}.notes WHERE ${ALL_ROWS}`;
@@ -92,7 +92,7 @@ export class Presence {
 
   /** Never rejects. */
   renewIfDue(): Promise<void> | undefined {
-    const { clock } = this.#parts;
+    const { clock } = this.#dependencies;
     if (clock.monotonicMs() < this.#dueAtMs) return undefined;
     this.#running ??= this.#renew()
       .then(
@@ -109,7 +109,7 @@ export class Presence {
   /** If the database does not respond in time, the row remains, as after a crash. */
   leave(): Promise<void> {
     return new Promise((resolve) => {
-      const cancel = this.#parts.clock.timer(GOODBYE_MS / 2, resolve);
+      const cancel = this.#dependencies.clock.timer(CLOSE_TIMEOUT_MS / 2, resolve);
       void Promise.resolve(this.#running)
         .then(() => this.#write(this.#sql.remove, tagOf(this.#user)))
         .then(cancel, cancel)
@@ -119,37 +119,37 @@ export class Presence {
 
   async #renew(): Promise<void> {
     const { cluster, node, fingerprint } = this.#user;
-    const atMs = RENEW_MS * Math.floor(this.#parts.clock.wallMs() / RENEW_MS);
+    const atMs = RENEW_MS * Math.floor(this.#dependencies.clock.wallMs() / RENEW_MS);
     const entry: Entry = { cluster, node, fingerprint, database: this.#database, atMs };
     const values = [tagOf(entry), JSON.stringify(entry)];
-    const found = await this.#parts.reads.run(this.#sql.find, ...values);
+    const found = await this.#dependencies.reads.run(this.#sql.find, ...values);
     if (found.length === 0) await this.#write(this.#sql.save, ...values);
   }
 
   get #database(): string {
-    const { settings, system = '' } = this.#parts.connections;
+    const { settings, system = '' } = this.#dependencies.connections;
     return `${system} ${placeOf(settings)} ${settings.schema}`;
   }
 
   /** An idle node would not restore its row. The nodes of this cluster file are exempt, so that a rename works after a crash. */
   #mayBeIdle({ fingerprint, database, atMs }: Entry): boolean {
     if (database !== this.#database || this.#user.clusterFingerprints.includes(fingerprint)) return false;
-    return this.#parts.clock.wallMs() - atMs < VALID_MS;
+    return this.#dependencies.clock.wallMs() - atMs < VALID_MS;
   }
 
   async #ofOtherClusters(): Promise<readonly Entry[]> {
-    const rows = await this.#parts.reads.run(this.#sql.all);
+    const rows = await this.#dependencies.reads.run(this.#sql.all);
     return rows
       .map(([text]) => JSON.parse(String(text)) as Entry)
       .filter(({ cluster }) => cluster !== this.#user.cluster);
   }
 
   #write(statement: Statement, ...values: readonly string[]): Promise<unknown> {
-    return this.#parts.connections.borrow((one) => rowsOf(one, bind(WITHOUT_WAIT), bind(statement, ...values)));
+    return this.#dependencies.connections.borrow((one) => rowsOf(one, bind(WITHOUT_WAIT), bind(statement, ...values)));
   }
 
   #inUse({ cluster, node }: Entry, otherwise: string): StoreOpenError {
-    const place = placeOf(this.#parts.connections.settings);
+    const place = placeOf(this.#dependencies.connections.settings);
     return new StoreOpenError(
       'IN_USE',
       `the database ${place} is in use by node ${node} of the cluster ${cluster}: give ${this.#user.cluster} its own database or schema. ${otherwise}`,

@@ -3,7 +3,7 @@
 import type { ClientBase } from 'pg';
 import type { Timeline } from '../../ports/store.ts';
 import type { ServerIdentity } from './server-identity.ts';
-import { unlessUnknown } from './session-settings.ts';
+import { ignoreUnsupported } from './session-settings.ts';
 import { hasTransaction } from './store-content.ts';
 import type { Timelines } from './timelines.ts';
 
@@ -20,7 +20,7 @@ const NEEDS_STANDBY = `SELECT 1 WHERE current_setting('synchronous_standby_names
 const CANNOT_COMMIT = `${NEEDS_STANDBY} AND NOT EXISTS (SELECT FROM pg_catalog.pg_stat_replication)`;
 
 export async function commitsAlone(client: ClientBase): Promise<boolean> {
-  return (await client.query(NEEDS_STANDBY).catch(unlessUnknown))?.rows.length === 0;
+  return (await client.query(NEEDS_STANDBY).catch(ignoreUnsupported))?.rows.length === 0;
 }
 
 /** For `meridian status`. Hosts are numbered from 1, in the order of the URL. */
@@ -51,7 +51,8 @@ export async function mistakenPromotion(
 ): Promise<Rejection | undefined> {
   const required = timelines.requiredOf(server);
   if (required && !(await hasTransaction(client, schema, required))) return lacksWrites(RESTART);
-  if (server.number === 1 || !(await client.query(CANNOT_COMMIT).catch(unlessUnknown))?.rows.length) return undefined;
+  if (server.number === 1 || !(await client.query(CANNOT_COMMIT).catch(ignoreUnsupported))?.rows.length)
+    return undefined;
   for (const transaction of timelines.expected)
     if (!(await hasTransaction(client, schema, transaction)))
       return lacksWrites('connect a synchronous standby to the promoted server');

@@ -25,7 +25,7 @@ export async function setUpSession(
 ): Promise<BoundStatement | undefined> {
   const isPooled = settings.isPooled || (await isBehindPooler(client, settings));
   const wanted = sessionSettings(settings);
-  const ask = (text: string) => client.query({ text, rowMode: 'array' }).then(({ rows }) => rows, unlessUnknown);
+  const ask = (text: string) => client.query({ text, rowMode: 'array' }).then(({ rows }) => rows, ignoreUnsupported);
   // Outside a transaction, a local setting ends at once. So behind a pooler this only tests whether the engine has it.
   const [recovery, lz4, ...answers] = await Promise.all([
     ask(`SELECT ${IS_STANDBY}`),
@@ -50,7 +50,7 @@ export function refuseStandby({ rows }: Pick<StatementAnswer, 'rows'>): void {
 
 /** @throws PostgresFailure if the server is a standby */
 export async function ensurePrimary(client: ClientBase): Promise<void> {
-  const answer = await client.query({ text: `SELECT ${IS_STANDBY}`, rowMode: 'array' }).catch(unlessUnknown);
+  const answer = await client.query({ text: `SELECT ${IS_STANDBY}`, rowMode: 'array' }).catch(ignoreUnsupported);
   if (answer) refuseStandby(answer);
 }
 
@@ -64,7 +64,7 @@ export async function refuseReadOnly(client: ClientBase): Promise<void> {
 async function isBehindPooler(client: ClientBase, { statementTimeoutMs }: PostgresSettings): Promise<boolean> {
   // The timeout of the database role may be too short even for this.
   const text = `SET LOCAL statement_timeout = ${statementTimeoutMs}; SELECT pg_catalog.pg_backend_pid() AS pid`;
-  const answers = (await client.query(text).catch(unlessUnknown)) as QueryResult<{ pid: unknown }>[] | undefined;
+  const answers = (await client.query(text).catch(ignoreUnsupported)) as QueryResult<{ pid: unknown }>[] | undefined;
   return Number(answers?.[1]?.rows[0]?.pid) !== (client as ClientBase & { processID?: number }).processID;
 }
 
@@ -100,7 +100,7 @@ function sessionSettings({ statementTimeoutMs }: PostgresSettings): readonly Set
 }
 
 /** Ignores the error of an engine that does not know the statement. @throws PostgresFailure for every other error */
-export function unlessUnknown(error: unknown): undefined {
+export function ignoreUnsupported(error: unknown): undefined {
   const failure = failureOf(error);
   if (failure.kind !== 'refused' && failure.code !== FEATURE_NOT_SUPPORTED) throw failure;
   return undefined;

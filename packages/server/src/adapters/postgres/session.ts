@@ -3,7 +3,7 @@ import type { Connections } from './connections.ts';
 import { ensureReadCommitted } from './engines.ts';
 import { failureOf } from './failures.ts';
 import { type BoundStatement, bind, type StatementAnswer, StatementPipeline } from './pipeline.ts';
-import { unlessUnknown } from './session-settings.ts';
+import { ignoreUnsupported } from './session-settings.ts';
 import type { Statement } from './statement.ts';
 import { BEGIN, COMMIT, SAFEGUARDS, STORES_ELSEWHERE } from './statements.ts';
 
@@ -41,8 +41,8 @@ export class Session {
     try {
       const [safeguards, elsewhere] = await Promise.all([
         // Outside a transaction these statements change nothing, so this only tests whether the engine has them.
-        session.#runIfKnown(SAFEGUARDS),
-        session.#runIfKnown(STORES_ELSEWHERE),
+        session.#runIfSupported(SAFEGUARDS),
+        session.#runIfSupported(STORES_ELSEWHERE),
         ensureReadCommitted(client),
       ]);
       session.#begin = [bind(BEGIN), ...(safeguards ? [bind(SAFEGUARDS)] : []), ...(local ? [local] : [])];
@@ -74,8 +74,8 @@ export class Session {
     return this.#storesElsewhere;
   }
 
-  #runIfKnown(statement: Statement): Promise<StatementAnswer | undefined> {
-    return this.run(bind(statement)).then(([answer]) => answer, unlessUnknown);
+  #runIfSupported(statement: Statement): Promise<StatementAnswer | undefined> {
+    return this.run(bind(statement)).then(([answer]) => answer, ignoreUnsupported);
   }
 
   /**

@@ -66,7 +66,7 @@ export const DEFINITION_TIMEOUT_MS = 120_000;
 /** How much longer than the server's own statement timeout a client waits before it drops the connection. */
 export const ANSWER_GRACE_MS = 1_000;
 /** How long to wait for the server when a connection is closed. */
-export const GOODBYE_MS = 2_000;
+export const CLOSE_TIMEOUT_MS = 2_000;
 export const KEEP_ALIVE_MS = 10_000;
 export const POOL_IDLE_MS = 60_000;
 /** No new attempt of a transaction or a read begins after this time. */

@@ -22,9 +22,13 @@ export async function hasTransaction(client: ClientBase, schema: string, ref: Tr
 }
 
 /** `unknown` if the server remembers only later versions, which may belong to another history. */
-export type Finding = 'present' | 'unknown' | 'absent';
+export type TransactionPresence = 'present' | 'unknown' | 'absent';
 
-export async function findTransaction(client: ClientBase, schema: string, ref: TransactionRef): Promise<Finding> {
+export async function findTransaction(
+  client: ClientBase,
+  schema: string,
+  ref: TransactionRef,
+): Promise<TransactionPresence> {
   if (!(await hasTables(client, schema))) return 'absent';
   const { rows } = await client.query<[string, string]>({
     text: `SELECT version, writer FROM "${schema}".turns WHERE version >= $1 ORDER BY version LIMIT 1`,

@@ -46,7 +46,7 @@ export function writeStatements(
   }
   const dead = noteDeadRows(statements.dead, 'put', rows);
   if (dead.length > 0) groups.push([...dead]);
-  const puts = partsOf(rows).map((part) => [putOf(statements, part)]);
+  const puts = chunksOf(rows).map((chunk) => [putOf(statements, chunk)]);
   const last = puts.pop() ?? [];
   const positionsText = positionsTextOf(positions);
   last.push(bind(statements.saveTransaction, version, transaction, id, sequence, positionsText, notesTag));
@@ -64,17 +64,17 @@ function putOf(statements: Statements, rows: readonly StoredRow[]): BoundStateme
 }
 
 /** The records of a part have at most `PUT_BYTES_MAX` bytes, unless it has only one. */
-function partsOf(rows: readonly StoredRow[]): readonly StoredRow[][] {
-  const parts: StoredRow[][] = [];
+function chunksOf(rows: readonly StoredRow[]): readonly StoredRow[][] {
+  const chunks: StoredRow[][] = [];
   let bytes = 0;
   for (const row of rows) {
-    const part = parts.at(-1);
+    const chunk = chunks.at(-1);
     bytes += row.record.length;
-    if (part && bytes <= PUT_BYTES_MAX) part.push(row);
+    if (chunk && bytes <= PUT_BYTES_MAX) chunk.push(row);
     else {
-      parts.push([row]);
+      chunks.push([row]);
       bytes = row.record.length;
     }
   }
-  return parts;
+  return chunks;
 }

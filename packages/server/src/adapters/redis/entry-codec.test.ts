@@ -2,7 +2,7 @@ import { type NamespaceId, recordKey, type Sequence, type StoreId } from '@merid
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { CacheEntry } from '../../ports/cache.ts';
-import { decodeLook, encodeEntry, encodeLease, HEADER_BYTES } from './entry-codec.ts';
+import { decodeLookup, encodeEntry, encodeLease, HEADER_BYTES } from './entry-codec.ts';
 
 const STORE = 'us-1.abcdefghijklmnop' as StoreId;
 const keys = fc.string({ unit: 'grapheme', maxLength: 40 }).map((name) => recordKey('default.1' as NamespaceId, name));
@@ -21,7 +21,7 @@ describe('entries as bytes', () => {
   it('are decoded unchanged', () => {
     fc.assert(
       fc.property(keys, entries, (key, entry) => {
-        const { entry: back } = decodeLook(key, encodeEntry(STORE, key, entry));
+        const { entry: back } = decodeLookup(key, encodeEntry(STORE, key, entry));
         expect(back && { ...back, record: back.record && Uint8Array.from(back.record) }).toEqual(entry);
       }),
     );
@@ -31,7 +31,7 @@ describe('entries as bytes', () => {
     fc.assert(
       fc.property(keys, keys, entries, (key, other, entry) => {
         fc.pre(key !== other);
-        expect(decodeLook(other, encodeEntry(STORE, key, entry))).toEqual({});
+        expect(decodeLookup(other, encodeEntry(STORE, key, entry))).toEqual({});
       }),
     );
   });
@@ -41,9 +41,9 @@ describe('entries as bytes', () => {
       fc.property(keys, entries, fc.nat(), fc.nat(7), (key, entry, place, bit) => {
         const value = encodeEntry(STORE, key, entry);
         const at = place % value.length;
-        expect(decodeLook(key, value.subarray(0, at)).entry).toBeUndefined();
+        expect(decodeLookup(key, value.subarray(0, at)).entry).toBeUndefined();
         value.writeUInt8(value.readUInt8(at) ^ (1 << bit), at);
-        expect(decodeLook(key, value).entry).toBeUndefined();
+        expect(decodeLookup(key, value).entry).toBeUndefined();
       }),
     );
   });
@@ -62,7 +62,7 @@ describe('entries as bytes', () => {
       fc.property(keys, entries, fc.nat(), (key, entry, at) => {
         const whole = encodeEntry(STORE, key, entry);
         const prefix = HEADER_BYTES + 2;
-        expect(decodeLook(key, whole.subarray(0, at % prefix)).entry).toBeUndefined();
+        expect(decodeLookup(key, whole.subarray(0, at % prefix)).entry).toBeUndefined();
       }),
     );
     fc.assert(
@@ -73,7 +73,7 @@ describe('entries as bytes', () => {
         (key, kind, tail) => {
           const header = `${kind}${'0'.repeat(HEADER_BYTES - 1)}`;
           for (const value of [Buffer.from(tail), Buffer.concat([Buffer.from(header), tail])])
-            expect(Object.keys(decodeLook(key, value))).not.toContain('entry');
+            expect(Object.keys(decodeLookup(key, value))).not.toContain('entry');
         },
       ),
     );

@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/base/bytes';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import type { CacheEntry, CacheLease, CacheLook } from '../../ports/cache.ts';
+import type { CacheEntry, CacheLease, CacheLookup } from '../../ports/cache.ts';
 
 /*
  * The format of a value. It begins with what the scripts compare, as decimal digits, which Lua can read:
@@ -41,7 +41,7 @@ export function encodeLease(reached: Sequence, token: string): string {
 }
 
 /** Returns an empty result if the value is damaged, has another format, or belongs to another key. */
-export function decodeLook(key: RecordKey, value: Buffer): CacheLook {
+export function decodeLookup(key: RecordKey, value: Buffer): CacheLookup {
   const [kind] = value;
   const sequence = number(value, 1);
   const atMs = number(value, 1 + 2 * DIGITS);
@@ -51,14 +51,20 @@ export function decodeLook(key: RecordKey, value: Buffer): CacheLook {
   const checked = value.subarray(0, -CHECKSUM_BYTES);
   if (crc32(checked) !== value.readUInt32BE(checked.length)) return {};
   try {
-    return entryLook(key, checked, kind === RECORD, sequence as Sequence, atMs);
+    return decodeEntryLookup(key, checked, kind === RECORD, sequence as Sequence, atMs);
   } catch (error) {
     if (error instanceof MalformedBytes) return {};
     throw error;
   }
 }
 
-function entryLook(key: RecordKey, value: Buffer, hasRecord: boolean, sequence: Sequence, atMs: number): CacheLook {
+function decodeEntryLookup(
+  key: RecordKey,
+  value: Buffer,
+  hasRecord: boolean,
+  sequence: Sequence,
+  atMs: number,
+): CacheLookup {
   const vectorBytes = new ByteReader(value.subarray(HEADER_BYTES)).blob();
   const vector = new ByteReader(vectorBytes);
   const claims = new Map<StoreId, Sequence>();

@@ -81,7 +81,7 @@ describe('a cache in Redis', () => {
   async function filled() {
     const cache = await server.connect({ prefix: 'shop:' });
     onTestFinished(() => cache.close().then(server.dispose));
-    const look = async () => (await cache.look(STORE, NO_SEQUENCE, [key]))[0];
+    const look = async () => (await cache.lookup(STORE, NO_SEQUENCE, [key]))[0];
     await cache.fill(STORE, [{ key, entry: row(1), lease: (await look())?.lease }]);
     return { ...server, cache, look };
   }

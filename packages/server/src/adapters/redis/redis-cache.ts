@@ -3,18 +3,18 @@ import {
   type Cache,
   CacheFailedError,
   type CacheFill,
-  type CacheLook,
+  type CacheLookup,
   type CacheOutcome,
   type CacheWrite,
 } from '../../ports/cache.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import { decodeLook, encodeEntry, encodeLease } from './entry-codec.ts';
+import { decodeLookup, encodeEntry, encodeLease } from './entry-codec.ts';
 import { RedisConnection, type RedisServers } from './redis-connection.ts';
-import { type CacheScript, LOOK, PUT, WRITTEN } from './scripts.ts';
+import { type CacheScript, LOOKUP, PUT, WRITTEN } from './scripts.ts';
 
 /** The format of the values. It is part of each key, so that nodes of two versions do not read each other's entries. */
-const FORM = '2';
+const FORMAT_VERSION = '2';
 /** A reader that takes longer than this between its lookup and its fill does not fill the cache. */
 const LEASE_MS = 10_000;
 const TOKEN_LENGTH = 10;
@@ -58,21 +58,21 @@ export class RedisCache implements Cache {
     this.#tokenBase = options.random.id(TOKEN_LENGTH);
   }
 
-  async look(store: StoreId, reached: Sequence, keys: readonly RecordKey[]): Promise<readonly CacheLook[]> {
+  async lookup(store: StoreId, reached: Sequence, keys: readonly RecordKey[]): Promise<readonly CacheLookup[]> {
     const lease = encodeLease(reached, `${this.#tokenBase}.${(this.#tokens++).toString(36)}`);
-    const places = keys.map((key) => this.#place(store, key));
-    const values = await this.#each(LOOK, places, () => [String(LEASE_MS), lease]);
+    const redisKeys = keys.map((key) => this.#redisKeyOf(store, key));
+    const values = await this.#each(LOOKUP, redisKeys, () => [String(LEASE_MS), lease]);
     if (values.every((value) => value instanceof CacheFailedError) && values[0]) throw values[0];
     return keys.map((key, at) => {
       const value = values[at];
-      return value instanceof Buffer ? decodeLook(key, value) : {};
+      return value instanceof Buffer ? decodeLookup(key, value) : {};
     });
   }
 
   async fill(store: StoreId, fills: readonly CacheFill[]): Promise<readonly CacheOutcome[]> {
     return this.#put(
       fills.map(({ key, entry, lease }) => ({
-        place: this.#place(store, key),
+        place: this.#redisKeyOf(store, key),
         how: lease ?? '',
         value: encodeEntry(store, key, entry),
       })),
@@ -83,9 +83,9 @@ export class RedisCache implements Cache {
     const puts: Put[] = [];
     const drops: string[] = [];
     for (const { key, entry } of writes) {
-      const place = this.#place(store, key);
-      if (entry) puts.push({ place, how: WRITTEN, value: encodeEntry(store, key, entry) });
-      else drops.push(place);
+      const redisKey = this.#redisKeyOf(store, key);
+      if (entry) puts.push({ place: redisKey, how: WRITTEN, value: encodeEntry(store, key, entry) });
+      else drops.push(redisKey);
     }
     const [kept] = await Promise.all([this.#put(puts), this.#drop(drops)]);
     const outcomes = kept.values();
@@ -95,8 +95,8 @@ export class RedisCache implements Cache {
   async probe(): Promise<void> {
     this.#connection.replaceIfStalled();
     // A new key makes each probe write, which a replica rejects. It also spreads the probes over the servers of a cluster.
-    const place = `${this.#prefix}${FORM}:probe:${this.#tokenBase}.${this.#tokens++}`;
-    await this.#run(LOOK, [place], [String(LEASE_MS), 'probe']);
+    const redisKey = `${this.#prefix}${FORMAT_VERSION}:probe:${this.#tokenBase}.${this.#tokens++}`;
+    await this.#run(LOOKUP, [redisKey], [String(LEASE_MS), 'probe']);
   }
 
   async close(): Promise<void> {
@@ -105,9 +105,9 @@ export class RedisCache implements Cache {
 
   async #put(puts: readonly Put[]): Promise<readonly CacheOutcome[]> {
     if (puts.length === 0) return [];
-    const places = puts.map(({ place }) => place);
+    const redisKeys = puts.map(({ place: redisKey }) => redisKey);
     const ttl = String(this.#ttlMs);
-    const letters = await this.#each(PUT, places, (from, to) => {
+    const letters = await this.#each(PUT, redisKeys, (from, to) => {
       const some = from === 0 && to === puts.length ? puts : puts.slice(from, to);
       // In one buffer, because the client would write each value to the socket separately.
       const values = Buffer.concat(some.map(({ value }) => value));
@@ -119,42 +119,45 @@ export class RedisCache implements Cache {
     });
   }
 
-  async #drop(places: readonly string[]): Promise<void> {
-    if (places.length === 0) return;
-    if (this.#isCluster) await Promise.all(places.map((place) => this.#connection.send(place, ['UNLINK', place])));
-    else await this.#connection.send(places[0], ['UNLINK', ...places]);
+  async #drop(redisKeys: readonly string[]): Promise<void> {
+    if (redisKeys.length === 0) return;
+    if (this.#isCluster)
+      await Promise.all(redisKeys.map((redisKey) => this.#connection.send(redisKey, ['UNLINK', redisKey])));
+    else await this.#connection.send(redisKeys[0], ['UNLINK', ...redisKeys]);
   }
 
   /** Returns one answer or error for each place. Keys on different servers of a cluster cannot share a command. */
   async #each(
     script: CacheScript,
-    places: readonly string[],
+    redisKeys: readonly string[],
     parametersOf: (from: number, to: number) => readonly Argument[],
   ): Promise<readonly unknown[]> {
-    if (!this.#isCluster) return await this.#run(script, places, parametersOf(0, places.length));
-    const answers = places.map(async (place, at) => (await this.#run(script, [place], parametersOf(at, at + 1)))[0]);
+    if (!this.#isCluster) return await this.#run(script, redisKeys, parametersOf(0, redisKeys.length));
+    const answers = redisKeys.map(
+      async (redisKey, at) => (await this.#run(script, [redisKey], parametersOf(at, at + 1)))[0],
+    );
     const settled = await Promise.allSettled(answers);
     return settled.map((one) => (one.status === 'fulfilled' ? one.value : one.reason));
   }
 
   async #run(
     script: CacheScript,
-    places: readonly string[],
+    redisKeys: readonly string[],
     parameters: readonly Argument[],
   ): Promise<readonly unknown[]> {
-    const rest = [String(places.length), ...places, ...parameters];
+    const rest = [String(redisKeys.length), ...redisKeys, ...parameters];
     let answer: unknown;
     try {
-      answer = await this.#connection.send(places[0], ['EVALSHA', script.sha, ...rest]);
+      answer = await this.#connection.send(redisKeys[0], ['EVALSHA', script.sha, ...rest]);
     } catch (error) {
       if (!(error instanceof CacheFailedError) || error.message !== 'NOSCRIPT') throw error;
-      answer = await this.#connection.send(places[0], ['EVAL', script.source, ...rest]);
+      answer = await this.#connection.send(redisKeys[0], ['EVAL', script.source, ...rest]);
     }
-    if (!Array.isArray(answer) || answer.length !== places.length) throw new CacheFailedError('an unexpected reply');
+    if (!Array.isArray(answer) || answer.length !== redisKeys.length) throw new CacheFailedError('an unexpected reply');
     return answer;
   }
 
-  #place(store: StoreId, key: RecordKey): string {
-    return `${this.#prefix}${FORM}:${store}:${key}`;
+  #redisKeyOf(store: StoreId, key: RecordKey): string {
+    return `${this.#prefix}${FORMAT_VERSION}:${store}:${key}`;
   }
 }

@@ -12,7 +12,7 @@ export interface CacheScript {
  * it holds a value of another type from another program, which must not make the other keys fail. Any other
  * error is returned, because a server that takes no writes would otherwise look like an empty cache.
  */
-export const LOOK = script(`
+export const LOOKUP = script(`
 local found = {}
 for at = 1, #KEYS do
   local value = redis.pcall('GET', KEYS[at])

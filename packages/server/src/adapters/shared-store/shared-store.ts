@@ -25,7 +25,7 @@ import type {
   TransactionRef,
   UpdateQueue,
 } from '../../ports/store.ts';
-import { noted, noteReplaced, renewed, withoutPositions } from '../amendments.ts';
+import { noted, noteReplaced, withoutPositions, withRenewedId } from '../amendments.ts';
 import { ReadBatches } from './read-batches.ts';
 import type { SharedDatabase } from './shared-database.ts';
 import { SharedView } from './shared-view.ts';
@@ -138,7 +138,7 @@ export class SharedStore implements Store {
   }
 
   async renewId(): Promise<void> {
-    await this.#transactions.amend(renewed(this.id, storeIdFor(this.#storeName, this.#random.id(ID_LENGTH))));
+    await this.#transactions.amend(withRenewedId(this.id, storeIdFor(this.#storeName, this.#random.id(ID_LENGTH))));
     this.shared.known.renewed();
   }
 

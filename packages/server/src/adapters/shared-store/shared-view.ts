@@ -25,9 +25,9 @@ const POLL_MS = 500;
  * If nobody has used the store for this long, it rests: it does not ask the database any more, because some databases scale to zero if they
  * are left alone for five minutes. Other nodes report their commits, and whatever the database has lost is noticed at its next use.
  */
-const REST_AFTER_MS = 60_000;
+const IDLE_AFTER_MS = 60_000;
 /** A resting store asks again for a while after this time, also to remove what has expired. */
-export const REST_MS_MAX = 3_600_000;
+export const IDLE_MS_MAX = 3_600_000;
 /** The other nodes of the store report how far it is with each ping. Without that, it does not rest. */
 const REPORTED_MS = 5_000;
 /**
@@ -40,8 +40,8 @@ const GAP_MS = 5;
  */
 const SILENT_POLLS = 3;
 /** The time that another node needs to notice a loss with its next poll, and to give the store a new id. */
-const NOTICE_MS = 2 * POLL_MS;
-const NOTICE_LOOK_MS = 50;
+const LOSS_DETECTION_MS = 2 * POLL_MS;
+const LOSS_CHECK_EVERY_MS = 50;
 /** New ids come from fail-overs, one at a time, so more attempts are not needed. */
 const READ_ATTEMPTS = 3;
 /** How much of the index is read at a time to get other nodes' commits. */
@@ -181,8 +181,8 @@ export class SharedView implements Shared {
 
   isResting(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - this.#usedAtMs >= REST_MS_MAX) this.onUse();
-    const isNeeded = nowMs - this.#usedAtMs < REST_AFTER_MS || this.#isAwaited || this.hasDeadRows;
+    if (nowMs - this.#usedAtMs >= IDLE_MS_MAX) this.onUse();
+    const isNeeded = nowMs - this.#usedAtMs < IDLE_AFTER_MS || this.#isAwaited || this.hasDeadRows;
     const { sequence, atMs } = this.#others;
     return !isNeeded && sequence <= this.#commits.deliveredTo && nowMs - atMs < REPORTED_MS;
   }
@@ -235,15 +235,15 @@ export class SharedView implements Shared {
         if (ref.id === this.known.seen.id) this.known.see(ref);
       }
     }
-    if (answers.includes(undefined)) await this.#letOthersNotice(epoch, beganAtMs + NOTICE_MS);
+    if (answers.includes(undefined)) await this.#awaitLossDetectionByOthers(epoch, beganAtMs + LOSS_DETECTION_MS);
   }
 
   /** A node that cannot be asked may still reach the database. If its commits are lost, it gives the store a new id by itself. */
-  async #letOthersNotice(epoch: number, untilMs: number): Promise<void> {
+  async #awaitLossDetectionByOthers(epoch: number, untilMs: number): Promise<void> {
     const isSettled = (): boolean => this.known.isRegressed || this.known.epoch !== epoch || this.#isClosed;
     while (!isSettled() && this.#clock.monotonicMs() < untilMs) {
       this.#refreshInBackground();
-      await new Promise<void>((resolve) => this.#clock.timer(NOTICE_LOOK_MS, resolve));
+      await new Promise<void>((resolve) => this.#clock.timer(LOSS_CHECK_EVERY_MS, resolve));
     }
   }
 

@@ -44,7 +44,7 @@ const WAITING_MAX = 64 * COMMIT_KEYS_MAX;
 /**
  * Transactions take milliseconds. One that fails after this time was retried or hung, so the database is unavailable.
  */
-const AWAY_MS = 1_000;
+const UNAVAILABLE_AFTER_MS = 1_000;
 /** How many bytes a transaction should read. More would use much memory, and make other nodes wait. */
 const READ_BYTES_MAX = 32 * 1024 * 1024;
 /** Keys of the first transaction, before the size of any record is known: 256 MiB if all had the largest value. */
@@ -89,7 +89,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
    * @throws StoreFailedError, StoreFullError, or what `decide` throws
    */
   update<Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result> {
-    return this.#ask(keys, decide, undefined);
+    return this.#enqueue(keys, decide, undefined);
   }
 
   setPaused(isPaused: boolean): void {
@@ -98,14 +98,14 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 
   updateFirst(decide: Decide<void>): Promise<void> {
-    return this.#ask(NO_KEYS, decide, undefined, true);
+    return this.#enqueue(NO_KEYS, decide, undefined, true);
   }
 
   /**
    * Resolves when the amendment is durable. Amendments are few, and a store under load needs them, so none is refused.
    */
   amend<Result>(amendment: Amendment<Result>): Promise<Result> {
-    return this.#ask(NO_KEYS, undefined, amendment);
+    return this.#enqueue(NO_KEYS, undefined, amendment);
   }
 
   /**
@@ -119,7 +119,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     return new Promise((resolve) => this.#whenIdle.push(resolve));
   }
 
-  #ask<Result>(
+  #enqueue<Result>(
     keys: readonly RecordKey[],
     decide: Decide<Result> | undefined,
     amend: Amendment | undefined,
@@ -160,7 +160,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
 
   #schedule(): void {
     if (this.#isScheduled || this.#isRunning || !this.#hasReady) return;
-    if (this.#queue.length < this.#share()) {
+    if (this.#queue.length < this.#targetBatchSize()) {
       this.#cancelGather ??= this.#options.clock.timer(GATHER_MS, () => {
         this.#expected = 0;
         this.#schedule();
@@ -177,7 +177,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 
   /** How many updates the next transaction should have. */
-  #share(): number {
+  #targetBatchSize(): number {
     if (this.#isPaused) return 1;
     const writers = this.#queue.length + this.#expected;
     return writers < HALVED_FROM ? writers : Math.ceil(writers / 2);
@@ -230,7 +230,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
    * none was written. After a failure that came at once, the others are still tried, unless the queue is closing.
    */
   #onStoreFailed(cause: StoreFailedError, tookMs: number): void {
-    if (tookMs < AWAY_MS && !this.#isClosed) return;
+    if (tookMs < UNAVAILABLE_AFTER_MS && !this.#isClosed) return;
     const failure = new StoreFailedError('the database is unavailable; nothing was written', { cause });
     for (const request of this.#queue.splice(0)) request.reject(failure);
     this.#waiting = 0;
@@ -256,7 +256,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
 
   #take(): { readonly requests: Request[]; readonly keys: ReadonlySet<RecordKey> } {
     const keys = new Set<RecordKey>();
-    const share = this.#share();
+    const share = this.#targetBatchSize();
     let size = 0;
     let count = 0;
     for (const request of this.#queue) {

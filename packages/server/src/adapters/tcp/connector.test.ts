@@ -9,7 +9,7 @@ import { Connector } from './connector.ts';
 import { NONCE_CHARS } from './handshake/handshake-frames.ts';
 import { TCP_LIMITS } from './limits.ts';
 import { emptyMetrics } from './metrics.ts';
-import type { ConnectionParts } from './peer-connection.ts';
+import type { ConnectionDependencies } from './peer-connection.ts';
 import type { TcpOptions } from './tcp-transport.ts';
 import { VERSIONS } from './transports.testing.ts';
 
@@ -38,7 +38,7 @@ async function detourWith(options: Partial<Record<NodeName, Partial<TcpOptions>>
   };
   const [relay, peer] = [await start(C), await start(B)];
   await expect.poll(() => relay.isUp(B)).toBe(true);
-  const owner = { onClosed() {}, onPartialMessage() {} } as unknown as ConnectionParts['owner'];
+  const owner = { onClosed() {}, onPartialMessage() {} } as unknown as ConnectionDependencies['owner'];
   const parts = { clock: systemClock, limits: LIMITS, metrics: emptyMetrics(), isFar: () => false, owner };
   const connector = new Connector(parts, () => ({ ...SELF, nonce: systemRandom.id(NONCE_CHARS) }), undefined);
   const stopAt = (node: NodeName) => ({

@@ -3,7 +3,7 @@ import type { PeerTls } from '../tls/peer-tls.ts';
 import type { TcpPeer } from './dialer.ts';
 import { type DialerHandshake, type DialPurpose, dialerHandshake, type HandshakeSelf } from './handshake/handshake.ts';
 import { SOCKET_OPTIONS } from './limits.ts';
-import { type ConnectionOwner, type ConnectionParts, PeerConnection } from './peer-connection.ts';
+import { type ConnectionDependencies, type ConnectionOwner, PeerConnection } from './peer-connection.ts';
 
 /** A node to connect to. */
 export interface DialTarget {
@@ -23,7 +23,7 @@ export interface DialAttempt extends DialTarget {
 export function dial(
   address: TcpPeer,
   handshake: DialerHandshake,
-  parts: ConnectionParts,
+  dependencies: ConnectionDependencies,
   tls: PeerTls | undefined,
   through?: Socket,
 ): PeerConnection {
@@ -33,7 +33,7 @@ export function dial(
     onFailure: (reason: string) => connection.close(`there is no TLS connection: ${reason}`, 'tls'),
   };
   const socket = tls ? tls.connect(address, events, through) : (through ?? connect({ host, port, ...SOCKET_OPTIONS }));
-  const connection = new PeerConnection(socket, `${host}:${port}`, handshake, parts);
+  const connection = new PeerConnection(socket, `${host}:${port}`, handshake, dependencies);
   if (!tls) connection.sendFrame(handshake.opening);
   return connection;
 }
@@ -44,14 +44,18 @@ export function dial(
  * the transport like any other.
  */
 export class Connector {
-  readonly #parts: ConnectionParts;
+  readonly #dependencies: ConnectionDependencies;
   readonly #self: (isSecure: boolean) => HandshakeSelf;
   readonly #tls: PeerTls | undefined;
   readonly #unproved = new Set<PeerConnection>();
   #isStopped = false;
 
-  constructor(parts: ConnectionParts, self: (isSecure: boolean) => HandshakeSelf, tls: PeerTls | undefined) {
-    this.#parts = parts;
+  constructor(
+    dependencies: ConnectionDependencies,
+    self: (isSecure: boolean) => HandshakeSelf,
+    tls: PeerTls | undefined,
+  ) {
+    this.#dependencies = dependencies;
     this.#self = self;
     this.#tls = tls;
   }
@@ -74,7 +78,7 @@ export class Connector {
 
   #connect(attempt: DialAttempt, { address, usesTls }: DialTarget, intent: DialPurpose, through?: Socket): void {
     if (this.#isStopped) return;
-    const usual = this.#parts.owner;
+    const usual = this.#dependencies.owner;
     let isHandedOver = false;
     const owner: ConnectionOwner = {
       ...usual,
@@ -101,6 +105,6 @@ export class Connector {
     };
     const tls = usesTls || this.#tls?.mode === 'require' ? this.#tls : undefined;
     const handshake = dialerHandshake(this.#self(tls !== undefined), address.node, intent);
-    this.#unproved.add(dial(address, handshake, { ...this.#parts, owner }, tls, through));
+    this.#unproved.add(dial(address, handshake, { ...this.#dependencies, owner }, tls, through));
   }
 }

@@ -54,21 +54,22 @@ export class Dialer {
 }
 
 /** Rejections that last until an operator changes one of the two nodes. */
-const OF_SETTINGS: ReadonlySet<Rejection> = new Set(['version', 'cluster', 'secret', 'second-node']);
+const CONFIGURATION_REJECTIONS: ReadonlySet<Rejection> = new Set(['version', 'cluster', 'secret', 'second-node']);
 
 /** What the node is told of a handshake that a peer, or this node, has ended. */
 export function refusalOf(rejection: Rejection, reason: string): ConnectionRefusal {
   // A proxy without a server behind it makes TLS fail too, so that counts only if the peer says it.
-  const isOfSettings = OF_SETTINGS.has(rejection) || (rejection === 'tls' && reason.startsWith(PEER_REFUSED));
+  const isOfSettings =
+    CONFIGURATION_REJECTIONS.has(rejection) || (rejection === 'tls' && reason.startsWith(PEER_REFUSED));
   return { reason, isStranger: rejection === 'unknown-node', isOfSettings };
 }
 
 /** In any order. */
 export function isSameList(one: readonly TcpPeer[], other: readonly TcpPeer[]): boolean {
-  const isIn = (place: TcpPeer): boolean => one.some((known) => isSamePlace(known, place));
+  const isIn = (place: TcpPeer): boolean => one.some((known) => isSameAddress(known, place));
   return one.length === other.length && other.every(isIn);
 }
 
-export function isSamePlace(one: Address, other: Address): boolean {
+export function isSameAddress(one: Address, other: Address): boolean {
   return one.host === other.host && one.port === other.port;
 }

@@ -4,7 +4,7 @@ import { TLSSocket } from 'node:tls';
 import type { NodeName } from '@meridian/core/base/ids';
 import { type HandshakeStep, listenerHandshake, secondNode } from './handshake/handshake.ts';
 import type { Purpose } from './handshake/handshake-frames.ts';
-import { oldestOfMost } from './handshake/oldest-of-most.ts';
+import { oldestOfBusiestAddress } from './handshake/oldest-of-most.ts';
 import { SOCKET_OPTIONS } from './limits.ts';
 import { PeerConnection } from './peer-connection.ts';
 import type { TransportContext } from './transport-context.ts';
@@ -62,7 +62,10 @@ export class Inbound {
     if (this.#context.isStopping()) connection.finish('this node is stopping');
     const { unprovedMax } = this.#context.limits;
     if (this.#unproved.size <= unprovedMax) return;
-    oldestOfMost(this.#unproved)?.close(`more than ${unprovedMax} connections have not proved themselves`, 'crowded');
+    oldestOfBusiestAddress(this.#unproved)?.close(
+      `more than ${unprovedMax} connections have not proved themselves`,
+      'crowded',
+    );
   }
 
   /** A node that has restarted or moved may have left a dead connection behind. One that is alive belongs to another node. */
@@ -77,12 +80,12 @@ export class Inbound {
       main: () => !link?.supersedes(connection) && isRouteAllowed(),
       probe: () => (!former || isOfFormer) && isRouteAllowed(),
       bulk: () => link?.awaits(purpose as Purpose),
-      relay: () => this.#context.relayPolicy.mayCarry(peer, purpose?.other as NodeName),
+      relay: () => this.#context.relayPolicy.mayRelayBetween(peer, purpose?.other as NodeName),
     }[purpose?.kind ?? 'main']();
     if (!isWanted) connection.close('it is not wanted');
     else if (!former || isOfFormer || purpose?.kind === 'relay' || this.#isOutbound(connection)) decide();
     else
-      former.askForLife((isAlive) => {
+      former.checkLiveness((isAlive) => {
         if (connection.isClosed) return;
         if (isAlive) decide(secondNode(this.#context.self(false), peer, former.remote));
         else {

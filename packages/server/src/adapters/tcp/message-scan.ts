@@ -3,7 +3,7 @@ const DEPTH_MAX = 16;
 /** More than three times what 100,000 rows of two fields need. */
 const VALUES_MAX = 1_000_000;
 /** The stack of `isPlainMessage`, which all its calls share. */
-const around = new Uint32Array(DEPTH_MAX);
+const enclosing = new Uint32Array(DEPTH_MAX);
 
 /**
  * Whether `bytes[from..to)` is exactly one msgpack list of the plain values that messages consist of: integers, 64-bit
@@ -21,7 +21,7 @@ export function isPlainMessage(bytes: Uint8Array, from: number, to: number): boo
   while (true) {
     while (missing === 0) {
       if (depth === 0) return at === to;
-      missing = around[--depth] as number;
+      missing = enclosing[--depth] as number;
     }
     if (at >= to || ++values > VALUES_MAX) return false;
     missing--;
@@ -84,7 +84,7 @@ export function isPlainMessage(bytes: Uint8Array, from: number, to: number): boo
       continue;
     }
     if (depth === DEPTH_MAX || count > to - at) return false;
-    around[depth++] = missing;
+    enclosing[depth++] = missing;
     missing = count;
   }
 }

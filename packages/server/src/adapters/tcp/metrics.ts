@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import type { AdapterMetric, MetricOfEach } from '../../ports/adapter-metric.ts';
+import type { AdapterMetric, LabeledMetric } from '../../ports/adapter-metric.ts';
 
 /** Why a connection was refused or closed, if the peer is at fault. */
 const REJECTIONS = [
@@ -48,7 +48,7 @@ export function emptyMetrics() {
   };
 }
 
-export function noLink(): LinkMetrics {
+export function emptyLinkMetrics(): LinkMetrics {
   return { bytesWritten: 0, bytesSaved: 0 };
 }
 
@@ -100,7 +100,7 @@ export function peerMetrics(metrics: () => TcpMetrics): readonly AdapterMetric[]
 export function compressionMetric(
   metrics: () => TcpMetrics,
   peers: () => readonly { readonly node: NodeName; readonly region: string }[],
-): MetricOfEach {
+): LabeledMetric {
   return {
     name: 'compression_bytes_total',
     help: 'Bytes sent to each other node, before and after compression',
@@ -108,7 +108,7 @@ export function compressionMetric(
     read: () => {
       const { links } = metrics();
       return peers().flatMap(({ node: peer, region: peer_region }) => {
-        const { bytesWritten, bytesSaved } = links.get(peer) ?? noLink();
+        const { bytesWritten, bytesSaved } = links.get(peer) ?? emptyLinkMetrics();
         return [
           { labels: { peer, peer_region, form: 'before' }, value: bytesWritten },
           { labels: { peer, peer_region, form: 'after' }, value: bytesWritten - bytesSaved },

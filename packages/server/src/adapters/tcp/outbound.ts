@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import type { ConnectionRefusal, TransportNode } from '../../ports/transport.ts';
 import { splitAddress } from './address.ts';
 import { Connector, type DialTarget, dial } from './connector.ts';
-import { Dialer, isSameList, isSamePlace, refusalOf, type TcpPeer } from './dialer.ts';
+import { Dialer, isSameAddress, isSameList, refusalOf, type TcpPeer } from './dialer.ts';
 import { dialerHandshake, isDialer } from './handshake/handshake.ts';
 import type { Purpose } from './handshake/handshake-frames.ts';
 import type { Rejection } from './metrics.ts';
@@ -40,7 +40,7 @@ export class Outbound {
       dialers: () => this.#dialers.values(),
       linkTo: (node) => context.live.get(node),
       relaysTo: (node) => context.relayPolicy.relaysTo(node),
-      connect: (...attempt) => this.#connectAnew(...attempt),
+      connect: (...attempt) => this.#connectReplacement(...attempt),
       connectProbe: (...attempt) => this.#connectProbe(...attempt),
     });
   }
@@ -49,7 +49,7 @@ export class Outbound {
   start(): void {
     this.#isListening = true;
     this.#failover.start();
-    for (const dialer of this.#dialers.values()) this.#begin(dialer);
+    for (const dialer of this.#dialers.values()) this.#startDialing(dialer);
   }
 
   stop(): void {
@@ -70,7 +70,7 @@ export class Outbound {
   follow(nodes: readonly TransportNode[]): void {
     const places = nodes.map(({ name, peer }) => ({ node: name, ...splitAddress(peer) }));
     const own = places.filter(({ node }) => node === this.#context.node);
-    this.#isElsewhere = own.length > 0 && !own.some((place) => isSamePlace(place, this.#context.listen));
+    this.#isElsewhere = own.length > 0 && !own.some((place) => isSameAddress(place, this.#context.listen));
     this.connectTo(places);
   }
 
@@ -100,7 +100,7 @@ export class Outbound {
 
   onDown(peer: NodeName): void {
     const dialer = this.#dialers.get(peer);
-    if (dialer?.isPassive) this.#begin(dialer);
+    if (dialer?.isPassive) this.#startDialing(dialer);
   }
 
   connectTo(peers: readonly TcpPeer[]): void {
@@ -119,11 +119,11 @@ export class Outbound {
 
   #add(dialer: Dialer): void {
     this.#dialers.set(dialer.node, dialer);
-    if (this.#isListening) this.#begin(dialer);
+    if (this.#isListening) this.#startDialing(dialer);
   }
 
   /** Connects at once, or gives a peer that is to connect the time for it. */
-  #begin(dialer: Dialer): void {
+  #startDialing(dialer: Dialer): void {
     dialer.cancelRetry?.();
     if (!dialer.isPassive) this.#dial(dialer);
     else if (!this.#context.isStopping())
@@ -145,7 +145,7 @@ export class Outbound {
     dialer.failures = 0;
     // An open connection stays. After it, the new addresses are tried.
     if (dialer.connection || !this.#isListening) return;
-    this.#begin(dialer);
+    this.#startDialing(dialer);
   }
 
   #dial(dialer: Dialer): void {
@@ -184,7 +184,7 @@ export class Outbound {
     return address && { address, usesTls: this.#context.live.get(node)?.main.isSecure ?? false };
   }
 
-  #connectAnew(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void {
+  #connectReplacement(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void {
     this.#connector.connect({
       ...(this.targetOf(dialer.node) as DialTarget),
       relay: via && this.targetOf(via),

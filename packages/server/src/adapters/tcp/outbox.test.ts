@@ -5,7 +5,7 @@ import { BlockWriter, openBlock } from './blocks.ts';
 import { FrameReader } from './frame-reader.ts';
 import { unpackMessage } from './message-codec.ts';
 import { messageBytesAtMost } from './message-size.ts';
-import { noLink } from './metrics.ts';
+import { emptyLinkMetrics } from './metrics.ts';
 import { Outbox } from './outbox.ts';
 
 /** A socket that takes data when the test says so. */
@@ -120,7 +120,7 @@ describe('the outbox', () => {
     const taken: Uint8Array[] = [];
     put(outbox, message(1, 3 * 1024 * 1024));
     outbox.flush();
-    outbox.blocks = new BlockWriter(systemClock, noLink());
+    outbox.blocks = new BlockWriter(systemClock, emptyLinkMetrics());
     while (outbox.bytes > 0) taken.push(sink.take());
     put(outbox, message(2, 1_000));
     outbox.flush();

@@ -1,7 +1,7 @@
 import type { Message } from '@meridian/core/protocol/messages';
 import type { BlockWriter } from './blocks.ts';
 import { FRAME_HEADER_BYTES, packLarge, packSmall, SMALL_BYTES_MAX } from './message-codec.ts';
-import { type LinkMetrics, noLink } from './metrics.ts';
+import { emptyLinkMetrics, type LinkMetrics } from './metrics.ts';
 
 /** The part of a socket that is used here. */
 export interface Sink {
@@ -24,7 +24,7 @@ export class Outbox {
   /** Set once the peer can read blocks. A frame that was begun without them is finished first. */
   blocks: BlockWriter | undefined;
   /** Counts what is written. */
-  link: LinkMetrics = noLink();
+  link: LinkMetrics = emptyLinkMetrics();
   #chunk: Buffer | undefined;
   #chunkFrom = 0;
   #chunkTo = 0;

@@ -18,7 +18,7 @@ import { Inbound } from './inbound.ts';
 import { TCP_LIMITS, type TcpLimits } from './limits.ts';
 import { emptyMetrics, type Rejection, type TcpMetrics } from './metrics.ts';
 import { Outbound } from './outbound.ts';
-import type { ConnectionParts, PeerConnection } from './peer-connection.ts';
+import type { ConnectionDependencies, PeerConnection } from './peer-connection.ts';
 import { PeerLink } from './peer-link.ts';
 import { RateLimitedLog } from './rate-limited-log.ts';
 import { RelayPolicy } from './routing/relay-policy.ts';
@@ -74,7 +74,7 @@ class TcpNode implements TcpTransport {
   readonly #key: Uint8Array;
   readonly #otherKeys: readonly Uint8Array[];
   readonly #metrics = emptyMetrics();
-  readonly #parts: ConnectionParts;
+  readonly #connectionDependencies: ConnectionDependencies;
   readonly #limitedLog: RateLimitedLog;
   readonly #live = new Map<NodeName, PeerLink>();
   readonly #inbound: Inbound;
@@ -94,15 +94,15 @@ class TcpNode implements TcpTransport {
     this.#key = deriveKey(options.secret, 'peer handshake');
     this.#otherKeys = (options.otherSecrets ?? []).map((secret) => deriveKey(secret, 'peer handshake'));
     this.#limitedLog = new RateLimitedLog(options.log, options.clock);
-    this.#parts = {
+    this.#connectionDependencies = {
       clock: options.clock,
       limits: this.#limits,
       metrics: this.#metrics,
       isFar: (node) => this.#regionOf(node) !== this.#regionOf(options.node),
       owner: {
         onClaimed: (connection, peer, decide) => this.#inbound.admit(connection, peer, decide),
-        onProved: (connection, peer, version) => this.#proved(connection, peer, version),
-        onRelay: (connection, socket) => this.#carry(connection, socket),
+        onProved: (connection, peer, version) => this.#onAuthenticated(connection, peer, version),
+        onRelay: (connection, socket) => this.#relay(connection, socket),
         onTlsNeeded: (connection) => this.#outbound.dialWithTls(connection),
         onPartialMessage: (connection) => this.#handlerOf(connection)?.onPartialMessage?.(connection.peer as NodeName),
         onMessage: (connection, message) =>
@@ -135,7 +135,7 @@ class TcpNode implements TcpTransport {
       log,
       tls,
       relayPolicy,
-      parts: this.#parts,
+      parts: this.#connectionDependencies,
       open: this.#open,
       isStopping: () => this.#isStopping,
       self: (isSecure) => this.#self(isSecure),
@@ -175,9 +175,9 @@ class TcpNode implements TcpTransport {
   }
 
   send(to: NodeName, message: Message, lane: Lane = 'urgent'): boolean {
-    const isTaken = this.#live.get(to)?.send(message, lane) ?? false;
-    if (!isTaken) this.#metrics.sendsRefused++;
-    return isTaken;
+    const isAccepted = this.#live.get(to)?.send(message, lane) ?? false;
+    if (!isAccepted) this.#metrics.sendsRefused++;
+    return isAccepted;
   }
 
   isUp(node: NodeName): boolean {
@@ -201,13 +201,13 @@ class TcpNode implements TcpTransport {
 
   async askVersions(): Promise<ReadonlyMap<NodeName, SpokenVersions>> {
     const tls = this.#options.tls?.mode === 'require' ? this.#options.tls : undefined;
-    const told = new Map<NodeName, SpokenVersions>();
+    const versionsByNode = new Map<NodeName, SpokenVersions>();
     const ask = async (address: TcpPeer): Promise<void> => {
-      const versions = await askVersions(address, this.#self(tls !== undefined), this.#parts, tls);
-      if (versions) told.set(address.node, versions);
+      const versions = await askVersions(address, this.#self(tls !== undefined), this.#connectionDependencies, tls);
+      if (versions) versionsByNode.set(address.node, versions);
     };
     await Promise.all([...this.#outbound.dialers.values()].flatMap(({ addresses }) => addresses.map(ask)));
-    return told;
+    return versionsByNode;
   }
 
   bufferedBytes(node: NodeName): number {
@@ -238,15 +238,15 @@ class TcpNode implements TcpTransport {
     return isOld ? this.#live.get(node)?.main.remote : undefined;
   }
 
-  #carry(connection: PeerConnection, socket: Socket): void {
+  #relay(connection: PeerConnection, socket: Socket): void {
     this.#inbound.onHandshakeEnded(connection);
     this.#open.delete(connection);
     const target = this.#outbound.targetOf(connection.purpose?.other as NodeName);
-    if (target) this.#relays.carry(socket, target.address);
+    if (target) this.#relays.relay(socket, target.address);
     else socket.destroy();
   }
 
-  #proved(connection: PeerConnection, peer: NodeName, version: number): void {
+  #onAuthenticated(connection: PeerConnection, peer: NodeName, version: number): void {
     this.#inbound.onHandshakeEnded(connection);
     const { purpose } = connection;
     if (purpose?.kind === 'probe') {

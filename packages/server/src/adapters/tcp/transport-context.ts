@@ -6,7 +6,7 @@ import type { PeerTls } from '../tls/peer-tls.ts';
 import type { Address } from './address.ts';
 import type { HandshakeSelf } from './handshake/handshake.ts';
 import type { TcpLimits } from './limits.ts';
-import type { ConnectionParts, PeerConnection } from './peer-connection.ts';
+import type { ConnectionDependencies, PeerConnection } from './peer-connection.ts';
 import type { PeerLink } from './peer-link.ts';
 import type { RelayPolicy } from './routing/relay-policy.ts';
 
@@ -19,7 +19,7 @@ export interface TransportContext {
   readonly log: Log;
   readonly tls: PeerTls | undefined;
   readonly limits: TcpLimits;
-  readonly parts: ConnectionParts;
+  readonly parts: ConnectionDependencies;
   readonly relayPolicy: RelayPolicy;
   /** The peers that are up. */
   readonly live: ReadonlyMap<NodeName, PeerLink>;

@@ -15,14 +15,14 @@ export interface CertificateFilesOptions {
   readonly isForPeers: boolean;
   readonly clock: Clock;
   readonly log: Log;
-  readonly lookEveryMs?: number;
+  readonly pollIntervalMs?: number;
 }
 
 /**
  * How often the files are read. Watching them instead would miss changes: Kubernetes replaces a link to their folder, and
  * network disks report nothing.
  */
-const LOOK_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
 /**
  * The certificate files of a node. Changed files replace the old ones for new connections, if they pass all checks. If not, the
@@ -61,9 +61,9 @@ export class CertificateFiles {
 
   /** Looks for changes until `stop`. */
   watch(): void {
-    this.#cancelTimer = this.#options.clock.timer(this.#options.lookEveryMs ?? LOOK_EVERY_MS, () => {
+    this.#cancelTimer = this.#options.clock.timer(this.#options.pollIntervalMs ?? POLL_INTERVAL_MS, () => {
       try {
-        this.#look();
+        this.#poll();
       } catch (error) {
         this.#refuse((error as Error).message);
       }
@@ -79,13 +79,13 @@ export class CertificateFiles {
   reload(): void {
     try {
       this.#seen = read(this.#options.paths);
-      this.#look();
+      this.#poll();
     } catch (error) {
       this.#refuse((error as Error).message);
     }
   }
 
-  #look(): void {
+  #poll(): void {
     const found = read(this.#options.paths);
     // The files are written one after the other, so they count once they have not changed between two looks.
     const isSettled = this.#seen !== undefined && areSame(found, this.#seen);

@@ -1,12 +1,12 @@
-import type { AdapterMetric, MetricOfEach } from '../../ports/adapter-metric.ts';
+import type { AdapterMetric, LabeledMetric } from '../../ports/adapter-metric.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 import type { TlsPort } from './tls-port.ts';
 
 export function certificateMetrics(files: CertificateFiles): {
   metrics: readonly AdapterMetric[];
-  metricsOfEach: readonly MetricOfEach[];
+  metricsOfEach: readonly LabeledMetric[];
 } {
-  const expiry: MetricOfEach = {
+  const expiry: LabeledMetric = {
     name: 'tls_certificate_expiry_seconds',
     help: 'When each certificate in use expires, in seconds since 1970',
     labels: ['file', 'subject', 'serial'],

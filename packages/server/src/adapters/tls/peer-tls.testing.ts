@@ -11,7 +11,7 @@ export function openPeerTls(
   { paths, log, isForPeers = true }: { paths: CertificatePaths; log: Log; isForPeers?: boolean },
 ): PeerTls & { readonly files: CertificateFiles } {
   const system = { clock: systemClock, log };
-  const files = new CertificateFiles({ ...system, paths, isForPeers, lookEveryMs: 20 });
+  const files = new CertificateFiles({ ...system, paths, isForPeers, pollIntervalMs: 20 });
   const { handshakeMs, unprovedMax: unfinishedMax } = TCP_LIMITS;
   const limits = {
     allowsPlain: true,

@@ -48,13 +48,13 @@ export function peerTls(mode: PeerTls['mode'], port: TlsPort, files: Certificate
         checkServerIdentity: (_host, certificate) =>
           checkServerIdentity(node, certificate) && checkServerIdentity(host, certificate),
       });
-      follow(socket, events);
+      reportHandshake(socket, events);
       return socket.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
     },
   };
 }
 
-function follow(socket: TLSSocket, events: ConnectEvents): void {
+function reportHandshake(socket: TLSSocket, events: ConnectEvents): void {
   let isInHandshake = false;
   const fail = (reason: string): void => {
     if (isInHandshake) events.onFailure(reason);

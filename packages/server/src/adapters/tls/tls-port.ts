@@ -3,7 +3,7 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { ClientCertificate, ClientCertificates } from '../../ports/client-certificates.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import { addressIn, oldestOfMost } from '../tcp/handshake/oldest-of-most.ts';
+import { addressIn, oldestOfBusiestAddress } from '../tcp/handshake/oldest-of-most.ts';
 import { RateLimitedLog } from '../tcp/rate-limited-log.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 import { clientCertificate } from './client-certificate.ts';
@@ -34,7 +34,7 @@ export interface TlsPortHandlers {
 /** The first byte of every TLS connection: the type of a handshake record (RFC 8446, 5.1). No HTTP request begins with it. */
 const HANDSHAKE_RECORD = 22;
 
-interface Unfinished {
+interface PendingHandshake {
   readonly remote: string;
   readonly socket: Socket;
   readonly timer: NodeJS.Timeout;
@@ -49,7 +49,7 @@ export class TlsPort implements ClientCertificates {
   readonly #server: Server;
   readonly #log: RateLimitedLog;
   /** By the client's address and port. */
-  readonly #unfinished = new Map<string, Unfinished>();
+  readonly #unfinished = new Map<string, PendingHandshake>();
   readonly #certificates = new WeakMap<object, ClientCertificate>();
   #handlers: TlsPortHandlers | undefined;
   /** Failed handshakes since the start. */
@@ -106,7 +106,8 @@ export class TlsPort implements ClientCertificates {
         this.#handlers?.onPlain(socket);
       }
     });
-    if (this.#unfinished.size > this.#options.unfinishedMax) oldestOfMost(this.#unfinished.values())?.socket.destroy();
+    if (this.#unfinished.size > this.#options.unfinishedMax)
+      oldestOfBusiestAddress(this.#unfinished.values())?.socket.destroy();
   }
 
   certificateOf(connection: object): ClientCertificate | undefined {

@@ -9,7 +9,7 @@ const STEP_MS_MIN = 0.01;
 /** How many delivered messages the queue's array keeps before they are removed together. */
 const HEAD_MAX = 1_024;
 
-interface Held {
+interface DelayedMessage {
   readonly message: Message;
   readonly bytes: number;
   readonly atMs: number;
@@ -23,7 +23,7 @@ export class WanLink {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #deliver: (message: Message) => boolean;
-  #held: (Held | undefined)[] = [];
+  #held: (DelayedMessage | undefined)[] = [];
   #head = 0;
   #bytes = 0;
   #cancelTimer: CancelTimer | undefined;

@@ -91,7 +91,7 @@ export class WanNetwork {
   }
 
   /** Whether the direct link between two regions works in both directions. */
-  isWhole(one: RegionName, other: RegionName): boolean {
+  isLinkUp(one: RegionName, other: RegionName): boolean {
     const name = bothWays([one, other]);
     return (
       !this.#split.has(name) && !this.#cut.has(name) && !this.isCutOneWay(one, other) && !this.isCutOneWay(other, one)

@@ -80,12 +80,12 @@ export class WanTransport implements Transport {
     return this.#inner.start({
       onUp: (node, version) => {
         this.#connected.set(node, version);
-        this.#findWays();
+        this.#updateRoutes();
       },
       onDown: (node, reason) => {
         this.#connected.delete(node);
         this.#reportDown(node, reason);
-        this.#findWays();
+        this.#updateRoutes();
       },
       onRefused: (node, refusal) => handler.onRefused?.(node, refusal),
       gradeOf: (node) => handler.gradeOf?.(node) ?? 0,
@@ -179,12 +179,12 @@ export class WanTransport implements Transport {
       if (isSplit) this.#reportDown(node, 'split');
       else if (cutBefore.has(node) && !this.#isCutOneWay(node)) this.#reportDown(node, 'the link was cut one way');
     }
-    this.#findWays();
+    this.#updateRoutes();
     return undefined;
   }
 
   /** Reports each connected peer as up that has a way, and as down first if its way has changed. */
-  #findWays(): void {
+  #updateRoutes(): void {
     for (const node of [...this.#connected.keys()]) {
       const isCut = this.#network.isLinkCut(this.#regionOf(node));
       const via = isCut ? this.#relayTo(node) : undefined;
@@ -201,7 +201,7 @@ export class WanTransport implements Transport {
     const ends = [this.#network.region, this.#regionOf(node)] as const;
     return [...this.#connected.keys()].sort().find((relay) => {
       const region = this.#regionOf(relay);
-      const reachesBoth = !ends.includes(region) && ends.every((end) => this.#network.isWhole(end, region));
+      const reachesBoth = !ends.includes(region) && ends.every((end) => this.#network.isLinkUp(end, region));
       return reachesBoth && mayRelay(region, ends, this.#options.relayRegions);
     });
   }
@@ -262,7 +262,7 @@ export class WanTransport implements Transport {
     const known = this.#links.get(node);
     if (known) return known;
     const { clock, bytesMax = BYTES_MAX } = this.#options;
-    const of = (lane: Lane): WanLink => new WanLink(clock, bytesMax, (message) => this.#pass(node, message, lane));
+    const of = (lane: Lane): WanLink => new WanLink(clock, bytesMax, (message) => this.#deliver(node, message, lane));
     const link = { urgent: of('urgent'), bulk: of('bulk') };
     this.#links.set(node, link);
     return link;
@@ -271,7 +271,7 @@ export class WanTransport implements Transport {
   /**
    * Whether the message is done with. If it is refused although nothing waits, it would be refused forever, so it is dropped.
    */
-  #pass(node: NodeName, message: Message, lane: Lane): boolean {
+  #deliver(node: NodeName, message: Message, lane: Lane): boolean {
     return this.#inner.send(node, message, lane) || !this.#inner.isUp(node) || this.#inner.bufferedBytes(node) === 0;
   }
 

@@ -9,16 +9,16 @@ import { listValues, readValues } from './running-cluster.ts';
 export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sleep };
 
 /** Nodes of that release refuse a restore that sends more than values. */
-const isEarlier = (version: string | null): boolean => version === '0.4.0';
+const isLegacyRelease = (version: string | null): boolean => version === '0.4.0';
 
 /** Makes the calls of a restore over HTTP, at the node that flags and settings name. Only listings are retried here. */
 export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies): RestoreCluster {
   const client = clientOf(flags, dependencies);
   let versions: readonly (string | null)[] | undefined;
   /** Whether some node runs 0.4.0. Behind a load balancer, that one may get the next request. */
-  const hasEarlierNode = async (): Promise<boolean> => {
+  const hasLegacyNode = async (): Promise<boolean> => {
     versions ??= (await client.regions()).flatMap(({ nodes }) => nodes.map(({ version }) => version));
-    return versions.some(isEarlier);
+    return versions.some(isLegacyRelease);
   };
   return {
     namespaceNames: async () => (await client.namespaces()).map(({ name }) => name),
@@ -42,7 +42,7 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
         const lacking = nodes.filter(({ reachable }) => !reachable);
         return lacking.length === nodes.length ? name : lacking.map((node) => node.name);
       });
-      const earlier = regions.flatMap(({ nodes }) => nodes.filter(({ version }) => isEarlier(version)));
+      const earlier = regions.flatMap(({ nodes }) => nodes.filter(({ version }) => isLegacyRelease(version)));
       return { away, earlierNodes: earlier.map(({ name }) => name) };
     },
     async canReadAtHome() {
@@ -57,11 +57,11 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
     async prepare(name, { formerIds, ...settings }) {
       return client.prepareRestore(name, {
         ...settings,
-        ...(formerIds && !(await hasEarlierNode()) && { formerIds }),
+        ...(formerIds && !(await hasLegacyNode()) && { formerIds }),
       });
     },
     async write(into, all, how) {
-      const records = (await hasEarlierNode())
+      const records = (await hasLegacyNode())
         ? all.flatMap(({ key, values }) => (values.length > 0 ? { key, values } : []))
         : all;
       return client.restoreRecords(into, records, how);

@@ -5,7 +5,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { print, printLine } from '../output/print.ts';
 import { readableBytes } from '../output/readable-value.ts';
-import { explained, warningObserver } from './backup-reports.ts';
+import { explainBackupErrors, warningObserver } from './backup-reports.ts';
 import { openSource, type ReadingFlags } from './backup-target.ts';
 import { inScratchFolder } from './scratch-folder.ts';
 
@@ -40,7 +40,7 @@ export function get(given: string, wantedKey: string, flags: GetFlags, dependenc
     } finally {
       await merged.close();
     }
-  }).catch(explained(given, flags));
+  }).catch(explainBackupErrors(given, flags));
 }
 
 /** The caller closes the rows. @throws RestoreRefused */

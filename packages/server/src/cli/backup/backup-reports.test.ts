@@ -4,12 +4,12 @@ import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import { type RestoreRefusal, RestoreRefused } from '../../restore/contract/restore-errors.ts';
 import type { Warning } from '../../restore/contract/surroundings.ts';
-import { Doubts } from '../../restore/merge/doubts.ts';
+import { RestoreRisks } from '../../restore/merge/doubts.ts';
 import type { StoreCopy } from '../../restore/merge/store-copy.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { explained, printingObserver } from './backup-reports.ts';
+import { explainBackupErrors, printingObserver } from './backup-reports.ts';
 
-const refusing = (refusal: RestoreRefusal) => () => explained('main', {})(new RestoreRefused(refusal));
+const refusing = (refusal: RestoreRefusal) => () => explainBackupErrors('main', {})(new RestoreRefused(refusal));
 
 it.each<[RestoreRefusal, number, string]>([
   [{ kind: 'not-copied', stores: [], namespace: 'shop' }, 1, 'they had moved'],
@@ -22,7 +22,7 @@ it.each<[RestoreRefusal, number, string]>([
 });
 
 it('names every doubt, with a few keys', () => {
-  const [id, doubts, ofLost] = [namespaceIdFor('shop', 1), new Doubts(), new Doubts()];
+  const [id, doubts, ofLost] = [namespaceIdFor('shop', 1), new RestoreRisks(), new RestoreRisks()];
   const copies = [2, 1].map((atMs) => stub<StoreCopy>({ point: { id: `us-${atMs}.a`, atMs } }));
   for (const key of 'abcd') doubts.add(id, 'written-since-loss', copies, key);
   doubts.add(id, 'no-cut');

@@ -74,7 +74,7 @@ export function warningText(warning: Warning): string {
       return `The cluster once lost disks of ${warning.namespace}, and this is restored from what was left. A transaction that was partly lost stays partial, as it was in the cluster.`;
     case 'left-out': {
       const advice = warning.ways?.length
-        ? ` If you want them, run the command again${warning.ways.map(wayText).join(', or')}.`
+        ? ` If you want them, run the command again${warning.ways.map(alternativeText).join(', or')}.`
         : warning.doubts.some(({ reason }) => reason === 'no-cut-before-loss')
           ? ' --allow-missing adds them, even parts of transactions.'
           : '';
@@ -87,7 +87,7 @@ export function warningText(warning: Warning): string {
     case 'searching':
       return 'This restore point may be incomplete or inconsistent. Reading the backup again to find alternatives.';
     case 'in-doubt':
-      return doubtsText(warning.namespace, warning.doubts);
+      return risksText(warning.namespace, warning.doubts);
     case 'dated-ahead':
       return `The store ${warning.store} has an object of ${secondText(warning.atMs)}, which is in the future. Its clock or this one was wrong. Such an object does not count as the latest.`;
     case 'no-match':
@@ -111,27 +111,27 @@ export function warningText(warning: Warning): string {
   }
 }
 
-function doubtsText(namespace: string, doubts: readonly RestoreRisk[]): string {
-  return `The backup of ${namespace} is in doubt. ${doubts.map(doubtText).join(' ')}`;
+function risksText(namespace: string, doubts: readonly RestoreRisk[]): string {
+  return `The backup of ${namespace} is in doubt. ${doubts.map(riskText).join(' ')}`;
 }
 
 function keysText({ keys, examples }: RestoreRisk): string {
   return `${plural(keys, 'key')} (${examples.map((key) => JSON.stringify(key)).join(', ')}${keys > examples.length ? ', ...' : ''})`;
 }
 
-function leftOutText(doubt: RestoreRisk): string {
-  const [stores, keys] = [[...doubt.stores].join(', '), keysText(doubt)];
-  if (doubt.reason === 'written-since-loss')
+function leftOutText(risk: RestoreRisk): string {
+  const [stores, keys] = [[...risk.stores].join(', '), keysText(risk)];
+  if (risk.reason === 'written-since-loss')
     return `The cluster lost the last writes of ${keys} with ${stores}, and clients continued without them.`;
-  if (doubt.reason === 'no-cut-before-loss')
+  if (risk.reason === 'no-cut-before-loss')
     return `The cluster lost the last writes of ${keys} with ${stores}, and the backup has them in no snapshot of transactions.`;
-  if (doubt.cutAtMs === undefined) return doubtText(doubt);
-  return `To avoid partial transactions, it is restored as it was at ${new Date(doubt.cutAtMs).toISOString()}, before the loss of ${stores}.${doubt.keys > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
+  if (risk.cutAtMs === undefined) return riskText(risk);
+  return `To avoid partial transactions, it is restored as it was at ${new Date(risk.cutAtMs).toISOString()}, before the loss of ${stores}.${risk.keys > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
 }
 
-function doubtText(doubt: RestoreRisk): string {
-  const [stores, keys] = [[...doubt.stores].join(', '), keysText(doubt)];
-  switch (doubt.reason) {
+function riskText(risk: RestoreRisk): string {
+  const [stores, keys] = [[...risk.stores].join(', '), keysText(risk)];
+  switch (risk.reason) {
     case 'older-copy':
       return `${keys} may have been deleted after the last copy of ${stores}, or may never have reached the other stores.`;
     case 'lost-disk':
@@ -165,7 +165,7 @@ function doubtText(doubt: RestoreRisk): string {
  * Returns a handler for `catch` that gives the errors of `backup/` their sentence and exit code, and passes other errors
  * on. `given` is the target as the user has named it.
  */
-export function explained(given: string, flags: ReportFlags): (error: unknown) => never {
+export function explainBackupErrors(given: string, flags: ReportFlags): (error: unknown) => never {
   return (error) => {
     if (error instanceof RestoreRefused) throw refusalFailure(error, given, flags);
     if (!(error instanceof RestoreInterrupted)) return asFailure(error);
@@ -177,20 +177,20 @@ export function explained(given: string, flags: ReportFlags): (error: unknown) =
 /** `--allow-missing` is advised only if nothing else works. `accepted` says what it does. */
 function adviceText(ways: readonly RestoreAlternative[], accepted: string): string {
   if (ways.length === 0) return `No other time was found that works. --allow-missing ${accepted}.`;
-  return waysText(ways).trimStart();
+  return alternativesText(ways).trimStart();
 }
 
-function waysText(ways: readonly RestoreAlternative[]): string {
-  return ways.length > 0 ? ` Run the command again${ways.map(wayText).join(', or')}.` : '';
+function alternativesText(ways: readonly RestoreAlternative[]): string {
+  return ways.length > 0 ? ` Run the command again${ways.map(alternativeText).join(', or')}.` : '';
 }
 
-function wayText(way: RestoreAlternative): string {
-  if ('stores' in way)
-    return ` with "${way.stores.map((id) => `--without-store ${id}`).join(' ')}" for ${WITHOUT_DISKS[way.kind]}`;
-  const at = `--at ${new Date(way.atMs).toISOString()}`;
-  if (way.kind === 'earlier-in-part')
+function alternativeText(alternative: RestoreAlternative): string {
+  if ('stores' in alternative)
+    return ` with "${alternative.stores.map((id) => `--without-store ${id}`).join(' ')}" for ${WITHOUT_DISKS[alternative.kind]}`;
+  const at = `--at ${new Date(alternative.atMs).toISOString()}`;
+  if (alternative.kind === 'earlier-in-part')
     return ` with "${at} --allow-missing" for the last copies before the loss, even parts of transactions`;
-  return ` with "${at}" for ${MOMENTS[way.kind]}`;
+  return ` with "${at}" for ${MOMENTS[alternative.kind]}`;
 }
 
 function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string, flags: ReportFlags): CommandFailure {
@@ -200,7 +200,7 @@ function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string
       const since = refusal.firstMs === undefined ? '' : ` The first one is of ${secondText(refusal.firstMs)}.`;
       return new CommandFailure(
         EXIT.notFound,
-        `${given} has no complete backup${when}.${since}${waysText(alternatives)}`,
+        `${given} has no complete backup${when}.${since}${alternativesText(alternatives)}`,
       );
     }
     case 'keys-missing':
@@ -222,7 +222,7 @@ function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string
     case 'in-doubt':
       return new CommandFailure(
         EXIT.failed,
-        `${doubtsText(refusal.namespace, refusal.doubts)} ${adviceText(alternatives, 'restores it anyway')}`,
+        `${risksText(refusal.namespace, refusal.doubts)} ${adviceText(alternatives, 'restores it anyway')}`,
       );
     case 'access-in-doubt':
       return new CommandFailure(
@@ -247,12 +247,12 @@ function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string
     case 'not-in-backup':
       return new CommandFailure(
         EXIT.notFound,
-        `The backup has no namespace "${refusal.namespace}" at that time${refusal.isDropped ? ', because it had been dropped' : ''}. It has ${refusal.found.join(', ')}.${waysText(alternatives)}`,
+        `The backup has no namespace "${refusal.namespace}" at that time${refusal.isDropped ? ', because it had been dropped' : ''}. It has ${refusal.found.join(', ')}.${alternativesText(alternatives)}`,
       );
     case 'definition-missing':
       return new CommandFailure(
         EXIT.failed,
-        `The backup is damaged: parts of ${refusal.stores.join(', ')} are missing, and the rest does not show a namespace "${refusal.namespace}" at that time.${waysText(alternatives) || ' No other time was found that has it.'}`,
+        `The backup is damaged: parts of ${refusal.stores.join(', ')} are missing, and the rest does not show a namespace "${refusal.namespace}" at that time.${alternativesText(alternatives) || ' No other time was found that has it.'}`,
       );
     case 'two-clusters':
       return new CommandFailure(

@@ -56,7 +56,7 @@ export async function openSource(
 ): Promise<BackupSource> {
   const { at, withoutStore: withoutStores, withRetired, allowMissing: allowsMissing } = flags;
   const nowMs = Date.now();
-  const atMs = at === undefined ? undefined : momentOf(at, nowMs);
+  const atMs = at === undefined ? undefined : parseRestorePoint(at, nowMs);
   if (flags.clusterNumber !== undefined && !/^[1-9]\d{0,8}$/.test(flags.clusterNumber))
     throw new SettingError('cluster-number', 'expected a number that "meridian backup list" shows, such as 2');
   const clusterNumber = flags.clusterNumber === undefined ? undefined : Number(flags.clusterNumber);
@@ -92,7 +92,7 @@ const AHEAD_MS_MAX = 5_000;
 export const isFixedTime = (at: string | undefined): boolean => at !== undefined && WITH_ZONE.test(at);
 
 /** The time that `--at` names. */
-function momentOf(at: string, nowMs: number): number {
+function parseRestorePoint(at: string, nowMs: number): number {
   const secondsAgo = /[smhd]$/.test(at) ? secondsOf(at) : undefined;
   if (secondsAgo) return nowMs - 1_000 * secondsAgo;
   const timeMs = WITH_ZONE.test(at) ? Date.parse(at) : Number.NaN;

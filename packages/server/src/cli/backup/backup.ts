@@ -16,7 +16,7 @@ import { secondsOf } from '../input/ttl.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
 import { printNote } from '../output/print.ts';
 import { REAL_TIME } from './backup-cluster.ts';
-import { explained, printingObserver } from './backup-reports.ts';
+import { explainBackupErrors, printingObserver } from './backup-reports.ts';
 import { asFailure, openForReading, type ReadingFlags, secondText, targetText } from './backup-target.ts';
 
 interface CreateFlags extends ClientFlags {
@@ -107,7 +107,7 @@ export async function list(target: string, flags: ReadingFlags, dependencies: De
 export async function verify(given: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
   const backup = await openForReading(given, flags, dependencies);
   const observer = printingObserver(flags, dependencies);
-  const { damage, ...read } = await verifyBackup(backup, observer).catch(explained(given, flags));
+  const { damage, ...read } = await verifyBackup(backup, observer).catch(explainBackupErrors(given, flags));
   if (damage.length > 0) throw new CommandFailure(EXIT.failed, damageText(damage));
   const text = `The backup is intact: ${plural(read.objects, 'object')} with ${plural(read.records, 'record')}, ${bytesText(read.bytes)}.`;
   await printOutcome(text, read, flags, dependencies);
@@ -156,7 +156,7 @@ export async function exclude(
   dependencies: Dependencies,
 ): Promise<void> {
   const backup = await openForReading(given, flags, dependencies);
-  for (const { excluded, kept } of await excludeWriters(backup, writers).catch(explained(given, flags)))
+  for (const { excluded, kept } of await excludeWriters(backup, writers).catch(explainBackupErrors(given, flags)))
     await printNote(
       dependencies.stderr,
       `Warning: ${excluded} wrote to the backup more recently than ${kept}, so it may be the running store. If it is production, run: meridian backup exclude ${given} ${kept}`,

@@ -18,7 +18,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printOutcome } from '../output/answers.ts';
 import { REAL_TIME, readingClusterOf, restoreClusterOf } from './backup-cluster.ts';
-import { explained, printingObserver } from './backup-reports.ts';
+import { explainBackupErrors, printingObserver } from './backup-reports.ts';
 import { openSource, type ReadingFlags, targetText } from './backup-target.ts';
 import { comparisonReport } from './comparison-report.ts';
 import { printPlan } from './plan-report.ts';
@@ -44,7 +44,7 @@ export function drill(given: string, flags: DrillFlags, dependencies: Dependenci
     } finally {
       await node.stop();
     }
-  }).catch(explained(given, flags));
+  }).catch(explainBackupErrors(given, flags));
 }
 
 function isStoreFull(error: unknown): boolean {

@@ -14,7 +14,7 @@ import type { Placement } from '../input/placement.ts';
 import { printOutcome } from '../output/answers.ts';
 import { printLine, printNote } from '../output/print.ts';
 import { REAL_TIME, restoreClusterOf } from './backup-cluster.ts';
-import { explained, printingObserver } from './backup-reports.ts';
+import { explainBackupErrors, printingObserver } from './backup-reports.ts';
 import { isFixedTime, openSource, type ReadingFlags, secondText } from './backup-target.ts';
 import { accessText, type CountedPlan, changesText, ledgerText, printPlan, skippedText } from './plan-report.ts';
 import { inScratchFolder } from './scratch-folder.ts';
@@ -46,8 +46,8 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
     const { placement, access: withAccess } = flags;
     const plan = await planOrAdvise(source, wanted, { cluster: asked, observer, placement, withAccess });
     try {
-      await showPlan(await counted(plan, asked, flags), flags, dependencies);
-      await showAssumedMoment(plan, flags, dependencies);
+      await showPlan(await withLiveKeyCounts(plan, asked, flags), flags, dependencies);
+      await showAssumedRestorePoint(plan, flags, dependencies);
       if (flags.plan) return;
       let [postponed, beganMs] = [0, 0];
       const added = await restore(plan, {
@@ -56,7 +56,7 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
         time: REAL_TIME,
         confirm: async () => {
           await confirm(questionOf(wanted), flags, dependencies);
-          unfinished.onBegun(given, source.atMs ?? Math.max(source.nowMs, plan.rows.atMs), plan.namespaces);
+          unfinished.onStarted(given, source.atMs ?? Math.max(source.nowMs, plan.rows.atMs), plan.namespaces);
         },
         onRestored: async (restored) => {
           unfinished.onRestored(restored.namespace);
@@ -73,10 +73,10 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
       await plan.rows.close();
     }
   };
-  return unfinished.during(() => inScratchFolder(dependencies.signals, inFolder)).catch(explained(given, flags));
+  return unfinished.run(() => inScratchFolder(dependencies.signals, inFolder)).catch(explainBackupErrors(given, flags));
 }
 
-async function counted(
+async function withLiveKeyCounts(
   plan: RestorePlan,
   cluster: RestoreCluster | undefined,
   flags: RestoreFlags,
@@ -88,7 +88,11 @@ async function counted(
 }
 
 /** Keys that are the same at two moments cannot tell which of them the interrupted restore was of. */
-async function showAssumedMoment(plan: RestorePlan, flags: RestoreFlags, { stderr }: Dependencies): Promise<void> {
+async function showAssumedRestorePoint(
+  plan: RestorePlan,
+  flags: RestoreFlags,
+  { stderr }: Dependencies,
+): Promise<void> {
   if (!flags.resume || isFixedTime(flags.at)) return;
   const note = `This continues a restore of ${secondText(plan.rows.atMs)}. If the interrupted one used another restore point, give that time with --at.`;
   await printNote(stderr, note, flags);

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import type { BatchOperation, BatchResult, Entry } from '@meridian/client/types';
-import { inFittingParts } from '../../bulk/fitting-parts.ts';
+import { sendSplittingIfTooLarge } from '../../bulk/fitting-parts.ts';
 import { isTemporary, withRetries } from '../../bulk/retry-policy.ts';
 import type { RunningCluster, RunningStore } from '../../restore/compare/running-cluster.ts';
 import type { AnsweredValue, LiveKey } from '../../restore/contract/live-key.ts';
@@ -21,7 +21,7 @@ export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies)
   return {
     nowMs: Date.now,
     namespaceNames: async () => (await retrying(() => client.namespaces())).map(({ name }) => name),
-    namespaceId: (name) => unless('NAMESPACE_NOT_FOUND', () => client.namespaceId(name)),
+    namespaceId: (name) => undefinedOnError('NAMESPACE_NOT_FOUND', () => client.namespaceId(name)),
     list: (namespace) => listValues(client, namespace),
     async layoutVersion() {
       const { phase, version } = await retrying(() => client.layout());
@@ -71,7 +71,7 @@ async function storeAt(client: MeridianClient): Promise<RunningStore | undefined
     id: String(health.store.id),
     read: (namespace, keys) => readValues(client, namespace, keys),
     async changes(namespace, since) {
-      const page = await unless('CHANGES_FORGOTTEN', () => client.changes(namespace, since));
+      const page = await undefinedOnError('CHANGES_FORGOTTEN', () => client.changes(namespace, since));
       if (!page) return undefined;
       const changes = page.changes.map(({ sequence, record: { key, siblings, stored } }) => ({
         key,
@@ -97,7 +97,7 @@ export function readValues(
   };
   const reads: readonly BatchOperation[] = keys.map((key) => ({ op: 'get', key }) as const);
   const read = (part: typeof reads) => client.batch(part, { namespace, consistency: 'eventual' });
-  return retrying(async () => (await inFittingParts(reads, read)).map(valuesIn));
+  return retrying(async () => (await sendSplittingIfTooLarge(reads, read)).map(valuesIn));
 }
 
 function valuesOf(entry: Partial<Entry>): readonly AnsweredValue[] {
@@ -110,7 +110,7 @@ function valuesOf(entry: Partial<Entry>): readonly AnsweredValue[] {
 }
 
 /** Gives `undefined` if the call is refused with this code. */
-async function unless<Answer>(code: string, call: () => Promise<Answer>): Promise<Answer | undefined> {
+async function undefinedOnError<Answer>(code: string, call: () => Promise<Answer>): Promise<Answer | undefined> {
   try {
     return await retrying(call);
   } catch (error) {

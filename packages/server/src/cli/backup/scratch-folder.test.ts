@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { inScratchFolder, scratchPlaces } from './scratch-folder.ts';
+import { inScratchFolder, scratchLocations } from './scratch-folder.ts';
 
 it('leaves neither data nor listeners behind after work that fails', async () => {
   const signals = new EventEmitter();
@@ -26,9 +26,9 @@ it('removes the data before a signal ends the process', async () => {
 });
 
 it('prefers a disk to memory, unless the user names a folder', () => {
-  expect(scratchPlaces({}, () => false)).toEqual(['/tmp', '/var/tmp']);
-  expect(scratchPlaces({}, (place) => place === '/tmp')).toEqual(['/var/tmp', '/tmp']);
-  expect(scratchPlaces({ TMPDIR: tmpdir() }, () => true)).toEqual([tmpdir()]);
+  expect(scratchLocations({}, () => false)).toEqual(['/tmp', '/var/tmp']);
+  expect(scratchLocations({}, (place) => place === '/tmp')).toEqual(['/var/tmp', '/tmp']);
+  expect(scratchLocations({ TMPDIR: tmpdir() }, () => true)).toEqual([tmpdir()]);
 });
 
 it('skips a place that cannot be written, and says what to do if there is no other', async () => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { SignalSource } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { beforeSignalEnds } from '../input/stop-signals.ts';
+import { beforeSignalExit } from '../input/stop-signals.ts';
 
 /** The type that `statfs` gives on Linux for a file system in memory. */
 const TMPFS = 0x01021994;
@@ -18,11 +18,11 @@ const ADVICE = 'Set TMPDIR to a directory with enough free space.';
 export async function inScratchFolder<Result>(
   signals: SignalSource,
   work: (folder: string) => Promise<Result>,
-  places = scratchPlaces(process.env),
+  places = scratchLocations(process.env),
 ): Promise<Result> {
   const folder = newFolder(places);
   const remove = (): void => rmSync(folder, { recursive: true, force: true });
-  const release = beforeSignalEnds(signals, remove);
+  const release = beforeSignalExit(signals, remove);
   try {
     return await work(folder);
   } catch (error) {
@@ -39,7 +39,7 @@ export function scratchFull(folder: string): CommandFailure {
 }
 
 /** Many systems keep `/tmp` in memory, where a large backup does not fit. A folder that the user names has no substitute. */
-export function scratchPlaces(env: NodeJS.ProcessEnv, isInMemory = isTmpfs): readonly string[] {
+export function scratchLocations(env: NodeJS.ProcessEnv, isInMemory = isTmpfs): readonly string[] {
   if (env.TMPDIR || env.TMP || env.TEMP) return [tmpdir()];
   return isInMemory('/tmp') ? ['/var/tmp', '/tmp'] : ['/tmp', '/var/tmp'];
 }

@@ -7,7 +7,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, exitCodeOf } from '../exit-codes.ts';
 import { errorLine, jsonFields } from '../failure-text.ts';
 import { type Placement, placementText } from '../input/placement.ts';
-import { beforeSignalEnds } from '../input/stop-signals.ts';
+import { beforeSignalExit } from '../input/stop-signals.ts';
 import { printNote } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
 import { flagText } from '../transfer/import-command.ts';
@@ -22,7 +22,7 @@ export class UnfinishedRestore {
   readonly #dependencies: Dependencies;
   /** Set once the restore may have changed the cluster. */
   #command: string | undefined;
-  #left: readonly PlannedNamespace[] = [];
+  #remaining: readonly PlannedNamespace[] = [];
 
   constructor(flags: Flags, dependencies: Dependencies) {
     this.#flags = flags;
@@ -30,8 +30,8 @@ export class UnfinishedRestore {
   }
 
   /** Runs the restore. @throws its errors, with the namespace, its nodes and the advice if the cluster is the cause */
-  async during(work: () => Promise<void>): Promise<void> {
-    const release = beforeSignalEnds(this.#dependencies.signals, () => this.#onSignal());
+  async run(work: () => Promise<void>): Promise<void> {
+    const release = beforeSignalExit(this.#dependencies.signals, () => this.#onSignal());
     try {
       await work();
     } catch (error) {
@@ -42,7 +42,7 @@ export class UnfinishedRestore {
   }
 
   /** The command that continues names the moment as a time, because an age or the latest moment would have moved on by then. */
-  onBegun(target: string, atMs: number, namespaces: readonly PlannedNamespace[]): void {
+  onStarted(target: string, atMs: number, namespaces: readonly PlannedNamespace[]): void {
     const { endpoint, all, placement } = this.#flags;
     const flags = Object.entries({
       ...this.#flags,
@@ -53,11 +53,11 @@ export class UnfinishedRestore {
       resume: all,
     }).flatMap(([name, values]) => [values].flat().map((value) => flagText(name, value)));
     this.#command = `meridian backup restore ${shellWord(target)}${flags.join('')}`;
-    this.#left = namespaces;
+    this.#remaining = namespaces;
   }
 
   onRestored(namespace: string): void {
-    this.#left = this.#left.filter(({ into }) => into !== namespace);
+    this.#remaining = this.#remaining.filter(({ into }) => into !== namespace);
   }
 
   get #advice(): string {
@@ -79,7 +79,7 @@ export class UnfinishedRestore {
       const live = await findNamespace(clientOf(this.#flags, this.#dependencies), namespace).catch(() => undefined);
       return this.#failure(`The current keys of ${namespace} cannot be read`, cause, live?.placement, NOT_BEGUN);
     }
-    const [current] = this.#left;
+    const [current] = this.#remaining;
     const failed = `The restore${current ? ` of ${current.into}` : ''} has failed`;
     if (error instanceof RestoreInterrupted) {
       const advice = `Clients see no change of ${error.namespace} yet. ${this.#advice}`;

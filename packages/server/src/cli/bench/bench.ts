@@ -10,9 +10,9 @@ import { failureText } from '../failure-text.ts';
 import { onStopSignals } from '../input/stop-signals.ts';
 import { printOutcome } from '../output/answers.ts';
 import { printNote, styles } from '../output/print.ts';
-import { type Loading, loadRecords, untilArrived } from './load-records.ts';
+import { type LoadOptions, loadRecords, waitUntilReplicated } from './load-records.ts';
 import { measure, type Target } from './measure.ts';
-import { OwnNamespace, settingsLike } from './own-namespace.ts';
+import { settingsLike, TemporaryNamespace } from './own-namespace.ts';
 import { withProgress } from './progress.ts';
 import { Records } from './records.ts';
 import { type BenchReport, reportOf, type Setup } from './report.ts';
@@ -36,7 +36,7 @@ interface Run {
   readonly flags: BenchFlags;
   readonly dependencies: Dependencies;
   readonly clients: readonly [MeridianClient, ...MeridianClient[]];
-  readonly namespace: OwnNamespace;
+  readonly namespace: TemporaryNamespace;
   readonly stop: AbortSignal;
 }
 
@@ -51,7 +51,7 @@ export async function bench(
   const named = endpoints.length === 0 ? [flags] : endpoints.map((endpoint) => ({ endpoint }));
   const urls = new Set(named.map((one) => endpointOf(one, dependencies)));
   const clients = [...urls].map((url) => clientAt(url, flags, dependencies)) as [MeridianClient, ...MeridianClient[]];
-  const namespace = new OwnNamespace(clients);
+  const namespace = new TemporaryNamespace(clients);
   const stopping = new AbortController();
   const release = onStopSignals(
     dependencies.signals,
@@ -73,7 +73,7 @@ export async function bench(
 async function runAndRemove(run: Run): Promise<void> {
   const { flags, dependencies, namespace, stop } = run;
   try {
-    const report = await measured(run);
+    const report = await runBenchmark(run);
     await printOutcome(reportLines(report, styles(dependencies).out).join('\n'), report, flags, dependencies);
     stop.throwIfAborted();
     const lost = report.failed + report.notSent;
@@ -81,7 +81,7 @@ async function runAndRemove(run: Run): Promise<void> {
   } catch (error) {
     // If the cleanup fails too, both errors are shown, and the original error decides the exit code.
     await remove(run).catch((left) => dependencies.stderr.write(failureText(left, flags.json === true)));
-    throw namespace.explained(error);
+    throw namespace.explainError(error);
   }
   await remove(run);
 }
@@ -92,7 +92,7 @@ async function remove({ namespace, flags, dependencies }: Run): Promise<void> {
   await printNote(dependencies.stderr, `Removed the namespace ${namespace.name}.`, flags);
 }
 
-async function measured(run: Run): Promise<BenchReport> {
+async function runBenchmark(run: Run): Promise<BenchReport> {
   const { flags, dependencies, clients, namespace, stop } = run;
   const { consistency, timeoutMs } = settingsFor(['consistency', 'timeoutMs'], flags, dependencies);
   const { maxStalenessMs } = readOptionsOf(flags);
@@ -162,7 +162,7 @@ async function targetOf(client: MeridianClient): Promise<Target> {
 }
 
 /** Loads the records, and waits until each endpoint has them. A missing access right makes this fail, before anything is measured. */
-async function fill({ flags, dependencies, clients, namespace }: Run, loading: Loading): Promise<void> {
+async function fill({ flags, dependencies, clients, namespace }: Run, loading: LoadOptions): Promise<void> {
   const { stderr } = dependencies;
   const shown = { stderr, json: flags.json === true };
   const own = clients.map(({ endpoint }) => clientAt(endpoint, flags, dependencies, namespace.name));
@@ -185,7 +185,7 @@ async function fill({ flags, dependencies, clients, namespace }: Run, loading: L
   const lacking = await withProgress(shown, 'Replicating', arrived, async () => {
     const endpoints: string[] = [];
     for (const client of own) {
-      if (!(await untilArrived(client, loading))) endpoints.push(client.endpoint);
+      if (!(await waitUntilReplicated(client, loading))) endpoints.push(client.endpoint);
       ready += 1;
     }
     return endpoints;

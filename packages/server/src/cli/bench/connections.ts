@@ -32,7 +32,7 @@ export interface ConnectionOptions extends Pick<ClientOptions, 'ca' | 'clientCer
 
 export const UNREACHABLE = 'UNREACHABLE';
 /** How long to wait for an answer beyond the node's deadline, to allow for network delay. */
-const TRAVEL_MS = 2_000;
+const NETWORK_MARGIN_MS = 2_000;
 
 /**
  * The connections to one node. They use `node:http`, because the TypeScript client would distort the measurement: it retries some failed
@@ -48,7 +48,7 @@ export class Connections {
   constructor(endpoint: string, { token, timeoutMs, carriesSession, ca, clientCertificate }: ConnectionOptions) {
     const url = new URL(endpoint);
     const { protocol, hostname, port } = urlToHttpOptions(url);
-    const kept = { keepAlive: true, maxFreeSockets: Number.POSITIVE_INFINITY, timeout: timeoutMs + TRAVEL_MS };
+    const kept = { keepAlive: true, maxFreeSockets: Number.POSITIVE_INFINITY, timeout: timeoutMs + NETWORK_MARGIN_MS };
     const tls = { ca: ca && [ca].flat(), cert: clientCertificate?.certificate, key: clientCertificate?.key };
     const isTls = protocol === 'https:';
     this.#agent = isTls ? new https.Agent({ ...kept, secureContext: createSecureContext(tls) }) : new http.Agent(kept);
@@ -95,7 +95,7 @@ function readAnswer(answer: http.IncomingMessage, done: (failure: BenchFailure |
     answer.on('end', () => done(undefined)).resume();
     return;
   }
-  const parts: Buffer[] = [];
-  answer.on('data', (part: Buffer) => parts.push(part));
-  answer.on('end', () => done(problemOf({ status, bytes: Buffer.concat(parts) })));
+  const chunks: Buffer[] = [];
+  answer.on('data', (chunk: Buffer) => chunks.push(chunk));
+  answer.on('end', () => done(problemOf({ status, bytes: Buffer.concat(chunks) })));
 }

@@ -39,7 +39,7 @@ export async function drive(
   let firstAnswerMs: number | undefined;
   let answeringMs = 0;
   const start = (sinceMs: number): void =>
-    users.employ(async (user) => {
+    users.assign(async (user) => {
       const outcome = await operate(user);
       if (stop.aborted) return;
       const nowMs = performance.now();
@@ -53,7 +53,7 @@ export async function drive(
     });
   const startMs = performance.now();
   const run = { ...load, startMs, users, start, tally, stop };
-  const lastSentMs = await (load.rate === undefined ? sendAtOnce(run) : sendWhenDue(run, load.rate));
+  const lastSentMs = await (load.rate === undefined ? sendUnthrottled(run) : sendWhenDue(run, load.rate));
   const sendingMs = stop.aborted ? performance.now() - startMs : Math.max(load.durationMs, lastSentMs - startMs);
   await users.allIdle();
   // A node that is too slow for the load answers for longer than operations are sent.
@@ -70,7 +70,7 @@ interface Run extends Load {
 }
 
 /** Keeps all connections busy. Like `sendWhenDue`, it resolves with the time at which the last operation was sent. */
-async function sendAtOnce({ startMs, durationMs, users, start, stop }: Run): Promise<number> {
+async function sendUnthrottled({ startMs, durationMs, users, start, stop }: Run): Promise<number> {
   let sentMs = startMs;
   while (!stop.aborted && performance.now() < startMs + durationMs) {
     sentMs = performance.now();
@@ -121,7 +121,7 @@ class Users {
   }
 
   /** Gives `work` to an idle user. The caller must make sure that a user is idle, and `work` must not reject. */
-  employ(work: (user: User) => Promise<void>): void {
+  assign(work: (user: User) => Promise<void>): void {
     const user = this.#idle.pop() as User;
     void work(user).then(() => {
       this.#idle.push(user);

@@ -1,7 +1,7 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { stopTime } from '../fixtures.testing.ts';
-import { loadRecords, untilArrived } from './load-records.ts';
+import { loadRecords, waitUntilReplicated } from './load-records.ts';
 import type { Records } from './records.ts';
 
 /** Two of these records fill a batch. */
@@ -25,7 +25,7 @@ it('waits a minute for the records to arrive, but not for a missing right', asyn
   const arrived = (afterMs: number, status = 404) => {
     const atMs = Date.now() + afterMs;
     const batch = async (gets: readonly object[]) => gets.map(() => ({ status: Date.now() < atMs ? status : 200 }));
-    return inTime(untilArrived({ batch } as unknown as MeridianClient, loading));
+    return inTime(waitUntilReplicated({ batch } as unknown as MeridianClient, loading));
   };
   expect([await arrived(59_000), await arrived(61_000)]).toEqual([true, false]);
   await expect(arrived(1_000, 403)).rejects.toMatchObject({ status: 403 });

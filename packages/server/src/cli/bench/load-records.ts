@@ -2,7 +2,7 @@ import type { MeridianClient } from '@meridian/client/client';
 import { problemOf } from '@meridian/client/errors';
 import { pause } from '@meridian/client/patience';
 import type { BatchResult } from '@meridian/client/types';
-import { inFittingParts } from '../../bulk/fitting-parts.ts';
+import { sendSplittingIfTooLarge } from '../../bulk/fitting-parts.ts';
 import { isTemporary, RetryPolicy } from '../../bulk/retry-policy.ts';
 import { keyOf, type Records } from './records.ts';
 
@@ -13,7 +13,7 @@ const BATCHES_IN_FLIGHT = 4;
 const ARRIVAL_MS_MAX = 60_000;
 const ARRIVAL_PAUSE_MS = 200;
 
-export interface Loading {
+export interface LoadOptions {
   readonly records: Records;
   readonly count: number;
   readonly stop: AbortSignal;
@@ -25,7 +25,7 @@ export interface Loading {
  */
 export async function loadRecords(
   client: MeridianClient,
-  loading: Loading,
+  loading: LoadOptions,
   onProgress: (written: number) => void,
 ): Promise<void> {
   const size = batchSizeOf(loading);
@@ -51,7 +51,7 @@ async function writeBatch(client: MeridianClient, puts: readonly string[], signa
   let left = puts;
   for (;;) {
     try {
-      const results = await inFittingParts(left, (part) => client.batchTexts(part, { signal }));
+      const results = await sendSplittingIfTooLarge(left, (part) => client.batchTexts(part, { signal }));
       left = left.filter((_, at) => (results[at] as BatchResult).status >= 300);
       return throwFirstFailure(results);
     } catch (error) {
@@ -66,13 +66,15 @@ async function writeBatch(client: MeridianClient, puts: readonly string[], signa
  * Waits until the client's node can read the records that were written last. Returns `false` if they do not arrive in time.
  * @throws if the node refuses the reads
  */
-export async function untilArrived(client: MeridianClient, loading: Loading): Promise<boolean> {
+export async function waitUntilReplicated(client: MeridianClient, loading: LoadOptions): Promise<boolean> {
   const { count, stop: signal } = loading;
   const deadlineMs = performance.now() + ARRIVAL_MS_MAX;
   let missing = keysOf(Math.max(0, count - BATCHES_IN_FLIGHT * batchSizeOf(loading)), count);
   while (performance.now() < deadlineMs) {
     const gets = missing.map((key) => ({ op: 'get', key }) as const);
-    const results = await inFittingParts(gets, (part) => client.batch(part, { signal, consistency: 'eventual' }));
+    const results = await sendSplittingIfTooLarge(gets, (part) =>
+      client.batch(part, { signal, consistency: 'eventual' }),
+    );
     throwFirstFailure(results.filter(({ status }) => status === 401 || status === 403));
     missing = missing.filter((_, at) => results[at]?.status !== 200);
     if (missing.length === 0) return true;
@@ -87,7 +89,7 @@ function throwFirstFailure(results: readonly BatchResult[]): void {
   throw problemOf({ status: failed.status, bytes: Buffer.from(JSON.stringify(failed)) });
 }
 
-function batchSizeOf({ records }: Loading): number {
+function batchSizeOf({ records }: LoadOptions): number {
   return Math.max(1, Math.min(BATCH_RECORDS_MAX, Math.floor(BATCH_BYTES_MAX / records.bytes)));
 }
 

@@ -14,7 +14,7 @@ export interface Target {
   readonly region: string;
 }
 
-export interface Measuring {
+export interface MeasureOptions {
   readonly targets: readonly Target[];
   readonly connection: ConnectionOptions;
   readonly operation: Omit<OperationOptions, 'nextRecord'>;
@@ -25,7 +25,7 @@ export interface Measuring {
   readonly stop: AbortSignal;
 }
 
-interface Measured {
+interface Measurement {
   readonly regions: readonly MeasuredRegion[];
   readonly ownLoad: OwnLoad;
 }
@@ -34,8 +34,8 @@ interface Measured {
  * Warms up, and then measures at all endpoints at once. If `stop` aborts the measurement, returns the results so far. If `stop` aborts the
  * warm-up, throws.
  */
-export async function measure(measuring: Measuring): Promise<Measured> {
-  const { targets, connection, operation, load, warmUpMs, shown, stop } = measuring;
+export async function measure(measureOptions: MeasureOptions): Promise<Measurement> {
+  const { targets, connection, operation, load, warmUpMs, shown, stop } = measureOptions;
   const regions = [...Map.groupBy(targets, ({ region }) => region)].map(([region, own]) => ({
     region,
     endpoints: own.map(({ endpoint }) => endpoint),
@@ -52,7 +52,7 @@ export async function measure(measuring: Measuring): Promise<Measured> {
   );
   const phase = (title: string, counted: 'warmUp' | 'tally', phaseLoad: Load): Promise<unknown> => {
     const tallies = regions.map((region) => region[counted]);
-    return withProgress(shown, title, standingOf(tallies, phaseLoad.durationMs), () =>
+    return withProgress(shown, title, progressOf(tallies, phaseLoad.durationMs), () =>
       Promise.all(
         senders.map(({ region, operations }) =>
           drive((user) => operations.next(user), phaseLoad, region[counted], stop),
@@ -76,7 +76,7 @@ export async function measure(measuring: Measuring): Promise<Measured> {
   }
 }
 
-function standingOf(tallies: readonly BenchTally[], durationMs: number): () => { share: number; text: string } {
+function progressOf(tallies: readonly BenchTally[], durationMs: number): () => { share: number; text: string } {
   const startMs = performance.now();
   return () => {
     const elapsedMs = Math.max(1, performance.now() - startMs);

@@ -1,7 +1,7 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { OwnNamespace, settingsLike } from './own-namespace.ts';
+import { settingsLike, TemporaryNamespace } from './own-namespace.ts';
 
 it.each([
   [409, false],
@@ -9,7 +9,7 @@ it.each([
 ])('after a creation that ends with %i, the namespace may be its own: %s', async (status, mayExist) => {
   const missing = () => Promise.reject(new MeridianRequestError(404, 'NAMESPACE_NOT_FOUND', ''));
   const putNamespace = () => Promise.reject(new MeridianRequestError(status, 'FAILED', ''));
-  const own = new OwnNamespace([
+  const own = new TemporaryNamespace([
     { namespace: missing, dropNamespace: missing, putNamespace } as unknown as MeridianClient,
   ]);
   await expect(own.create({})).rejects.toThrow('FAILED');
@@ -24,7 +24,7 @@ it('removes its namespace at the next endpoint if the first one is shutting down
   const dropped: string[] = [];
   const down = { dropNamespace: () => Promise.reject(new MeridianRequestError(503, 'SHUTTING_DOWN', '')) };
   const up = { dropNamespace: async (name: string) => dropped.push(name) };
-  const own = new OwnNamespace([down, up] as unknown as [MeridianClient, MeridianClient]);
+  const own = new TemporaryNamespace([down, up] as unknown as [MeridianClient, MeridianClient]);
   await Promise.all([own.remove(), vi.runAllTimersAsync()]);
   expect(dropped).toEqual([own.name]);
 });

@@ -15,7 +15,7 @@ const REMOVAL_ATTEMPTS = 4;
  * The temporary namespace of one run. The user cannot choose its name, so a run can never write to another namespace, or drop one. The name
  * has 64 random bits, so nobody else will create it between the check that it is unused and its creation.
  */
-export class OwnNamespace {
+export class TemporaryNamespace {
   readonly name = `${PREFIX}${randomBytes(8).toString('hex')}`;
   readonly #clients: readonly [MeridianClient, ...MeridianClient[]];
   #mayExist = false;
@@ -67,7 +67,7 @@ export class OwnNamespace {
   }
 
   /** Turns a refusal in this namespace into an error that says which rights a run needs. Returns other errors as they are. */
-  explained(error: unknown): unknown {
+  explainError(error: unknown): unknown {
     if (!(error instanceof MeridianRequestError) || error.code !== 'FORBIDDEN') return error;
     if (error.figures.namespace !== this.name) return error;
     const lack = `You lack the permission ${JSON.stringify(error.figures.verb)} in ${this.name}, the namespace of this run (${error.code}).`;

@@ -3,7 +3,7 @@ import { printNote } from '../output/print.ts';
 import { newBar } from '../output/progress-bar.ts';
 
 /** Returns the progress of a phase, from 0 to 1, and a text with its figures so far. */
-type Standing = () => { readonly share: number; readonly text: string };
+type GetProgress = () => { readonly share: number; readonly text: string };
 
 const BAR_EVERY_MS = 200;
 const LINE_EVERY_MS = 5_000;
@@ -12,17 +12,17 @@ const LINE_EVERY_MS = 5_000;
 export async function withProgress<Result>(
   { stderr, json }: { readonly stderr: Output; readonly json: boolean },
   phase: string,
-  standing: Standing,
+  getProgress: GetProgress,
   work: () => Promise<Result>,
 ): Promise<Result> {
   const bar = stderr.isTTY && !json ? newBar(stderr, `${phase} {bar} {percentage}% · {text}`) : undefined;
   const show = (): void => {
-    const { share, text } = standing();
+    const { share, text } = getProgress();
     const percent = Math.min(100, Math.floor(share * 100));
     if (bar) bar.update(percent, { text });
     else void printNote(stderr, `${phase}: ${percent}%, ${text}`, { json });
   };
-  bar?.start(100, 0, { text: standing().text });
+  bar?.start(100, 0, { text: getProgress().text });
   const timer = setInterval(show, bar ? BAR_EVERY_MS : LINE_EVERY_MS);
   try {
     return await work();

@@ -24,7 +24,7 @@ export function certificatesFor(
   if (certificateFile === undefined || certificateKeyFile === undefined) return ca;
   const certificate = read(certificateFile, 'certificate file', 'CERTIFICATE');
   const key = read(certificateKeyFile, 'key file', 'PRIVATE KEY');
-  if (!belongTogether(certificate, key))
+  if (!keyMatchesCertificate(certificate, key))
     throw new SettingError(
       resolve(folder, certificateKeyFile),
       'the key belongs to another certificate, or needs a passphrase',
@@ -32,7 +32,7 @@ export function certificatesFor(
   return { ...ca, clientCertificate: { certificate, key } };
 }
 
-function belongTogether(certificate: string, key: string): boolean {
+function keyMatchesCertificate(certificate: string, key: string): boolean {
   return orUndefined(() => new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key))) ?? false;
 }
 

@@ -6,7 +6,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { printNote } from '../output/print.ts';
 import { type ClientFlags, clientAt, endpointOf, settingsFor } from './client.ts';
-import { clusterFileHere } from './cluster-folder.ts';
+import { localClusterFile } from './cluster-folder.ts';
 
 /** A node that has just answered needs no longer to say whether it is ready. */
 const READY_MS_MAX = 1_000;
@@ -21,14 +21,14 @@ export async function chooseNode(command: Command, dependencies: Dependencies): 
   const reportsNodes = ['meridian status', 'meridian doctor'].includes(nameOf(command));
   if (!takesAnyNode(command) || flags.endpoint !== undefined || dependencies.env.MERIDIAN_ENDPOINT) return;
   if (!reportsNodes && hasSettingsOfOneNode(dependencies)) return;
-  const file = clusterFileHere(flags, dependencies);
+  const file = localClusterFile(flags, dependencies);
   if (typeof file !== 'object') return;
   const [usual, ...others] = inOrder(file, endpointOf(flags, dependencies));
   if (!usual || others.length === 0) return;
-  const first = await ask(usual, flags, dependencies);
-  if (first.silence === undefined) return;
-  const asked = await Promise.all(others.map((node) => ask(node, flags, dependencies)));
-  const answering = asked.filter(({ silence }) => silence === undefined);
+  const first = await probe(usual, flags, dependencies);
+  if (first.unreachableReason === undefined) return;
+  const probed = await Promise.all(others.map((node) => probe(node, flags, dependencies)));
+  const answering = probed.filter(({ unreachableReason }) => unreachableReason === undefined);
   const areReady = await Promise.all(answering.map(({ client }) => client.isReady(READY_MS_MAX)));
   const chosen = answering[areReady.indexOf(true)] ?? answering[0];
   if (chosen) {
@@ -36,7 +36,7 @@ export async function chooseNode(command: Command, dependencies: Dependencies): 
     const note = `${usual.name} does not respond, so this command goes to ${chosen.name}.`;
     if (!reportsNodes) await printNote(dependencies.stderr, note, flags);
   } else if (reportsNodes) {
-    const reasons = [first, ...asked].map(({ name, silence }) => `${name}: ${silence}`);
+    const reasons = [first, ...probed].map(({ name, unreachableReason }) => `${name}: ${unreachableReason}`);
     throw new CommandFailure(EXIT.unreachable, `No node responds. ${reasons.join('; ')}`);
   }
 }
@@ -78,12 +78,12 @@ function inOrder({ regions }: ClusterFile, endpoint: string): ClusterNode[] {
 }
 
 /** `silence` says why the node does not answer. A refusal is an answer. */
-async function ask({ name, http }: ClusterNode, flags: ClientFlags, dependencies: Dependencies) {
+async function probe({ name, http }: ClusterNode, flags: ClientFlags, dependencies: Dependencies) {
   const { protocol } = new URL(endpointOf(flags, dependencies));
   const client = clientAt(`${protocol}//${http}`, flags, dependencies);
-  const silence = await client.health().then(
+  const unreachableReason = await client.health().then(
     () => undefined,
     (error: unknown) => (error instanceof MeridianUnreachableError ? errorLine(error) : undefined),
   );
-  return { name, client, silence };
+  return { name, client, unreachableReason };
 }

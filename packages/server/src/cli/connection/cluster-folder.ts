@@ -7,7 +7,7 @@ import { NAMES } from '../setup/new-files.ts';
 import { type ClientFlags, endpointOf } from './client.ts';
 
 /** The cluster file in the working folder, if commands go to one of its nodes. If it cannot be read, the reason. */
-export function clusterFileHere(flags: ClientFlags, dependencies: Dependencies): ClusterFile | string | undefined {
+export function localClusterFile(flags: ClientFlags, dependencies: Dependencies): ClusterFile | string | undefined {
   const path = join(dependencies.folder, NAMES.cluster);
   if (!existsSync(path)) return undefined;
   try {

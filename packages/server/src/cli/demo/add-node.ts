@@ -4,7 +4,7 @@ import { settingsFor } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printLine, styles } from '../output/print.ts';
-import { type AddedNode, askForNode, type Control, readControl } from './control.ts';
+import { type AddedNode, type Control, readControl, requestNewNode } from './control.ts';
 import { possibleDataDirs } from './data-dir.ts';
 import { LOCK_FILE } from './own-files.ts';
 import { commandOf, type Suggestion, suggestionLines } from './welcome.ts';
@@ -19,7 +19,7 @@ export async function addNode(region: string | undefined, flags: Flags, dependen
   const control = findDemo(flags, dependencies);
   const { out } = styles(dependencies);
   if (dependencies.stderr.isTTY) dependencies.stderr.write('Adding a node. This takes up to a minute.\n');
-  const added = await askForNode(control, region);
+  const added = await requestNewNode(control, region);
   const lines = [
     `${out('bold', added.node)} has joined the demo at ${out('cyan', added.url)}.`,
     'It is almost empty until you rebalance. Write some keys first, if there are none.',

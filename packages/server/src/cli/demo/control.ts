@@ -64,7 +64,7 @@ export function readControl(dataDir: string): Control | undefined {
 }
 
 /** @throws CommandFailure with the demo's reason */
-export async function askForNode({ port, token }: Control, region: string | undefined): Promise<AddedNode> {
+export async function requestNewNode({ port, token }: Control, region: string | undefined): Promise<AddedNode> {
   const query = new URLSearchParams(region === undefined ? {} : { region });
   const request = { method: 'POST', headers: { authorization: `Bearer ${token}` } };
   const reply = await fetch(`http://127.0.0.1:${port}/?${query.toString()}`, request)

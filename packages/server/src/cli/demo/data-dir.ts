@@ -5,9 +5,9 @@ import type { Dependencies } from '../dependencies.ts';
 import { engineIn } from './plan.ts';
 import type { Engine } from './settings.ts';
 
-const USUAL = SETTINGS.dataDir.fallback;
+const DEFAULT_DATA_DIR = SETTINGS.dataDir.fallback;
 /** LevelDB needs its own only if the usual directory has data of PostgreSQL. */
-const OF_ENGINE = { postgres: '.meridian/postgres', leveldb: '.meridian/leveldb' };
+const DATA_DIR_BY_ENGINE = { postgres: '.meridian/postgres', leveldb: '.meridian/leveldb' };
 
 interface Flags {
   readonly dataDir?: string;
@@ -21,21 +21,25 @@ export function chooseDataDir(
   dependencies: Pick<Dependencies, 'env' | 'folder'>,
 ): { dataDir: string; engine: Engine; isGiven: boolean } {
   const given = givenDataDir(flags, dependencies);
-  const dataDir = given ?? resolve(dependencies.folder, USUAL);
+  const dataDir = given ?? resolve(dependencies.folder, DEFAULT_DATA_DIR);
   const held = engineIn(dataDir);
   const engine = wanted ?? (flags.reset ? undefined : held) ?? 'leveldb';
   const fits = wanted === undefined || wanted === (held ?? 'leveldb');
   if (given !== undefined || fits) return { dataDir, engine, isGiven: given !== undefined };
-  return { dataDir: resolve(dependencies.folder, OF_ENGINE[engine]), engine, isGiven: false };
+  return { dataDir: resolve(dependencies.folder, DATA_DIR_BY_ENGINE[engine]), engine, isGiven: false };
 }
 
 /** The directories in which a demo may run that was started with the same `--data-dir`, or none. */
 export function possibleDataDirs(flags: Flags, dependencies: Pick<Dependencies, 'env' | 'folder'>): readonly string[] {
   const given = givenDataDir(flags, dependencies);
-  return given ? [given] : [USUAL, ...Object.values(OF_ENGINE)].map((path) => resolve(dependencies.folder, path));
+  return given
+    ? [given]
+    : [DEFAULT_DATA_DIR, ...Object.values(DATA_DIR_BY_ENGINE)].map((path) => resolve(dependencies.folder, path));
 }
 
 function givenDataDir(flags: Flags, dependencies: Pick<Dependencies, 'env' | 'folder'>): string | undefined {
   const { dataDir } = readSettings(['dataDir'], { flags, env: dependencies.env, folder: dependencies.folder });
-  return flags.dataDir === undefined && dataDir === USUAL ? undefined : resolve(dependencies.folder, dataDir);
+  return flags.dataDir === undefined && dataDir === DEFAULT_DATA_DIR
+    ? undefined
+    : resolve(dependencies.folder, dataDir);
 }

@@ -8,8 +8,8 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { clusterText } from './cluster-text.ts';
 import type { AddedNode } from './control.ts';
 import { checkOpenToFetch, checkPorts } from './free-ports.ts';
-import { basePortOf, nodesOf, portOf, withFurtherNode } from './nodes.ts';
-import { addressesOf, claimCluster, fixPorts, hasFiles, readDemoFile } from './plan.ts';
+import { basePortOf, nodesOf, portOf, withAddedNode } from './nodes.ts';
+import { addressesOf, claimCluster, hasFiles, pinPorts, readDemoFile } from './plan.ts';
 import type { DemoProcesses } from './processes.ts';
 import type { Protection } from './protection.ts';
 import { redisAddresses } from './redis-ports.ts';
@@ -43,7 +43,7 @@ export async function growDemo(demo: RunningDemo, regionName: string | undefined
   const { settings, protection, processes, signal } = demo;
   const { dataDir, basePort } = settings;
   const before = readDemoFile(dataDir)?.text;
-  const planned = withFurtherNode(demo.file, regionOf(demo.file, regionName));
+  const planned = withAddedNode(demo.file, regionOf(demo.file, regionName));
   const { file, write } = claimCluster(clusterText(planned, settings, before), settings);
   const node = nodesOf(file).at(-1) as ClusterNode;
   await checkPorts(addressesOf([node], settings), 0, () => `The demo needs it for ${node.name}.`);
@@ -55,7 +55,7 @@ export async function growDemo(demo: RunningDemo, regionName: string | undefined
     await Promise.all([protection.add(node.name), processes.startDatabases([node])]);
     // The file comes first. If the demo is killed now, its next start adds the node, whether or not the change has begun.
     write();
-    await beginJoining(demo, file, BEGIN_MS_MAX.whileRunning);
+    await startJoining(demo, file, BEGIN_MS_MAX.whileRunning);
   } catch (error) {
     if (before !== undefined && !signal.aborted) claimCluster(before, settings).write();
     await processes.stopDatabase(node.name);
@@ -77,7 +77,7 @@ export async function joinLateNodes(demo: RunningDemo, say: (text: string) => vo
   const late = nodesOf(demo.file).filter(({ joined }) => joined > 1);
   if (late.length === 0) return;
   try {
-    if (await beginJoining(demo, demo.file, BEGIN_MS_MAX.atStart)) {
+    if (await startJoining(demo, demo.file, BEGIN_MS_MAX.atStart)) {
       say('adding the new nodes to the layout, which takes up to a minute');
       await waitUntilStable(demo, late.at(-1) as ClusterNode);
     }
@@ -104,7 +104,7 @@ function regionOf({ regions }: ClusterFile, name = regions[0]?.name ?? ''): Clus
 }
 
 /** Begins the change that adds the nodes of `file` to the layout. Returns false if it lacks none. */
-async function beginJoining(demo: RunningDemo, file: ClusterFile, forMs: number): Promise<boolean> {
+async function startJoining(demo: RunningDemo, file: ClusterFile, forMs: number): Promise<boolean> {
   const client = clientOf(demo);
   for (const deadlineMs = performance.now() + forMs; ; await pause(demo)) {
     try {
@@ -112,7 +112,7 @@ async function beginJoining(demo: RunningDemo, file: ClusterFile, forMs: number)
       if (nodesOf(file).every(({ name }) => hasNode(layout, name))) return false;
       // While the nodes are about to agree on the layout of their file, they reject the change.
       await client.changeLayout(grownLayout(layout, file), layout.version);
-      fixPorts(demo.settings.dataDir);
+      pinPorts(demo.settings.dataDir);
       return true;
     } catch (error) {
       if (performance.now() > deadlineMs)

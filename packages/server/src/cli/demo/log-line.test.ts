@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { PLAIN } from '../fixtures.testing.ts';
-import { shownLogLine } from './log-line.ts';
+import { formatLogLine } from './log-line.ts';
 
 it.each([
   ['{"level":"info","msg":"ready"}', false, undefined],
@@ -9,5 +9,5 @@ it.each([
   ['{"level":"fatal","msg":"failed","err":{"message":"full","stack":"…"}}', false, 'us-1 │ error failed err="full"'],
   [' ', true, undefined],
 ])('shows %s, if verbose is %s, as %s', (line, isVerbose, shown) => {
-  expect(shownLogLine('us-1', line, isVerbose, PLAIN)).toBe(shown);
+  expect(formatLogLine('us-1', line, isVerbose, PLAIN)).toBe(shown);
 });

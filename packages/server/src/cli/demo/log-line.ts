@@ -3,7 +3,14 @@ import { parseObject } from '../input/json-object.ts';
 import type { Style } from '../output/style.ts';
 
 /** pino's levels. Nodes log their names. */
-const NUMBERS: Readonly<Record<string, number>> = { trace: 10, debug: 20, info: 30, warn: 40, error: 50, fatal: 60 };
+const LEVEL_NUMBERS: Readonly<Record<string, number>> = {
+  trace: 10,
+  debug: 20,
+  info: 30,
+  warn: 40,
+  error: 50,
+  fatal: 60,
+};
 const WARNING = 40;
 const LEVELS: readonly (readonly [number, string, Parameters<Style>[0]])[] = [
   [50, 'error', 'red'],
@@ -17,17 +24,17 @@ const HIDDEN = new Set(['level', 'time', 'msg', 'pid', 'hostname', 'node', 'regi
  * Formats a JSON log line of a node for people, as `node │ level message fields`. `undefined` for lines below warnings,
  * unless `isVerbose`.
  */
-export function shownLogLine(node: string, line: string, isVerbose: boolean, style: Style): string | undefined {
+export function formatLogLine(node: string, line: string, isVerbose: boolean, style: Style): string | undefined {
   const event = parseObject(line);
   const start = `${style('dim', `${node} │`)} `;
   if (!event) return line.trim() === '' ? undefined : start + escapeControls(line);
-  const level = typeof event.level === 'number' ? event.level : (NUMBERS[String(event.level)] ?? 30);
+  const level = typeof event.level === 'number' ? event.level : (LEVEL_NUMBERS[String(event.level)] ?? 30);
   if (level < WARNING && !isVerbose) return undefined;
-  const [, name, look] = LEVELS.find(([from]) => level >= from) ?? [0, 'info', 'green' as const];
+  const [, name, color] = LEVELS.find(([from]) => level >= from) ?? [0, 'info', 'green' as const];
   const figures = Object.entries(event)
     .filter(([field]) => !HIDDEN.has(field))
     .map(([field, value]) => style('dim', `${field}=`) + escapeControls(figureText(value)));
-  return [start + style(look, name.padEnd(5)), escapeControls(figureText(event.msg ?? '')), ...figures].join(' ');
+  return [start + style(color, name.padEnd(5)), escapeControls(figureText(event.msg ?? '')), ...figures].join(' ');
 }
 
 function figureText(value: unknown): string {

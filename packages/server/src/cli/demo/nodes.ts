@@ -36,7 +36,7 @@ export function plannedNodes(
 }
 
 /** The nodes of a file, and last a further one in this region. */
-export function withFurtherNode(file: Regions, { name: region, nodes }: ClusterRegion): readonly PlannedNode[] {
+export function withAddedNode(file: Regions, { name: region, nodes }: ClusterRegion): readonly PlannedNode[] {
   const present = presentNodes(file);
   return [...present, { region, name: `${region}-${nodes.length + 1}`, ...nextAfter(present) }];
 }

@@ -8,7 +8,7 @@ import { linkRttMs } from '../../config/cluster-file.ts';
 import { runCommand } from '../command-line.testing.ts';
 import { clusterFileOf, folderWith, listening, PLAIN } from '../fixtures.testing.ts';
 import { nodesOf } from './nodes.ts';
-import { addressesOf, fixPorts, placeOf, prepareDemo, resetDemo } from './plan.ts';
+import { addressesOf, pinPorts, placeOf, prepareDemo, resetDemo } from './plan.ts';
 import { protect, UNPROTECTED } from './protection.ts';
 import { hasPassword } from './region-database.ts';
 import type { DemoSettings } from './settings.ts';
@@ -153,7 +153,7 @@ describe('meridian demo leaves the data alone', () => {
   ])('and refuses %s', (flags, why) => expectRefusal(flags, why));
 
   it('and refuses other ports after it has changed its layout', async () => {
-    fixPorts(dataDir);
+    pinPorts(dataDir);
     await expectRefusal('--regions us-east,eu-west', 'use --base-port 7001');
   });
 

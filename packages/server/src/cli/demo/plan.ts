@@ -136,7 +136,7 @@ function regionsWithData({ regions }: ClusterFile, dataDir: string): ClusterFile
 }
 
 /** Call this before an online layout change. */
-export function fixPorts(dataDir: string): void {
+export function pinPorts(dataDir: string): void {
   writeFileSync(join(dataDir, FIXED_PORTS_FILE), '');
 }
 

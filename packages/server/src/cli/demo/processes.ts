@@ -5,7 +5,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { styles } from '../output/print.ts';
 import { CACHE, CACHE_READY, prepareCache } from './cache-server.ts';
-import { shownLogLine } from './log-line.ts';
+import { formatLogLine } from './log-line.ts';
 import { nodesOf, portOf } from './nodes.ts';
 import { hasOwnDatabase } from './plan.ts';
 import type { Protection } from './protection.ts';
@@ -106,7 +106,7 @@ export class DemoProcesses {
       ],
       env: childEnvironment(env),
       onLine: (line) => {
-        const shown = shownLogLine(node, line, verbose, styles(this.#dependencies).err);
+        const shown = formatLogLine(node, line, verbose, styles(this.#dependencies).err);
         if (shown !== undefined) stderr.write(`${shown}\n`);
       },
       ...this.#reportsOf(node),

@@ -11,7 +11,7 @@ import { nodesOf } from './nodes.ts';
 import type { Credentials, Protection } from './protection.ts';
 import { PASSWORD_FILE } from './region-database.ts';
 
-interface Offers {
+interface DemoFeatures {
   readonly hasWan: boolean;
   readonly hasConsole: boolean;
   /** Where each region takes clients of Redis. */
@@ -24,7 +24,7 @@ interface Offers {
 export function welcomeLines(
   file: ClusterFile,
   protection: Protection,
-  { hasWan, hasConsole, redis, hasOwnDataDir }: Offers,
+  { hasWan, hasConsole, redis, hasOwnDataDir }: DemoFeatures,
   { self, folder }: Pick<Dependencies, 'self' | 'folder'>,
   style: Style,
 ): string[] {
@@ -46,7 +46,7 @@ export function welcomeLines(
     '',
     ...(hasConsole ? [`See it in a browser: ${style('cyan', page)}`, ''] : []),
     ...regionLines(file, protection, hasWan, style),
-    ...furtherNodeLines(file),
+    ...additionalNodeLines(file),
     ...(redis.length > 0
       ? ['', `Redis clients, in this order: ${style('cyan', redis.slice(0, file.regions.length).join(' '))}`]
       : []),
@@ -73,7 +73,7 @@ function pathFrom(folder: string, path: string): string {
   return shellWord(near.length < path.length ? near : path);
 }
 
-function furtherNodeLines(file: ClusterFile): readonly string[] {
+function additionalNodeLines(file: ClusterFile): readonly string[] {
   const { regions } = file;
   const [count, last] = [regions[0]?.nodes.length ?? 1, nodesOf(file).at(-1)?.http.split(':').at(-1)];
   if (regions.every(({ nodes }) => nodes.length === count))

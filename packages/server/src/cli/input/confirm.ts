@@ -9,7 +9,7 @@ export interface ConfirmFlags {
   readonly json?: boolean;
 }
 
-interface Details {
+interface ConfirmDetails {
   /**
    * Set if the command line itself says what goes: `named` for one whole thing, or the keys that a source lacks, `of` those that it could
    * have had. Without it, only the question tells.
@@ -31,7 +31,7 @@ export async function confirm(
   question: string,
   { yes, json }: ConfirmFlags,
   { stdin, stderr }: Dependencies,
-  { loss, fields }: Details = {},
+  { loss, fields }: ConfirmDetails = {},
 ): Promise<void> {
   if (yes) return;
   if (loss && !(stdin.isTTY && stderr.isTTY)) {

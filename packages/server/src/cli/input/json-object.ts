@@ -3,7 +3,7 @@ import { parseJson } from '@meridian/client/parse-json';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 
 /** The JSON object in an argument, with the digits of its numbers. `undefined` if the argument is anything else. */
-export function objectIn(json: string): object | undefined {
+export function parseExactObject(json: string): object | undefined {
   return /^\s*\{/.test(json) ? orUndefined(() => parseExact(json) as object) : undefined;
 }
 

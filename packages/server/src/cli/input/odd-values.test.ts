@@ -7,7 +7,7 @@ import { orUndefined } from '@meridian/core/base/or-undefined';
 import type { Command } from 'commander';
 import fc from 'fast-check';
 import { afterAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { toUsualForm } from '../../http/request/proxy-safe-form.ts';
+import { toStandardForm } from '../../http/request/proxy-safe-form.ts';
 import { runCommand } from '../command-line.testing.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { program } from '../program.ts';
@@ -72,7 +72,7 @@ beforeEach(() => {
 /** A request as a node reads it. */
 function partsOf(request: Request, text: string): unknown {
   const usual = { method: request.method, url: request.url.replace(/^\w+:\/\/[^/]+/, '') };
-  toUsualForm(usual);
+  toStandardForm(usual);
   const [path = '', query] = usual.url.split('?');
   const [, route = path, key = ''] = /^(.*?\/kv\/)(.*)$/.exec(path) ?? [];
   const parts = {

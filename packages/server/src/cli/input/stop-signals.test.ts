@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { beforeSignalEnds, onParentGone } from './stop-signals.ts';
+import { beforeSignalExit, onParentGone } from './stop-signals.ts';
 
 it('calls back when the IPC channel of the given process closes, and ignores other channels', () => {
   const calls: string[] = [];
@@ -22,16 +22,16 @@ it('cleans up everything, and then lets no other listener keep the process alive
   };
   const kill = vi.spyOn(process, 'kill').mockImplementation(() => note('signal'));
   onTestFinished(() => kill.mockRestore());
-  beforeSignalEnds(signals, () => note('folder'));
-  beforeSignalEnds(signals, () => note('released'))();
-  beforeSignalEnds(signals, () => note('cursor'));
+  beforeSignalExit(signals, () => note('folder'));
+  beforeSignalExit(signals, () => note('released'))();
+  beforeSignalExit(signals, () => note('cursor'));
   signals.emit('SIGTERM');
   expect(calls).toEqual(['folder, caught', 'cursor, caught', 'signal, fatal']);
 });
 
 it('exits as the first process of a container, which its own signal does not end', () => {
   const [signals, exit] = [new EventEmitter(), vi.fn()];
-  beforeSignalEnds(signals, () => undefined);
+  beforeSignalExit(signals, () => undefined);
   vi.stubGlobal('process', { pid: 1, kill: vi.fn(), exit });
   try {
     signals.emit('SIGTERM');

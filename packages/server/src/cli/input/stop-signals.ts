@@ -48,7 +48,7 @@ const pendingOf = new WeakMap<SignalSource, Set<() => void>>();
  * Runs `work` at the first signal. Once the work of all callers is done, the signal ends the process. Returns a function that removes the
  * listeners.
  */
-export function beforeSignalEnds(signals: SignalSource, work: () => void): () => void {
+export function beforeSignalExit(signals: SignalSource, work: () => void): () => void {
   const pending = pendingOf.get(signals) ?? new Set();
   const listeners = SIGNALS.map((signal) => [signal, () => end(signal)] as const);
   const release = () => {

@@ -3,7 +3,7 @@ import { jsonText } from '@meridian/client/json-text';
 import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { objectIn } from '../input/json-object.ts';
+import { parseExactObject } from '../input/json-object.ts';
 import { ttlOf } from '../input/ttl.ts';
 import { printLine } from '../output/print.ts';
 import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
@@ -24,10 +24,10 @@ export async function increment(
   const options = {
     ...conditionsOf(flags),
     ...ttlOf(flags),
-    min: flags.min === undefined ? undefined : boundIn('--min', flags.min),
-    max: flags.max === undefined ? undefined : boundIn('--max', flags.max),
+    min: flags.min === undefined ? undefined : parseBound('--min', flags.min),
+    max: flags.max === undefined ? undefined : parseBound('--max', flags.max),
   };
-  const step = stepIn(by);
+  const step = parseStep(by);
   const { value, receipt } = await withClient(
     flags,
     dependencies,
@@ -40,10 +40,10 @@ export async function increment(
 }
 
 /** A number, or an object with numbers for fields. They keep their digits. */
-function stepIn(text: string): unknown {
+function parseStep(text: string): unknown {
   const [, sign, whole, fraction = ''] = /^([+-]?)(?=\.?\d)(\d*)(\.\d+)?$/.exec(text) ?? [];
   const step =
-    whole === undefined ? objectIn(text) : parseExact(`${sign === '-' ? '-' : ''}${BigInt(whole)}${fraction}`);
+    whole === undefined ? parseExactObject(text) : parseExact(`${sign === '-' ? '-' : ''}${BigInt(whole)}${fraction}`);
   if (step !== undefined) return step;
   throw new SettingError(
     'BY',
@@ -51,7 +51,7 @@ function stepIn(text: string): unknown {
   );
 }
 
-function boundIn(flag: string, text: string): number {
+function parseBound(flag: string, text: string): number {
   if (!/^[+-]?\d+$/.test(text))
     throw new SettingError(flag, `expected a whole number such as 5 or -1, found '${text}'`);
   const bound = Number(text);

@@ -49,7 +49,7 @@ export async function list(given: string | undefined, flags: ListFlags, dependen
           await printPageReceipt(receipts[receiptsPrinted], flags, dependencies);
         if (++listed === limit) return;
       }
-      if (listed === 0 && prefix?.endsWith('*')) await printNote(dependencies.stderr, noPatterns(prefix), flags);
+      if (listed === 0 && prefix?.endsWith('*')) await printNote(dependencies.stderr, patternHint(prefix), flags);
       // The receipt of a page without keys.
       for (; receiptsPrinted < receipts.length; receiptsPrinted++)
         await printPageReceipt(receipts[receiptsPrinted], flags, dependencies);
@@ -59,7 +59,7 @@ export async function list(given: string | undefined, flags: ListFlags, dependen
 }
 
 /** Redis has patterns such as `user:*`. */
-function noPatterns(prefix: string): string {
+function patternHint(prefix: string): string {
   return `No key begins with ${JSON.stringify(prefix)}. A prefix needs no "*": meridian list ${shellWord(prefix.replace(/\*+$/, ''))}`;
 }
 

@@ -2,7 +2,7 @@ import { MeridianRequestError } from '@meridian/client/errors';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { objectIn } from '../input/json-object.ts';
+import { parseExactObject } from '../input/json-object.ts';
 import { ttlOf } from '../input/ttl.ts';
 import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
 import { printWritten } from './written.ts';
@@ -13,7 +13,7 @@ interface MergeFlags extends ClientFlags, ConditionFlags {
 }
 
 export async function merge(key: string, json: string, flags: MergeFlags, dependencies: Dependencies): Promise<void> {
-  const fields = objectIn(json);
+  const fields = parseExactObject(json);
   if (!fields)
     throw new CommandFailure(EXIT.usage, `Give the fields to change as a JSON object, such as '{"paid":true}'.`);
   const options = { ...conditionsOf(flags), ...ttlOf(flags), create: flags.create };

@@ -27,7 +27,7 @@ export function timelineLines(receipt: Receipt, columns: number, style: Style): 
   const { level, node, region, tookMs } = receipt;
   const heading = style('dim', printable(`${level} at ${node} in ${region}`));
   const hops = receipt.hops.toSorted((left, right) => left.round - right.round || endOf(left) - endOf(right));
-  const summary = folded(summaryOf(receipt), columns);
+  const summary = joinWrapped(summaryOf(receipt), columns);
   if (hops.length === 0) return [heading, 'no other node was waited for', ...summary];
   const scaleMs = Math.max(tookMs, ...hops.map(endOf));
   const widths = widthsFor(hops, columns);
@@ -58,8 +58,8 @@ function widthsFor(hops: readonly Hop[], columns: number): Widths {
 function hopLine(hop: Hop, isFirst: boolean, scaleMs: number, widths: Widths, style: Style): string {
   const cells = [
     style('dim', pad(isFirst ? roundText(hop) : '', widths.round)),
-    pad(cut(printable(hop.node), widths.node), widths.node),
-    style('dim', pad(cut(printable(hop.region), widths.region), widths.region)),
+    pad(truncate(printable(hop.node), widths.node), widths.node),
+    style('dim', pad(truncate(printable(hop.region), widths.region), widths.region)),
     pad(style('cyan', barOf(hop, scaleMs, widths.bar)), widths.bar),
     pad(durationText(hop.ms), widths.ms, 'right'),
   ];
@@ -70,7 +70,7 @@ function roundText({ round }: Hop): string {
   return `round ${round}`;
 }
 
-function cut(name: string, width: number): string {
+function truncate(name: string, width: number): string {
   return name.length <= width ? name : `${name.slice(0, width - 1)}…`;
 }
 
@@ -94,7 +94,7 @@ function summaryOf(receipt: Receipt): readonly string[] {
 }
 
 /** Joins the parts on one line, or on several if they do not fit. */
-function folded(parts: readonly string[], columns: number): string[] {
+function joinWrapped(parts: readonly string[], columns: number): string[] {
   const lines: string[] = [];
   for (const part of parts) {
     const longer = lines.length > 0 ? `${lines.at(-1)} · ${part}` : part;

@@ -48,7 +48,7 @@ export async function transaction(
     (client) => client.transact(texts, { idempotencyKey, forUpdate }),
     parseExact,
   ).catch((error: unknown) => {
-    throw explained(error, operations, isWrite ? idempotencyKey : undefined);
+    throw explainError(error, operations, isWrite ? idempotencyKey : undefined);
   });
   if (flags.json) return printLine(dependencies.stdout, escapeControls(jsonText({ results, repeated })));
   const rows = operations.map((operation, at) => rowOf(operation, results[at] as TransactionResult));
@@ -76,7 +76,11 @@ function resultText(op: string, { status, value, encoding, contentType }: Transa
 }
 
 /** Makes an error more useful: names the operation that failed or, if the outcome is unknown, says how to retry safely. */
-function explained(error: unknown, operations: readonly GivenOperation[], idempotencyKey: string | undefined): unknown {
+function explainError(
+  error: unknown,
+  operations: readonly GivenOperation[],
+  idempotencyKey: string | undefined,
+): unknown {
   const refusal = error instanceof MeridianRequestError ? error : undefined;
   const fields = refusal && { ...refusal.figures, code: refusal.code, status: refusal.status };
   if (refusal?.failed) {
@@ -87,13 +91,13 @@ function explained(error: unknown, operations: readonly GivenOperation[], idempo
     return new CommandFailure(exitCode, message, fields);
   }
   if (refusal?.code === 'UPGRADE_NOT_READY') return new CommandFailure(EXIT.failed, errorLine(error), fields);
-  if (idempotencyKey === undefined || !isInDoubt(error)) return error;
+  if (idempotencyKey === undefined || !isOutcomeUnknown(error)) return error;
   const advice = `It may have been applied. To apply it exactly once, run the command again with --idempotency-key ${shellWord(idempotencyKey)}`;
   const withKey = { ...fields, idempotencyKey };
   return new CommandFailure(exitCodeOf(error), `${errorLine(error)}. ${advice}`, withKey as typeof fields);
 }
 
-function isInDoubt(error: unknown): boolean {
+function isOutcomeUnknown(error: unknown): boolean {
   if (error instanceof MeridianUnreachableError) return error.wasSent;
   return error instanceof MeridianRequestError && error.status >= 500 && error.retry === 'check';
 }

@@ -26,10 +26,10 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
   if (prefix?.endsWith('*'))
     await note(`A prefix needs no "*": meridian watch ${shellWord(prefix.replace(/\*+$/, ''))}`);
   if (cursor === '') await note('The cursor is empty, so the watch begins with the current keys.');
-  let isCutOff = false;
+  let isDisconnected = false;
   const onError = ({ message }: Error): void => {
-    if (!isCutOff) void note(`${message.replace(/\.?$/, '.')} Trying again.`);
-    isCutOff = true;
+    if (!isDisconnected) void note(`${message.replace(/\.?$/, '.')} Trying again.`);
+    isDisconnected = true;
   };
   const watched = key === undefined ? { prefix: prefix ?? '' } : { key };
   await withClient(
@@ -44,8 +44,8 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
       })) {
         if (!isOpen(stdout)) return;
         const hasMajority = 'stalenessMs' in event && (event.reach ?? 1) > 0.5;
-        if (isCutOff && hasMajority) await note('Connected again.');
-        isCutOff &&= !hasMajority;
+        if (isDisconnected && hasMajority) await note('Connected again.');
+        isDisconnected &&= !hasMajority;
         if (flags.json) await printLine(stdout, JSON.stringify(event));
         else if (event.key !== undefined) await printLine(stdout, lineOf(event, flags, dependencies));
         else for (const text of notesOn(event)) await note(text);

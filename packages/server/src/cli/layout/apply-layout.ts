@@ -10,13 +10,13 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import type { ConfirmFlags } from '../input/confirm.ts';
 import { confirm } from '../input/confirm.ts';
-import { beforeSignalEnds } from '../input/stop-signals.ts';
+import { beforeSignalExit } from '../input/stop-signals.ts';
 import { printOutcome } from '../output/answers.ts';
 import { printLine, printNote, styles } from '../output/print.ts';
-import { askLatency, type Latency, latencyLines } from './latency.ts';
+import { fetchLatency, type Latency, latencyLines } from './latency.ts';
 import { planLines } from './layout-plan.ts';
 import { startLayoutProgress } from './layout-progress.ts';
-import { survivalOf, zonelessOf } from './survival.ts';
+import { missingZoneWarnings, survivalOf } from './survival.ts';
 
 /** A region of a cluster file. */
 type LayoutRegion = ReturnType<typeof layoutOf>['regions'][number];
@@ -45,8 +45,8 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
   const plan = await showPlan(client, regions, flags, dependencies);
   if (!regions && plan.moves.length === 0) return printOutcome('Nothing was changed.', present, flags, dependencies);
   await confirm('Change the layout? Requests are served meanwhile.', flags, dependencies, { fields: { plan } });
-  const begun = await client.changeLayout(regions && wantedOf(regions), plan.version);
-  const { reason } = await follow(client, begun, flags, dependencies);
+  const started = await client.changeLayout(regions && wantedOf(regions), plan.version);
+  const { reason } = await follow(client, started, flags, dependencies);
   const layout = await client.layout();
   const isDone = regions ? isSameLayout(regions, layout) : !isDeepStrictEqual(layout.regions, present.regions);
   if (!isDone)
@@ -68,12 +68,12 @@ export async function showPlan(
   const reading = Promise.all([regions ?? client.layout().then((layout) => layout.regions), client.namespaces()]);
   // A script gets its plan even if the namespaces cannot be read.
   const [planned, namespaces] = await (flags.json ? reading.catch(() => [[], []] as const) : reading);
-  const latency = await askLatency(planned, namespaces, client, flags, dependencies);
+  const latency = await fetchLatency(planned, namespaces, client, flags, dependencies);
   if (flags.json) return latency.length > 0 ? { ...plan, latency } : plan;
   const { out } = styles(dependencies);
   const lines = [
     ...planLines(plan, survivalOf(planned, namespaces), out),
-    ...zonelessOf(regions ?? []).map((line) => `Note that ${line}.`),
+    ...missingZoneWarnings(regions ?? []).map((line) => `Note that ${line}.`),
     ...latency.flatMap((one) => latencyLines(one, out)),
   ];
   await printLine(dependencies.stdout, lines.join('\n'));
@@ -83,12 +83,12 @@ export async function showPlan(
 /** Shows the progress until no change is under way. Returns the last one. */
 async function follow(
   client: MeridianClient,
-  begun: LayoutChange,
+  started: LayoutChange,
   flags: ApplyFlags,
   dependencies: Dependencies,
 ): Promise<LayoutChange> {
   const progress = flags.json ? undefined : startLayoutProgress(dependencies);
-  const release = beforeSignalEnds(
+  const release = beforeSignalExit(
     dependencies.signals,
     () =>
       void printNote(
@@ -98,7 +98,7 @@ async function follow(
       ),
   );
   let answeredMs = performance.now();
-  let change = begun;
+  let change = started;
   try {
     while (change.phase !== 'stable') {
       progress?.update(change);

@@ -16,7 +16,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { placementText } from '../input/placement.ts';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
-import { askRoundTrips } from './round-trips.ts';
+import { fetchRoundTrips } from './round-trips.ts';
 
 /** What the strong namespaces with one placement cost, as `--json` prints it. */
 export interface Latency extends PlacementCost {
@@ -36,7 +36,10 @@ const COLUMNS_OF_THREE: readonly Column[] = [
 ];
 
 /** The strong namespaces that fewer regions could make quicker. One with local reads needs its replicas wherever it is read. */
-function wideOf(regions: readonly Region[], namespaces: readonly NamespaceInfo[]): readonly NamespaceInfo[] {
+function widelyPlacedNamespaces(
+  regions: readonly Region[],
+  namespaces: readonly NamespaceInfo[],
+): readonly NamespaceInfo[] {
   return namespaces.filter(
     ({ mode, placement = 'all', localReads = 'none' }) =>
       mode === 'strong' && localReads === 'none' && isWide(placement, regions),
@@ -49,7 +52,9 @@ export function latencyOf(
   namespaces: readonly NamespaceInfo[],
   rttMs: RoundTrips,
 ): readonly Latency[] {
-  const alike = Map.groupBy(wideOf(regions, namespaces), ({ placement = 'all' }) => placementText(placement));
+  const alike = Map.groupBy(widelyPlacedNamespaces(regions, namespaces), ({ placement = 'all' }) =>
+    placementText(placement),
+  );
   return [...alike.values()].map((members) => {
     const { placement = 'all' } = members[0] as NamespaceInfo;
     return {
@@ -61,15 +66,15 @@ export function latencyOf(
 }
 
 /** Like `latencyOf`, and asks the nodes for their round trips only if there is something to say. */
-export async function askLatency(
+export async function fetchLatency(
   regions: readonly Region[],
   namespaces: readonly NamespaceInfo[],
   client: MeridianClient,
   flags: ClientFlags,
   dependencies: Dependencies,
 ): Promise<readonly Latency[]> {
-  if (wideOf(regions, namespaces).length === 0) return [];
-  return latencyOf(regions, namespaces, await askRoundTrips(client, flags, dependencies));
+  if (widelyPlacedNamespaces(regions, namespaces).length === 0) return [];
+  return latencyOf(regions, namespaces, await fetchRoundTrips(client, flags, dependencies));
 }
 
 /** The figures as a table, and the advice below it. */

@@ -36,11 +36,11 @@ export function planLines(plan: LayoutPlan, survival: readonly Survival[], style
     '',
     ...moveLines(plan, style),
     '',
-    ...cut(table(REGIONS, plan.regions.map(regionRow), style)),
+    ...truncate(table(REGIONS, plan.regions.map(regionRow), style)),
     '',
     ...lossLines(plan),
     ...spreadLines(plan, style),
-    ...cut(survival.map(({ line }) => `${line}.`)),
+    ...truncate(survival.map(({ line }) => `${line}.`)),
     ...copyLines(plan),
   ];
 }
@@ -71,7 +71,7 @@ function moveLines({ moves }: LayoutPlan, style: Style): readonly string[] {
       bytesText(sum('bytes')),
     ];
   });
-  return cut(table(MOVES, rows, style));
+  return truncate(table(MOVES, rows, style));
 }
 
 function regionRow({ name, before, after }: LayoutPlan['regions'][number]): string[] {
@@ -86,7 +86,7 @@ function regionRow({ name, before, after }: LayoutPlan['regions'][number]): stri
 }
 
 function lossLines({ thinner }: LayoutPlan): readonly string[] {
-  return cut(
+  return truncate(
     thinner.map(({ namespaces, partitions, replicasBefore, replicasAfter }) => {
       const where = `${countText(partitions)} partitions of ${namesText(namespaces, NAMES_MAX)}`;
       return `Afterwards, ${where} have ${plural(replicasAfter, 'replica')} instead of ${replicasBefore}.`;
@@ -118,7 +118,7 @@ function copyLines({ moves, refill }: LayoutPlan): readonly string[] {
   ];
 }
 
-function cut(lines: readonly string[]): readonly string[] {
+function truncate(lines: readonly string[]): readonly string[] {
   const rest = lines.length - LINES_MAX - 1;
   return rest > 0 ? [...lines.slice(0, LINES_MAX + 1), `and ${rest} more: see --json`] : lines;
 }

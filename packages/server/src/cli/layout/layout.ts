@@ -62,7 +62,7 @@ export async function plan(file: string | undefined, flags: ClientFlags, depende
   if (flags.json) await printLine(dependencies.stdout, JSON.stringify(answer));
 }
 
-const STEERED: Readonly<Record<LayoutAction, string>> = {
+const ACTION_MESSAGES: Readonly<Record<LayoutAction, string>> = {
   pause: 'The layout change is paused. Requests are still served.',
   resume: 'The layout change has resumed.',
   cancel: 'The cluster is reverting to its previous layout.',
@@ -72,7 +72,7 @@ export type LayoutAction = 'pause' | 'resume' | 'cancel';
 
 export async function steer(action: LayoutAction, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const change = await clientOf(flags, dependencies).steerLayoutChange(action);
-  const line = change.phase === 'stable' ? 'The layout is not changing.' : STEERED[action];
+  const line = change.phase === 'stable' ? 'The layout is not changing.' : ACTION_MESSAGES[action];
   await printOutcome(line, change, flags, dependencies);
 }
 

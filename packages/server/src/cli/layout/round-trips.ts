@@ -24,7 +24,7 @@ export function roundTripsIn(healths: readonly (Health | undefined)[]): RoundTri
 }
 
 /** Asks the client's node, and one node of each other region. What they do not answer stays unknown. */
-export async function askRoundTrips(
+export async function fetchRoundTrips(
   client: MeridianClient,
   flags: ClientFlags,
   dependencies: Dependencies,

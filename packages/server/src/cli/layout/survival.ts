@@ -10,7 +10,7 @@ interface Region {
   readonly stores: readonly { readonly name: string; readonly zone?: string | undefined }[];
 }
 
-interface Placed {
+interface PlacedNamespace {
   readonly name: string;
   readonly mode?: string | undefined;
   readonly placement?: Placement | undefined;
@@ -23,7 +23,7 @@ export interface Survival {
 }
 
 /** Something that can fail as a whole. */
-interface Domain {
+interface FailureDomain {
   readonly kind: 'store' | 'zone' | 'region';
   readonly name: string;
   readonly stores: readonly string[];
@@ -34,15 +34,15 @@ const HARMS = ['', 'stops it', 'stops it, and may lose its last writes', 'loses 
 const NAMES_MAX = 5;
 
 /** Says which stores, zones and regions the namespaces cannot do without. Namespaces that fare alike share a line. */
-export function survivalOf(regions: readonly Region[], namespaces: readonly Placed[]): readonly Survival[] {
+export function survivalOf(regions: readonly Region[], namespaces: readonly PlacedNamespace[]): readonly Survival[] {
   const [table, domains] = [tableOf(regions), domainsOf(regions)];
   const alike = Map.groupBy(namespaces, ({ mode, placement }) => JSON.stringify([mode === 'strong', placement]));
   const judged = [...alike.values()].map((members) => {
-    const { mode, placement = 'all' } = members[0] as Placed;
+    const { mode, placement = 'all' } = members[0] as PlacedNamespace;
     const lists = [...new Set(ALL_PARTITIONS.map((partition) => table.replicas(placement, partition)))];
-    const harmOf = (domain: Domain): number =>
+    const harmOf = (domain: FailureDomain): number =>
       Math.max(...lists.map((list) => harmTo(list, domain, mode === 'strong')));
-    const needed = neededOf(domains, harmOf);
+    const needed = criticalDomains(domains, harmOf);
     const isAvoidable = needed.some(([{ kind }]) => kind !== 'region' || regions.length > 1);
     return { members, text: textOf(needed), isAvoidable };
   });
@@ -53,7 +53,7 @@ export function survivalOf(regions: readonly Region[], namespaces: readonly Plac
 }
 
 /** Warns of stores without a zone among stores with zones. Nothing then keeps their replicas apart from the others. */
-export function zonelessOf(regions: readonly Region[]): readonly string[] {
+export function missingZoneWarnings(regions: readonly Region[]): readonly string[] {
   return regions.flatMap(({ name, stores }) => {
     const without = stores.filter(({ zone }) => zone === undefined).map((store) => store.name);
     if (without.length === 0 || without.length === stores.length) return [];
@@ -74,22 +74,24 @@ function tableOf(regions: readonly Region[]): PlacementTable {
 }
 
 /** The smaller ones come first. */
-function domainsOf(regions: readonly Region[]): readonly Domain[] {
+function domainsOf(regions: readonly Region[]): readonly FailureDomain[] {
   const namesOf = (stores: Region['stores']): string[] => stores.map(({ name }) => name);
   const zones = regions.flatMap((region) =>
-    [...Map.groupBy(region.stores, ({ zone }) => zone)].flatMap(([zone, stores]): Domain[] =>
+    [...Map.groupBy(region.stores, ({ zone }) => zone)].flatMap(([zone, stores]): FailureDomain[] =>
       zone === undefined ? [] : [{ kind: 'zone', name: `${region.name}/${zone}`, stores: namesOf(stores) }],
     ),
   );
   return [
-    ...regions.flatMap(({ stores }) => stores.map(({ name }): Domain => ({ kind: 'store', name, stores: [name] }))),
+    ...regions.flatMap(({ stores }) =>
+      stores.map(({ name }): FailureDomain => ({ kind: 'store', name, stores: [name] })),
+    ),
     ...zones,
-    ...regions.map(({ name, stores }): Domain => ({ kind: 'region', name, stores: namesOf(stores) })),
+    ...regions.map(({ name, stores }): FailureDomain => ({ kind: 'region', name, stores: namesOf(stores) })),
   ];
 }
 
 /** An index into `HARMS`. Eventual writes need a majority of one region, or any replica in another. */
-function harmTo(replicas: readonly Replica[], domain: Domain, isStrong: boolean): number {
+function harmTo(replicas: readonly Replica[], domain: FailureDomain, isStrong: boolean): number {
   const lost = replicas.filter(({ store }) => domain.stores.includes(store));
   const left = replicas.length - lost.length;
   if (lost.length === 0) return 0;
@@ -100,8 +102,11 @@ function harmTo(replicas: readonly Replica[], domain: Domain, isStrong: boolean)
 }
 
 /** Leaves out a zone or region if one of its parts does the same harm. */
-function neededOf(domains: readonly Domain[], harmOf: (domain: Domain) => number): readonly [Domain, number][] {
-  const needed: [Domain, number][] = [];
+function criticalDomains(
+  domains: readonly FailureDomain[],
+  harmOf: (domain: FailureDomain) => number,
+): readonly [FailureDomain, number][] {
+  const needed: [FailureDomain, number][] = [];
   for (const domain of domains) {
     const harm = harmOf(domain);
     const isImplied = needed.some(
@@ -112,10 +117,10 @@ function neededOf(domains: readonly Domain[], harmOf: (domain: Domain) => number
   return needed;
 }
 
-function textOf(needed: readonly [Domain, number][]): string {
+function textOf(needed: readonly [FailureDomain, number][]): string {
   if (needed.length === 0) return 'it survives the loss of any one store, zone or region';
   const clauses = [...Map.groupBy(needed, ([{ kind }, harm]) => `${kind} ${harm}`).values()].map((some) => {
-    const [{ kind }, harm] = some[0] as [Domain, number];
+    const [{ kind }, harm] = some[0] as [FailureDomain, number];
     const names = some.map(([{ name }]) => name);
     const last = names.pop();
     return `losing the ${kind} ${names.length > 0 ? `${names.join(', ')} or ` : ''}${last} ${HARMS[harm]}`;

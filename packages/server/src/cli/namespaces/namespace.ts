@@ -9,7 +9,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { confirm } from '../input/confirm.ts';
 import { placementText } from '../input/placement.ts';
-import { askLatency, latencyLines } from '../layout/latency.ts';
+import { fetchLatency, latencyLines } from '../layout/latency.ts';
 import { survivalOf } from '../layout/survival.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
 import { printLine, styles } from '../output/print.ts';
@@ -45,7 +45,7 @@ export async function create(
   // The right to create a namespace does not include that to see the layout.
   const layout = flags.json && after.mode !== 'strong' ? undefined : await client.layout().catch(() => undefined);
   const placed = before && !isMoving ? [] : [after];
-  const latency = await askLatency(layout?.regions ?? [], placed, client, flags, dependencies);
+  const latency = await fetchLatency(layout?.regions ?? [], placed, client, flags, dependencies);
   const outcome = latency.length > 0 ? { ...after, latency } : after;
   await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, outcome, flags, dependencies);
   if (flags.json || !layout) return;

@@ -10,7 +10,7 @@ import { isLoopback } from '../../config/loopback.ts';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
-import { clusterFileHere } from '../connection/cluster-folder.ts';
+import { localClusterFile } from '../connection/cluster-folder.ts';
 import { clientsOfNodes } from '../connection/node-clients.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -18,23 +18,23 @@ import { errorLine } from '../failure-text.ts';
 import { isSameLayout } from '../layout/apply-layout.ts';
 import { printLine, printNote, styles } from '../output/print.ts';
 import type { Style } from '../output/style.ts';
-import { type Examination, type Examined, type Finding, findingsIn } from './findings.ts';
+import { type Examination, type ExaminedNode, type Finding, findingsIn } from './findings.ts';
 
 interface DoctorFlags extends ClientFlags {
   readonly testAlert?: boolean;
   readonly report?: string;
 }
 
-const LOOKS = { ok: ['green', '●'], advice: ['yellow', '◐'], wrong: ['red', '○'] } as const;
+const VERDICT_STYLES = { ok: ['green', '●'], advice: ['yellow', '◐'], wrong: ['red', '○'] } as const;
 const CHECK_WIDTH = 14;
 
 /** Asks every node, and says what is wrong or missing. Only what is wrong makes it fail. */
 export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Promise<void> {
   const { stdout, stderr, folder, version } = dependencies;
-  const file = clusterFileHere(flags, dependencies);
+  const file = localClusterFile(flags, dependencies);
   const client = clientOf(flags, dependencies);
-  const seen = await examine(client, typeof file === 'string' ? undefined : file, flags, dependencies);
-  const findings = findingsIn(seen).filter(({ check }) => !(flags.testAlert && check === 'alerts'));
+  const examination = await examine(client, typeof file === 'string' ? undefined : file, flags, dependencies);
+  const findings = findingsIn(examination).filter(({ check }) => !(flags.testAlert && check === 'alerts'));
   if (typeof file === 'string')
     findings.push({
       check: 'files',
@@ -48,7 +48,10 @@ export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Pr
     : linesOf(findings, styles(dependencies).out);
   await printLine(stdout, lines.join('\n'));
   if (flags.report !== undefined) {
-    writePrivateFile(resolve(folder, flags.report), JSON.stringify({ version, findings, ...seen }, undefined, 2));
+    writePrivateFile(
+      resolve(folder, flags.report),
+      JSON.stringify({ version, findings, ...examination }, undefined, 2),
+    );
     await printNote(
       stderr,
       `Wrote ${flags.report}. It has names and addresses, but no keys, values or secrets.`,
@@ -99,7 +102,7 @@ function secretDigest({ secretFile }: ClusterFile): string | undefined {
   return secret && digestOfSecrets([secret.bytes, ...secret.others]);
 }
 
-async function examineNode(name: string, client: MeridianClient): Promise<Examined> {
+async function examineNode(name: string, client: MeridianClient): Promise<ExaminedNode> {
   try {
     // This opens the connection, so that the next request takes one round trip.
     const health = await client.health();
@@ -134,7 +137,7 @@ async function testAlert(client: MeridianClient): Promise<Finding> {
 function linesOf(findings: readonly Finding[], style: Style): readonly string[] {
   const count = (wanted: Finding['verdict']): number => findings.filter(({ verdict }) => verdict === wanted).length;
   const lines = findings.flatMap(({ check, verdict, text, remedy }) => [
-    `${style(LOOKS[verdict][0], LOOKS[verdict][1])} ${check.padEnd(CHECK_WIDTH)}${text}`,
+    `${style(VERDICT_STYLES[verdict][0], VERDICT_STYLES[verdict][1])} ${check.padEnd(CHECK_WIDTH)}${text}`,
     ...(remedy?.split('\n') ?? []).map((line) => `${' '.repeat(CHECK_WIDTH + 2)}${style('dim', line)}`),
   ]);
   const summary =

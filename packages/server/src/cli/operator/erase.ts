@@ -18,7 +18,7 @@ interface Report {
   readonly outcome: string;
 }
 
-type Say = (line: string) => Promise<void>;
+type Notify = (line: string) => Promise<void>;
 
 const POLL_MS = 500;
 const PROGRESS_MS = 10_000;
@@ -29,17 +29,17 @@ const QUESTION =
 
 /** Has every node drop the bytes of deleted and expired keys. Fails unless all have done so. */
 export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dependencies): Promise<void> {
-  const say: Say = (line) => printNote(dependencies.stderr, line, flags);
+  const notify: Notify = (line) => printNote(dependencies.stderr, line, flags);
   const client = clientOf(flags, dependencies);
   const [regions, health, dropped] = await Promise.all([client.regions(), client.health(), client.droppedNamespaces()]);
   await confirm(QUESTION, flags, dependencies);
   const listed = regions.flatMap((region) => region.nodes);
   const nodes = await clientsOfNodes(listed, health.node, flags, dependencies);
   const everywhere = (step: 'remove' | 'erase') =>
-    Promise.all(nodes.map(({ name, client: at }) => run(at, step, (line) => say(`${name}: ${line}`))));
-  await say('Waiting until every node has removed the deleted and expired keys.');
+    Promise.all(nodes.map(({ name, client: at }) => run(at, step, (line) => notify(`${name}: ${line}`))));
+  await notify('Waiting until every node has removed the deleted and expired keys.');
   const removed = await everywhere('remove');
-  await say('Rewriting the stores.');
+  await notify('Rewriting the stores.');
   const ends = await everywhere('erase');
   const reports = ends.map((end, at): Report => {
     const node = nodes[at]?.name ?? '';
@@ -52,16 +52,16 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
   await printAll(reports, [{ title: 'NODE' }, { title: 'DELETED AND EXPIRED KEYS' }], rows, flags, dependencies);
   const statuses = ends.filter((end) => typeof end !== 'string');
   const names = dropped.map(({ name }) => name);
-  for (const note of notesAfter(statuses, names)) await say(note);
+  for (const note of notesAfter(statuses, names)) await notify(note);
   if (reports.some(({ isErased }) => !isErased))
     throw new CommandFailure(EXIT.failed, 'Not everything is erased. Run it again when the causes above are gone.');
 }
 
 /** The status at the end of a step, or why the node has none. */
-async function run(client: MeridianClient, step: 'remove' | 'erase', say: Say): Promise<ErasureStatus | string> {
+async function run(client: MeridianClient, step: 'remove' | 'erase', notify: Notify): Promise<ErasureStatus | string> {
   try {
     let status = await client.beginErasure(step);
-    let [answeredMs, saidMs] = [performance.now(), performance.now()];
+    let [answeredMs, lastPrintedMs] = [performance.now(), performance.now()];
     while (status.phase === 'removing' || status.phase === 'rewriting') {
       await sleep(POLL_MS);
       try {
@@ -70,13 +70,13 @@ async function run(client: MeridianClient, step: 'remove' | 'erase', say: Say): 
       } catch (error) {
         if (performance.now() - answeredMs > SILENCE_MS_MAX) throw error;
       }
-      if (performance.now() - saidMs < PROGRESS_MS) continue;
-      saidMs = performance.now();
-      await say(progressOf(status));
+      if (performance.now() - lastPrintedMs < PROGRESS_MS) continue;
+      lastPrintedMs = performance.now();
+      await notify(progressOf(status));
     }
     return status.phase === 'ended' ? status : 'the node has restarted';
   } catch (error) {
-    await say(errorLine(error));
+    await notify(errorLine(error));
     return errorLine(error);
   }
 }

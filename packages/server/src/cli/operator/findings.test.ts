@@ -1,6 +1,6 @@
 import { worldRttMs } from '@meridian/core/cluster/placement/placement-cost.testing';
 import { expect, it } from 'vitest';
-import { type Examination, type Examined, findingsIn } from './findings.ts';
+import { type Examination, type ExaminedNode, findingsIn } from './findings.ts';
 
 const DAY_MS = 86_400_000;
 const FILES = { settings: 'a', secret: 'b', layout: 'c' };
@@ -12,7 +12,7 @@ const MACHINE = { syncMs: 1, openFiles: 10, openFilesMax: 50_000, hasAlertWebhoo
 interface Change {
   readonly health?: object;
   readonly machine?: object;
-  readonly aheadMs?: Examined['aheadMs'];
+  readonly aheadMs?: ExaminedNode['aheadMs'];
   readonly zones?: readonly (string | undefined)[];
   readonly hosts?: readonly string[];
   readonly cluster?: Partial<Examination>;

@@ -1,15 +1,15 @@
 import { type ClusterStatus, concernsOf, warningLines } from '@meridian/client/reports/attention';
 import { bytesText, countText, durationText, namesText, plural } from '@meridian/client/reports/figures';
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
-import { mayCrowdMachine } from '@meridian/core/cluster/placement/machines';
+import { mayColocateReplicas } from '@meridian/core/cluster/placement/machines';
 import type { FileDigests } from '../../config/file-digests.ts';
 import { adviceOn, type Latency, latencyOf, latencyText } from '../layout/latency.ts';
 import { roundTripsIn } from '../layout/round-trips.ts';
-import { survivalOf, zonelessOf } from '../layout/survival.ts';
+import { missingZoneWarnings, survivalOf } from '../layout/survival.ts';
 import { adviceOnIdleCores } from './idle-cores.ts';
 
 /** What one node has answered, or why it has not. */
-export interface Examined {
+export interface ExaminedNode {
   readonly name: string;
   readonly failure?: string;
   readonly health?: Health;
@@ -20,7 +20,7 @@ export interface Examined {
 }
 
 export interface Examination extends ClusterStatus {
-  readonly nodes: readonly Examined[];
+  readonly nodes: readonly ExaminedNode[];
   /** What the nodes have agreed on, or why it cannot be read. */
   readonly agreed: { readonly layout: LayoutInfo; readonly namespaces: readonly NamespaceInfo[] } | string;
   /** The digests of the files in the working folder, if it is that of the cluster. */
@@ -40,7 +40,7 @@ export interface Finding {
   readonly latency?: Latency;
 }
 
-type Found = Omit<Finding, 'check'>;
+type CheckResult = Omit<Finding, 'check'>;
 
 const DAY_MS = 86_400_000;
 /** Nodes go by their own clock as long as it is within a second of the cluster's. */
@@ -53,10 +53,11 @@ const FREE_BYTES_MIN = 1024 ** 3;
 const CERTIFICATE_DAYS = { advice: 30, wrong: 14 };
 const NAMES_MAX = 5;
 
-const ok = (text: string): Found => ({ verdict: 'ok', text });
-const advice = (text: string, remedy: string): Found => ({ verdict: 'advice', text, remedy });
-const wrong = (text: string, remedy: string): Found => ({ verdict: 'wrong', text, remedy });
-const orElse = (found: readonly Found[], well: string): readonly Found[] => (found.length > 0 ? found : [ok(well)]);
+const ok = (text: string): CheckResult => ({ verdict: 'ok', text });
+const advice = (text: string, remedy: string): CheckResult => ({ verdict: 'advice', text, remedy });
+const wrong = (text: string, remedy: string): CheckResult => ({ verdict: 'wrong', text, remedy });
+const orElse = (found: readonly CheckResult[], well: string): readonly CheckResult[] =>
+  found.length > 0 ? found : [ok(well)];
 const namesOf = (all: readonly { readonly name: string }[]): string =>
   namesText(
     all.map(({ name }) => name),
@@ -64,19 +65,19 @@ const namesOf = (all: readonly { readonly name: string }[]): string =>
   );
 
 /** The nodes that have this figure. */
-function figures(nodes: readonly Examined[], read: (node: Examined) => unknown) {
+function figures(nodes: readonly ExaminedNode[], read: (node: ExaminedNode) => unknown) {
   return nodes.flatMap((node) => {
     const value = read(node);
     return typeof value === 'number' ? { name: node.name, value } : [];
   });
 }
 
-function nodeFindings(seen: Examination): readonly Found[] {
-  const { nodes, health, nowMs } = seen;
+function nodeFindings(examination: Examination): readonly CheckResult[] {
+  const { nodes, health, nowMs } = examination;
   const silent = nodes.filter(({ failure }) => failure !== undefined);
   // Unencrypted links, expiring tokens and databases have checks of their own.
-  const status = { ...seen, health: { ...health, hasUnencryptedLinks: false, endingTokens: [] } };
-  const ofDatabases = warningLines(seen.regions);
+  const status = { ...examination, health: { ...health, hasUnencryptedLinks: false, endingTokens: [] } };
+  const ofDatabases = warningLines(examination.regions);
   const concerns = concernsOf(status, nowMs).filter(({ text }) => !ofDatabases.includes(text));
   const noted = concerns.map(({ severity, text }) =>
     (severity === 'failure' ? wrong : advice)(text, 'See "meridian status --nodes", and the logs of the nodes.'),
@@ -97,7 +98,7 @@ function nodeFindings(seen: Examination): readonly Found[] {
   );
 }
 
-function linkFindings({ nodes }: Examination): readonly Found[] {
+function linkFindings({ nodes }: Examination): readonly CheckResult[] {
   const answering = new Set(nodes.filter(({ health }) => health).map(({ name }) => name));
   const broken = nodes.flatMap(({ name, health }) => {
     const missed = health?.peers.filter(({ node, reachable }) => !reachable && answering.has(node)) ?? [];
@@ -125,7 +126,7 @@ function linkFindings({ nodes }: Examination): readonly Found[] {
   return orElse([...broken, ...(plain.length > 0 ? [unencrypted] : [])], well);
 }
 
-function clockFindings({ nodes }: Examination): readonly Found[] {
+function clockFindings({ nodes }: Examination): readonly CheckResult[] {
   const [fast] = figures(nodes, ({ aheadMs }) => aheadMs?.[0]).sort((one, other) => other.value - one.value);
   const [slow] = figures(nodes, ({ aheadMs }) => aheadMs?.[1]).sort((one, other) => one.value - other.value);
   if (!fast || !slow) return [];
@@ -135,7 +136,7 @@ function clockFindings({ nodes }: Examination): readonly Found[] {
   return [(apartMs < CLOCKS_APART_MS.wrong ? advice : wrong)(text, 'Turn on NTP: timedatectl set-ntp true')];
 }
 
-function diskFindings({ nodes }: Examination): readonly Found[] {
+function diskFindings({ nodes }: Examination): readonly CheckResult[] {
   const syncs = figures(nodes, ({ machine }) => machine?.syncMs);
   if (syncs.length === 0) return [];
   const slow = syncs.filter(({ value }) => value > SYNC_MS_MAX);
@@ -156,11 +157,11 @@ function diskFindings({ nodes }: Examination): readonly Found[] {
   );
 }
 
-function databaseFindings({ regions }: Examination): readonly Found[] {
+function databaseFindings({ regions }: Examination): readonly CheckResult[] {
   return warningLines(regions).map((text) => advice(text, 'See docs/operations/scaling-a-region.md.'));
 }
 
-function cpuFindings({ nodes, agreed }: Examination): readonly Found[] {
+function cpuFindings({ nodes, agreed }: Examination): readonly CheckResult[] {
   const shares = figures(nodes, ({ machine }) => machine?.cpu?.busyShare).map(({ value }) => value);
   if (shares.length === 0 || typeof agreed === 'string') return [];
   return orElse(
@@ -169,7 +170,7 @@ function cpuFindings({ nodes, agreed }: Examination): readonly Found[] {
   );
 }
 
-function openFileFindings({ nodes }: Examination): readonly Found[] {
+function openFileFindings({ nodes }: Examination): readonly CheckResult[] {
   const limits = figures(nodes, ({ machine }) => machine?.openFilesMax);
   if (limits.length === 0) return [];
   const remedy = 'Raise the limit: LimitNOFILE=65536 in its unit, or ulimit -n.';
@@ -188,7 +189,7 @@ function openFileFindings({ nodes }: Examination): readonly Found[] {
   );
 }
 
-function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination): readonly Found[] {
+function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination): readonly CheckResult[] {
   const days = figures(nodes, ({ machine }) => machine?.certificateExpiresAtMs).map(({ name, value }) => ({
     name,
     value: Math.floor((value - nowMs) / DAY_MS),
@@ -212,7 +213,7 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
   );
 }
 
-function accessFindings({ health: { access, endingTokens = [] }, nowMs }: Examination): readonly Found[] {
+function accessFindings({ health: { access, endingTokens = [] }, nowMs }: Examination): readonly CheckResult[] {
   if (access === 'open')
     return [
       advice(
@@ -231,7 +232,7 @@ function accessFindings({ health: { access, endingTokens = [] }, nowMs }: Examin
   return orElse(ending, 'every request needs a token');
 }
 
-function backupFindings({ nodes }: Examination): readonly Found[] {
+function backupFindings({ nodes }: Examination): readonly CheckResult[] {
   const copies = nodes.flatMap(({ name, health }) => health?.backups?.map((copy) => ({ name, ...copy })) ?? []);
   if (copies.length === 0) return [advice('there is no continuous backup', 'Add backup.targets to the cluster file.')];
   const found = copies.flatMap(({ name, target, problem, ageSeconds }) => {
@@ -250,11 +251,14 @@ function backupFindings({ nodes }: Examination): readonly Found[] {
   );
 }
 
-function fileFindings({ nodes, folder }: Examination): readonly Found[] {
+function fileFindings({ nodes, folder }: Examination): readonly CheckResult[] {
   const known = nodes.flatMap(({ name, machine }) => (machine?.files ? { name, ...machine.files } : []));
   if (!folder || known.length === 0) return [];
   const install = 'Run "meridian render", copy the directories, and run install.sh';
-  const differing = (part: 'settings' | 'secret' | 'layout', find: (names: string) => Found): readonly Found[] => {
+  const differing = (
+    part: 'settings' | 'secret' | 'layout',
+    find: (names: string) => CheckResult,
+  ): readonly CheckResult[] => {
     const some = known.filter((node) => folder[part] !== undefined && node[part] !== folder[part]);
     return some.length === 0 ? [] : [find(namesOf(some))];
   };
@@ -279,7 +283,7 @@ function fileFindings({ nodes, folder }: Examination): readonly Found[] {
   );
 }
 
-function zoneFindings({ agreed }: Examination): readonly Found[] {
+function zoneFindings({ agreed }: Examination): readonly CheckResult[] {
   if (typeof agreed === 'string') return [];
   const { regions } = agreed.layout;
   const remedy = 'Give each node a "zone", spread them over three, and run "meridian layout apply".';
@@ -288,10 +292,13 @@ function zoneFindings({ agreed }: Examination): readonly Found[] {
       stores.every(({ zone }) => zone === undefined) &&
       agreed.namespaces.some(({ placement = 'all' }) => placement !== 'all' && (placement[name] ?? 0) > 1),
   );
-  const texts = [...zonelessOf(regions), ...unknown.map(({ name }) => `the stores of ${name} may share a zone`)];
+  const texts = [
+    ...missingZoneWarnings(regions),
+    ...unknown.map(({ name }) => `the stores of ${name} may share a zone`),
+  ];
   const crowded = regions.filter((region) =>
     agreed.namespaces.some(
-      ({ placement = 'all' }) => placement !== 'all' && mayCrowdMachine(region, placement[region.name] ?? 0),
+      ({ placement = 'all' }) => placement !== 'all' && mayColocateReplicas(region, placement[region.name] ?? 0),
     ),
   );
   return [
@@ -305,7 +312,7 @@ function zoneFindings({ agreed }: Examination): readonly Found[] {
   ];
 }
 
-function survivalFindings({ agreed }: Examination): readonly Found[] {
+function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
   if (typeof agreed === 'string')
     return [
       wrong(
@@ -327,7 +334,7 @@ function survivalFindings({ agreed }: Examination): readonly Found[] {
 }
 
 /** A placement that survives more losses than three regions do may be worth its price, so it only gets its figures. */
-function latencyFindings({ nodes, health, agreed }: Examination): readonly Found[] {
+function latencyFindings({ nodes, health, agreed }: Examination): readonly CheckResult[] {
   if (typeof agreed === 'string') return [];
   const rttMs = roundTripsIn([health, ...nodes.map((node) => node.health)]);
   return latencyOf(agreed.layout.regions, agreed.namespaces, rttMs).map((latency) => {
@@ -338,7 +345,7 @@ function latencyFindings({ nodes, health, agreed }: Examination): readonly Found
   });
 }
 
-function atomicityFindings({ nodes, agreed }: Examination): readonly Found[] {
+function atomicityFindings({ nodes, agreed }: Examination): readonly CheckResult[] {
   const all = nodes.flatMap(({ machine }) => machine?.nonAtomic ?? []);
   return (typeof agreed === 'string' ? [] : agreed.namespaces).flatMap(({ name, atomicOnly }) => {
     const some = all.filter(({ namespace }) => namespace === name);
@@ -353,7 +360,7 @@ function atomicityFindings({ nodes, agreed }: Examination): readonly Found[] {
 }
 
 /** Earlier releases reject the setting, so it is recommended only once no node can go back. */
-function emptyNodeFindings({ nodes, health, agreed }: Examination): readonly Found[] {
+function emptyNodeFindings({ nodes, health, agreed }: Examination): readonly CheckResult[] {
   const unguarded = nodes.filter(({ machine }) => machine?.emptyNodesWait === false);
   const isOneStore = typeof agreed !== 'string' && agreed.layout.regions.flatMap(({ stores }) => stores).length === 1;
   if (unguarded.length === 0 || isOneStore || health.upgrade?.isFinished === false) return [];
@@ -365,7 +372,7 @@ function emptyNodeFindings({ nodes, health, agreed }: Examination): readonly Fou
   ];
 }
 
-function alertFindings({ nodes }: Examination): readonly Found[] {
+function alertFindings({ nodes }: Examination): readonly CheckResult[] {
   if (nodes.some(({ machine }) => machine?.hasAlertWebhook))
     return [ok('they are sent to a webhook; test it with --test-alert')];
   return [
@@ -396,6 +403,6 @@ const CHECKS = {
   alerts: alertFindings,
 };
 
-export function findingsIn(seen: Examination): readonly Finding[] {
-  return Object.entries(CHECKS).flatMap(([check, find]) => find(seen).map((found) => ({ check, ...found })));
+export function findingsIn(examination: Examination): readonly Finding[] {
+  return Object.entries(CHECKS).flatMap(([check, find]) => find(examination).map((found) => ({ check, ...found })));
 }

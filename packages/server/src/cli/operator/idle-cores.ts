@@ -9,7 +9,7 @@ const SATURATED_SHARE = 0.85;
 const NODES_PER_CORE = 2 / 3;
 const NAMES_MAX = 5;
 
-interface Measured {
+interface MeasuredNode {
   readonly name: string;
   readonly machine?: Pick<MachineFigures, 'cpu'>;
 }
@@ -17,7 +17,7 @@ interface Measured {
 /** One suggestion for each machine on which a node is saturated while there are idle cores for a further one. */
 export function adviceOnIdleCores(
   regions: LayoutInfo['regions'],
-  measured: readonly Measured[],
+  measured: readonly MeasuredNode[],
 ): readonly { readonly text: string; readonly remedy: string }[] {
   const nodes = regions.flatMap(({ name: region, stores, nodes: own }) =>
     own.map(({ name, store, http }) => ({

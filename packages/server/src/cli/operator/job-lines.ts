@@ -13,12 +13,12 @@ const COLUMNS: readonly Column[] = [
   { title: 'LAST ERROR', align: 'right' },
 ];
 /** Most work ends within moments, and would only make the status flicker. */
-const LAG_WORTH_A_ROW_MS = 10_000;
+const SHOWN_LAG_MS_MIN = 10_000;
 
 /** The background jobs of the node: all of them, or those that have been busy or failing for a while. */
 export function jobLines({ jobs, node }: Health, showsAll: boolean, style: Style): string[] {
   if (!jobs) return showsAll ? [style('dim', `${node} reports no jobs`)] : [];
-  const shown = jobs.filter(({ lagMs, isBehind }) => showsAll || isBehind || lagMs >= LAG_WORTH_A_ROW_MS);
+  const shown = jobs.filter(({ lagMs, isBehind }) => showsAll || isBehind || lagMs >= SHOWN_LAG_MS_MIN);
   if (shown.length === 0)
     return [style('dim', `no background job of ${node} is behind; --jobs lists all ${jobs.length}`)];
   const rows = shown.map((job) => jobRow(job, style));
@@ -33,7 +33,7 @@ function jobRow(job: JobStatus, style: Style): string[] {
   const ago = (ageMs: number | null): string => (ageMs === null ? style('dim', '–') : `${durationText(ageMs)} ago`);
   return [
     `${isBehind || state === 'failing' ? style('yellow', '◐') : style('green', '●')} ${name}`,
-    lagMs >= LAG_WORTH_A_ROW_MS ? `${state}, due ${durationText(lagMs)}` : state,
+    lagMs >= SHOWN_LAG_MS_MIN ? `${state}, due ${durationText(lagMs)}` : state,
     countText(job.backlog),
     ago(job.lastSuccessAgeMs),
     ago(job.lastErrorAgeMs),

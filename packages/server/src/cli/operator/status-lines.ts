@@ -168,12 +168,12 @@ function figures(standing: Standing, isHere: boolean, style: Style): string[] {
 }
 
 /** A longer lag cannot be explained by the distance between regions. */
-const LAG_WORTH_A_COLOUR_MS = 1_000;
+const HIGHLIGHTED_LAG_MS_MIN = 1_000;
 
 function lagText(lagMs: number | null, isHere: boolean, style: Style): string {
   if (isHere && !lagMs) return style('dim', '–');
   const text = durationText(lagMs);
-  return lagMs !== null && lagMs >= LAG_WORTH_A_COLOUR_MS ? style('yellow', text) : text;
+  return lagMs !== null && lagMs >= HIGHLIGHTED_LAG_MS_MIN ? style('yellow', text) : text;
 }
 
 /** The replicas of a key, nearest first. */

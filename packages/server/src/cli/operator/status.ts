@@ -21,20 +21,20 @@ export async function status(flags: StatusFlags, dependencies: Dependencies): Pr
   await withClient(flags, dependencies, async (client) => {
     if (flags.ring !== undefined) return showRing(client, flags.ring, flags, dependencies);
     if (flags.watch !== undefined) return watch(client, flags, dependencies);
-    const seen = await readStatus(client);
+    const clusterStatus = await readStatus(client);
     const text = flags.json
-      ? JSON.stringify(seen)
-      : statusLines(seen, client.endpoint, flags, styles(dependencies).out).join('\n');
+      ? JSON.stringify(clusterStatus)
+      : statusLines(clusterStatus, client.endpoint, flags, styles(dependencies).out).join('\n');
     await printLine(dependencies.stdout, text);
-    if (flags.check && !isClusterWell(seen)) throw new CommandFailure(EXIT.failed);
+    if (flags.check && !isClusterHealthy(clusterStatus)) throw new CommandFailure(EXIT.failed);
   });
 }
 
 /** Whether `--check` passes. */
-export function isClusterWell(seen: ClusterStatus): boolean {
-  const hasFailure = concernsOf(seen, Date.now()).some(({ severity }) => severity === 'failure');
-  const isWhole = seen.regions.every(({ nodes }) => nodes.every(isWell));
-  return seen.health.status === 'ok' && isWhole && !hasFailure;
+export function isClusterHealthy(clusterStatus: ClusterStatus): boolean {
+  const hasFailure = concernsOf(clusterStatus, Date.now()).some(({ severity }) => severity === 'failure');
+  const areAllNodesHealthy = clusterStatus.regions.every(({ nodes }) => nodes.every(isWell));
+  return clusterStatus.health.status === 'ok' && areAllNodesHealthy && !hasFailure;
 }
 
 async function readStatus(client: MeridianClient): Promise<ClusterStatus> {
@@ -68,13 +68,13 @@ async function watch(client: MeridianClient, flags: StatusFlags, dependencies: D
   const isScreen = stdout.isTTY === true && !flags.json;
   if (isScreen) stdout.write('\u001b[2J');
   while (!stopping.signal.aborted && isOpen(stdout)) {
-    const seen = await readStatus(client).catch((error: unknown) => error as Error);
-    const isFailure = seen instanceof Error;
+    const clusterStatus = await readStatus(client).catch((error: unknown) => error as Error);
+    const isFailure = clusterStatus instanceof Error;
     const text = flags.json
-      ? JSON.stringify(isFailure ? { error: errorLine(seen) } : seen)
+      ? JSON.stringify(isFailure ? { error: errorLine(clusterStatus) } : clusterStatus)
       : isFailure
-        ? `${out('red', '○')} ${errorLine(seen)}\n`
-        : `${statusLines(seen, client.endpoint, flags, out).join('\n')}\n`;
+        ? `${out('red', '○')} ${errorLine(clusterStatus)}\n`
+        : `${statusLines(clusterStatus, client.endpoint, flags, out).join('\n')}\n`;
     if (stopping.signal.aborted) break;
     if (isScreen && isOpen(stdout)) stdout.write(CLEAR);
     await printLine(stdout, isScreen ? `${text}${out('dim', 'Press Ctrl-C to stop.')}` : text);

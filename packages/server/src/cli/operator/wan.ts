@@ -87,7 +87,7 @@ export async function loss(share: number, flags: WanFlags, dependencies: Depende
 
 export async function wanStatus(flags: WanFlags, dependencies: Dependencies): Promise<void> {
   const replies = await Promise.all(
-    (await nodesOf(flags, dependencies)).map((node) => ask(node, undefined, flags, dependencies)),
+    (await nodesOf(flags, dependencies)).map((node) => requestWan(node, undefined, flags, dependencies)),
   );
   if (flags.json) await printLine(dependencies.stdout, JSON.stringify(replies.map(asJson)));
   else await printLinks(replies, dependencies);
@@ -112,7 +112,7 @@ async function changeAll(
   flags: WanFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const replies = await Promise.all(nodes.map((node) => ask(node, change, flags, dependencies)));
+  const replies = await Promise.all(nodes.map((node) => requestWan(node, change, flags, dependencies)));
   if (flags.json) await printLine(dependencies.stdout, JSON.stringify(replies.map(asJson)));
   else await printReplies(replies, done, dependencies);
   failIfAny(replies);
@@ -130,7 +130,7 @@ async function printReplies(replies: readonly NodeReply[], done: string, depende
   }
 }
 
-async function ask(
+async function requestWan(
   node: KnownNode,
   change: WanChange | undefined,
   flags: WanFlags,

@@ -1,6 +1,6 @@
 import { Presets, SingleBar } from 'cli-progress';
 import type { Output, SignalSource } from '../dependencies.ts';
-import { beforeSignalEnds } from '../input/stop-signals.ts';
+import { beforeSignalExit } from '../input/stop-signals.ts';
 
 /** A bar on a terminal. Call `release` when it is no longer needed. */
 export function progressBar(
@@ -10,7 +10,7 @@ export function progressBar(
 ): { readonly single: SingleBar; readonly release: () => void } {
   const single = newBar(output, format);
   // Show the cursor again before the process ends.
-  return { single, release: beforeSignalEnds(signals, () => single.stop()) };
+  return { single, release: beforeSignalExit(signals, () => single.stop()) };
 }
 
 /** A bar for a command that handles signals itself. It hides the cursor until it is stopped. */

@@ -2,24 +2,24 @@ import { styleText } from 'node:util';
 import { escapeControls } from '@meridian/core/base/control-characters';
 import type { Output } from '../dependencies.ts';
 
-type Look = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan';
+type TextFormat = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan';
 
 /** The escape sequences that begin and end those looks. */
-const LOOKS = new RegExp(`(${String.fromCharCode(0x1b)}\\[(?:1|2|22|3[12369])m)`);
+const FORMAT_SEQUENCES = new RegExp(`(${String.fromCharCode(0x1b)}\\[(?:1|2|22|3[12369])m)`);
 
 /** Colours text for a stream: if it is a terminal and NO_COLOR is not set, or always if FORCE_COLOR is set. */
-export type Style = (look: Look, text: string) => string;
+export type Style = (format: TextFormat, text: string) => string;
 
 export function styleFor(output: Output, env: Readonly<Record<string, string | undefined>>): Style {
   const isForced = env.FORCE_COLOR !== undefined && env.FORCE_COLOR !== '0';
   const isOn = isForced || (output.isTTY === true && !env.NO_COLOR && env.TERM !== 'dumb');
-  return (look, text) => (isOn ? styleText(look, text, { validateStream: false }) : text);
+  return (format, text) => (isOn ? styleText(format, text, { validateStream: false }) : text);
 }
 
 /** Escapes all control characters of a text, except those with which a `Style` has coloured it. */
 export function withOnlyColours(text: string): string {
   return text
-    .split(LOOKS)
+    .split(FORMAT_SEQUENCES)
     .map((part, at) => (at % 2 === 0 ? escapeControls(part) : part))
     .join('');
 }

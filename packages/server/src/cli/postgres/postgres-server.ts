@@ -80,7 +80,7 @@ export class PostgresServer {
     const programs = await postgresPrograms(this.#user);
     mkdirSync(dirname(this.folder), { recursive: true });
     deletePartials(this.folder);
-    if (!existsSync(join(this.folder, 'PG_VERSION'))) await this.#makeData(programs);
+    if (!existsSync(join(this.folder, 'PG_VERSION'))) await this.#initDataDirectory(programs);
     await endServer(this.folder);
     this.#isStopping = false;
     await this.#run(programs);
@@ -109,7 +109,7 @@ export class PostgresServer {
    * Creates the data in a temporary folder and renames it when it is complete: `initdb` may still be running after this
    * process is killed.
    */
-  async #makeData({ initdb }: PostgresPrograms): Promise<void> {
+  async #initDataDirectory({ initdb }: PostgresPrograms): Promise<void> {
     const partial = `${this.folder}.partial-${process.pid}`;
     mkdirSync(partial, { mode: 0o700 });
     // Begins with the same name, so that the next start deletes both after a crash.

@@ -7,12 +7,12 @@ import { printLine, printNote } from '../output/print.ts';
 import { connectToRedis, type RedisSourceConnection } from '../transfer/servers/redis-connection.ts';
 import { RedisSource } from '../transfer/servers/redis-source.ts';
 import { surveyOf } from '../transfer/servers/survey.ts';
-import { isOfApplication, type Use, usesIn } from './redis-verdicts.ts';
+import { type CommandUsage, commandUsageIn, isApplicationCommand } from './redis-verdicts.ts';
 
 /** A few seconds' worth. `import --dry-run` looks at all. */
 const KEYS_MAX = 100_000;
 
-interface Data {
+interface DataCheck {
   readonly lines: readonly string[];
   readonly obstacle: string | undefined;
 }
@@ -29,7 +29,7 @@ export async function redisCheck(
       EXIT.failed,
       'This server does not count its commands, so compatibility cannot be checked. Name a Redis or Valkey server.',
     );
-  const uses = usesIn(statistics);
+  const uses = commandUsageIn(statistics);
   const columns = [{ title: 'COMMAND' }, { title: 'CALLS', align: 'right' }, { title: 'ON MERIDIAN' }] as const;
   const rows = uses.map(({ command, calls, verdict, note }) => [
     command.replace('|', ' ').toUpperCase(),
@@ -48,28 +48,28 @@ export async function redisCheck(
 }
 
 /** Why the check does not pass, if it does not. */
-function obstacleIn(uses: readonly Use[]): string | undefined {
-  const count = (wanted: Use['verdict']): number => uses.filter(({ verdict }) => verdict === wanted).length;
+function obstacleIn(uses: readonly CommandUsage[]): string | undefined {
+  const count = (wanted: CommandUsage['verdict']): number => uses.filter(({ verdict }) => verdict === wanted).length;
   if (count('refused') > 0) return `Meridian would reject ${count('refused')} of these commands.`;
   if (count('unknown') > 0)
     return `The counts do not say whether ${count('unknown')} of these commands would work. Look at what your application sends.`;
-  if (uses.some(isOfApplication)) return undefined;
+  if (uses.some(isApplicationCommand)) return undefined;
   return 'This server has counted no application commands, so compatibility cannot be checked. Try again when it has been in use for a while.';
 }
 
 async function read(
   server: string,
   dependencies: Dependencies,
-): Promise<{ readonly statistics: string; readonly data: Data }> {
+): Promise<{ readonly statistics: string; readonly data: DataCheck }> {
   const redis = await connectToRedis(server, dependencies);
   try {
-    return { statistics: String(await redis.send('INFO', 'commandstats')), data: await dataIn(redis, dependencies) };
+    return { statistics: String(await redis.send('INFO', 'commandstats')), data: await checkData(redis, dependencies) };
   } finally {
     redis.close();
   }
 }
 
-async function dataIn(redis: RedisSourceConnection, dependencies: Dependencies): Promise<Data> {
+async function checkData(redis: RedisSourceConnection, dependencies: Dependencies): Promise<DataCheck> {
   const source = await RedisSource.open(redis, { prefix: '', ...settingsFor(['valueBytesMax'], {}, dependencies) });
   const survey = await surveyOf(source, () => undefined, KEYS_MAX).catch((error: unknown) => error as Error);
   if (survey instanceof Error)

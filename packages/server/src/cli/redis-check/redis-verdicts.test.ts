@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isOfApplication, usesIn } from './redis-verdicts.ts';
+import { commandUsageIn, isApplicationCommand } from './redis-verdicts.ts';
 
 const counted = (command: string, failed = 0): string =>
   `cmdstat_${command}:calls=3,usec=9,usec_per_call=3.00,rejected_calls=0,failed_calls=${failed}\r\n`;
@@ -24,12 +24,12 @@ it.each([
   ['unknown', counted('client')],
   ['unknown', counted('config|set')],
 ])('says "%s" of %s', (verdict, line) => {
-  expect(usesIn(`# Commandstats\r\n${line}`)).toMatchObject([{ verdict }]);
+  expect(commandUsageIn(`# Commandstats\r\n${line}`)).toMatchObject([{ verdict }]);
 });
 
 it('does not take monitoring for an application', () => {
-  const uses = usesIn(
+  const uses = commandUsageIn(
     ['ping', 'info', 'auth', 'config|get', 'slowlog|len', 'get'].map((name) => counted(name)).join(''),
   );
-  expect(uses.filter(isOfApplication)).toMatchObject([{ command: 'get' }]);
+  expect(uses.filter(isApplicationCommand)).toMatchObject([{ command: 'get' }]);
 });

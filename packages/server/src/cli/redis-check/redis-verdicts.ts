@@ -2,7 +2,7 @@ import { COMMANDS, GROUPS } from '../../redis/commands/table.ts';
 import { whyUnsupported } from '../../redis/commands/unsupported.ts';
 
 /** A command that a Redis server has counted, and what Meridian would do with it. */
-export interface Use {
+export interface CommandUsage {
   readonly command: string;
   readonly calls: number;
   /**
@@ -13,7 +13,7 @@ export interface Use {
   readonly note: string;
 }
 
-const ORDER: readonly Use['verdict'][] = ['refused', 'unknown', 'depends', 'works', 'ignored'];
+const ORDER: readonly CommandUsage['verdict'][] = ['refused', 'unknown', 'depends', 'works', 'ignored'];
 
 const SCRIPTS = 'the commands that scripts have run are in this list too; a script has limits of time and keys';
 const EVENTS = 'keyspace notifications are limited to set, del and expired';
@@ -29,12 +29,14 @@ const DEPENDS: Readonly<Record<string, string>> = {
 };
 
 /** Commands whose verdict depends on their sender or their arguments, neither of which the statistics show. */
-const DOUBTS: ReadonlyMap<string, string> = new Map([['config|set', 'only notify-keyspace-events can be set']]);
-const OF_OPERATORS =
+const INCONCLUSIVE_COMMANDS: ReadonlyMap<string, string> = new Map([
+  ['config|set', 'only notify-keyspace-events can be set'],
+]);
+const OPERATOR_COMMANDS =
   /^(?:(?:acl|bg\w+|command|commandlog|config|debug|failover|lastsave|latency|memory|module|monitor|p?sync|replconf|replicaof|save|slaveof|slowlog)(?:\||$)|client\|(?:capa|help|kill|list|maint_notifications|pause|unpause)$)/;
 
 /** Gives a verdict on each command in the output of `INFO commandstats`. Commands that would block a migration are sorted first. */
-export function usesIn(statistics: string): readonly Use[] {
+export function commandUsageIn(statistics: string): readonly CommandUsage[] {
   return Array.from(statistics.matchAll(/^cmdstat_(.*?)(?::calls=(\d+)(.*))?$/gm), ([, command = '', calls, rest]) => ({
     command,
     calls: Number(calls ?? 0),
@@ -48,15 +50,15 @@ const SENT_BY_THE_CHECK = ['scan', 'type', 'strlen', 'hlen', 'scard', 'memory'];
  * Whether a command is a sign that an application uses the server. Connection and server commands are not, because health checks and
  * monitoring send them to an idle server too.
  */
-export function isOfApplication({ command, verdict }: Use): boolean {
+export function isApplicationCommand({ command, verdict }: CommandUsage): boolean {
   const [name = ''] = command.toLowerCase().split('|');
   if (SENT_BY_THE_CHECK.includes(name)) return false;
   return verdict !== 'ignored' && ![GROUPS.connection, GROUPS.server].some((group) => group?.[name]);
 }
 
-function verdictOn(command: string, hasAlwaysFailed: boolean): Pick<Use, 'verdict' | 'note'> {
-  const doubt = DOUBTS.get(command);
-  if (doubt) return { verdict: 'unknown', note: doubt };
+function verdictOn(command: string, hasAlwaysFailed: boolean): Pick<CommandUsage, 'verdict' | 'note'> {
+  const caveat = INCONCLUSIVE_COMMANDS.get(command);
+  if (caveat) return { verdict: 'unknown', note: caveat };
   const [name = '', subcommand] = command.split('|');
   const known = COMMANDS.get(name);
   // A missing subcommand means that the server does not count subcommands. The exception is COMMAND, which clients do send without one.
@@ -69,7 +71,7 @@ function verdictOn(command: string, hasAlwaysFailed: boolean): Pick<Use, 'verdic
     const note = DEPENDS[command];
     return note ? { verdict: 'depends', note } : { verdict: 'works', note: '' };
   }
-  if (OF_OPERATORS.test(command))
+  if (OPERATOR_COMMANDS.test(command))
     return { verdict: 'ignored', note: 'rejected, but sent by tools, not by applications' };
   if (name === 'cluster' && hasAlwaysFailed) return { verdict: 'ignored', note: 'this server rejected it too' };
   const lack = known ? 'Meridian does not have this subcommand' : 'Meridian does not know it';

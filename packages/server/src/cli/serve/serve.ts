@@ -23,7 +23,7 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
   const node = await startNode(options, dependencies);
   reload = () => reloadFiles(node, options.clusterFile, clusterText);
   // If the signal came during the start, no load balancer knows the node yet, so there is nothing to wait for.
-  if (request.isMade) request.skipDelay();
+  if (request.isRequested) request.skipDelay();
   for (const warning of warnings) node.log.warn({ event: 'config.secret_file_readable' }, warning);
   const place = findNode(options.clusterFile, options.nodeName);
   node.log.info(
@@ -36,7 +36,7 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
     },
     'ready',
   );
-  const reason = await request.made;
+  const reason = await request.requested;
   node.log.info({ event: 'node.stopping', reason }, 'stopping');
   await node.leave(request.hurry);
   request.skipDelay();

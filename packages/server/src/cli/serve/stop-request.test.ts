@@ -20,7 +20,7 @@ afterEach(() => {
 describe('a request to stop', () => {
   it('by SIGTERM keeps serving until a second signal; a third one ends the process', async () => {
     signals.emit('SIGTERM');
-    expect(await request.made).toBe('signal');
+    expect(await request.requested).toBe('signal');
     expect(request.hurry.aborted).toBe(false);
     vi.advanceTimersByTime(1_001);
     signals.emit('SIGTERM');
@@ -32,7 +32,7 @@ describe('a request to stop', () => {
 
   it.each(['SIGINT', 'SIGHUP'])('by %s stops without delay, and a second signal ends the process', async (signal) => {
     signals.emit(signal);
-    expect(await request.made).toBe('signal');
+    expect(await request.requested).toBe('signal');
     expect([request.hurry.aborted, exit.mock.calls]).toEqual([true, []]);
     vi.advanceTimersByTime(1_001);
     signals.emit(signal);

@@ -10,16 +10,16 @@ import { onParentGone, onStopSignals } from '../input/stop-signals.ts';
 export class StopRequest {
   readonly #delay = new AbortController();
   /** Resolves with the reason. */
-  readonly made: Promise<string>;
-  isMade = false;
+  readonly requested: Promise<string>;
+  isRequested = false;
 
   /** With `onHangUp`, SIGHUP calls that instead of stopping the node. */
   constructor(signals: SignalSource, onHangUp?: () => void) {
     if (onHangUp) signals.on('SIGHUP', onHangUp);
-    this.made = new Promise((resolve) => {
+    this.requested = new Promise((resolve) => {
       const stop = (signal: string): void => {
         if (signal !== 'SIGTERM') this.skipDelay();
-        this.isMade = true;
+        this.isRequested = true;
         resolve('signal');
       };
       const force = (): void => {

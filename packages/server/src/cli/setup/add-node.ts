@@ -10,7 +10,7 @@ import { keepOutOfGit, privateOnHosts } from './git-ignore.ts';
 import { addressOf, type HostFlags, nodesOn, splitAddress } from './hosts.ts';
 import { startLines } from './new-cluster.ts';
 import { NAMES, type NewFile, nodeFoldersIn, readerOf, replaceFiles } from './new-files.ts';
-import { needed, render } from './render.ts';
+import { readRequired, render } from './render.ts';
 import { editionOf } from './store-editions.ts';
 
 /** Adds nodes to the folder that `init` has written. The running cluster takes them in with `layout apply`. */
@@ -21,7 +21,7 @@ export async function addNode(
 ): Promise<void> {
   const folder = resolve(dependencies.folder, flags.folder);
   const read = readerOf(folder);
-  const before = needed(read, NAMES.cluster);
+  const before = readRequired(read, NAMES.cluster);
   const file = parseClusterFile(join(folder, NAMES.cluster), before);
   const { regions } = file;
   const present = regions.flatMap(({ nodes }) => nodes);

@@ -19,16 +19,16 @@ import {
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const DAY_MS = 86_400_000;
 /** Clocks of browsers and containers may be behind. */
-const BEFORE_MS = 3_600_000;
+const BACKDATE_MS = 3_600_000;
 
 /** Both in the PEM format. */
-export interface Certified {
+export interface CertificateWithKey {
   readonly certificate: string;
   readonly key: string;
 }
 
 /** Makes a root that can sign the certificates of nodes. */
-export async function newAuthority(name: string, days: number): Promise<Certified> {
+export async function newAuthority(name: string, days: number): Promise<CertificateWithKey> {
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.createSelfSigned({
     ...validFor(days),
@@ -48,12 +48,12 @@ export async function newAuthority(name: string, days: number): Promise<Certifie
  * Without `key`, the node gets a new one.
  */
 export async function newNodeCertificate(
-  authority: Certified,
+  authority: CertificateWithKey,
   node: string,
   hosts: readonly string[],
   days: number,
   key?: string,
-): Promise<Certified> {
+): Promise<CertificateWithKey> {
   const [ownKey, root] = [key ?? (await keyText(await newKeys())), new X509Certificate(authority.certificate)];
   const rootKey = createPrivateKey(authority.key).export({ type: 'pkcs8', format: 'der' });
   const names = [...new Set([node, ...hosts])].map((value) => ({ type: isIP(value) ? 'ip' : 'dns', value }) as const);
@@ -73,11 +73,11 @@ export async function newNodeCertificate(
 }
 
 function validFor(days: number) {
-  const notBefore = new Date(Date.now() - BEFORE_MS);
+  const notBefore = new Date(Date.now() - BACKDATE_MS);
   return { notBefore, notAfter: new Date(Date.now() + days * DAY_MS), signingAlgorithm: ALGORITHM };
 }
 
-function certified(certificate: X509Certificate, key: string): Certified {
+function certified(certificate: X509Certificate, key: string): CertificateWithKey {
   return { certificate: `${certificate.toString('pem')}\n`, key };
 }
 

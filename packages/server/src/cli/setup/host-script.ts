@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { shellWord } from '../output/printable.ts';
 import { addressOf } from './hosts.ts';
-import { entriesBesideNodes, NAMES, type NewFile, readerOf } from './new-files.ts';
+import { NAMES, type NewFile, nodesDirectoryEntries, readerOf } from './new-files.ts';
 
 export interface HostedNode {
   readonly name: string;
@@ -31,7 +31,7 @@ export function hostScripts(nodes: readonly HostedNode[]): readonly NewFile[] {
 /** Deletes the scripts of machines that no longer have several nodes, which would install nodes that have moved. Returns their paths. */
 export function removeOutdatedScripts(folder: string, nodes: readonly HostedNode[]): readonly string[] {
   const [read, wanted] = [readerOf(folder), new Set(hostScripts(nodes).map(({ path }) => path))];
-  const outdated = entriesBesideNodes(folder)
+  const outdated = nodesDirectoryEntries(folder)
     .filter((entry) => entry.isFile() && /^install-.+\.sh$/.test(entry.name))
     .map(({ name }) => `${NAMES.nodes}/${name}`)
     .filter((path) => !wanted.has(path) && read(path)?.startsWith(HEADING));

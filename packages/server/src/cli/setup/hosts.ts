@@ -25,7 +25,7 @@ export interface NewNode {
   readonly port: number;
 }
 
-export interface TakenPlaces {
+export interface ExistingNodes {
   readonly names: readonly string[];
   /** As `host:port`. */
   readonly addresses: readonly string[];
@@ -45,12 +45,12 @@ export function splitAddress(address: string): Pick<NewNode, 'host' | 'port'> {
 /** Gives the nodes of each `--host REGION[/ZONE]=HOST` the next free names and ports. @throws SettingError */
 export function nodesOn(
   { host: given = [], nodesPerHost = '1', basePort = String(BASE_PORT) }: HostFlags,
-  taken: TakenPlaces,
+  taken: ExistingNodes,
 ): readonly NewNode[] {
   const count = wholeNumber('--nodes-per-host', nodesPerHost, NODES_PER_HOST_MAX);
   const firstPort = wholeNumber('--base-port', basePort, 62_000);
   const [names, addresses] = [new Set(taken.names), new Set(taken.addresses)];
-  const hosts = given.map(hostIn);
+  const hosts = given.map(parseHost);
   const local = hosts.find(({ host }) => isLoopback(host));
   if (local && !hosts.every(({ host }) => isLoopback(host)))
     throw new SettingError('--host', `the other machines cannot reach ${local.host}`);
@@ -70,7 +70,7 @@ export function nodesOn(
   });
 }
 
-function hostIn(text: string): Pick<NewNode, 'region' | 'zone' | 'host'> {
+function parseHost(text: string): Pick<NewNode, 'region' | 'zone' | 'host'> {
   const [, region = '', zone, written = ''] = /^([^/=]+)(?:\/([^/=]+))?=(.+)$/.exec(text) ?? [];
   const host = written.replace(/^\[(.*)\]$/, '$1');
   if (!isIP(host) && (!HOST_NAME.test(host) || /^[\d.]+$/.test(host)))

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { shellWord } from '../output/printable.ts';
 
-export interface Installed {
+export interface NodeInstallation {
   readonly cluster: string;
   readonly node: string;
   /** Where the node answers on its own machine. */
@@ -43,31 +43,31 @@ done
 `;
 }
 
-export function unitName({ cluster, node }: Pick<Installed, 'cluster' | 'node'>): string {
+export function unitName({ cluster, node }: Pick<NodeInstallation, 'cluster' | 'node'>): string {
   return `meridian-${cluster}-${node}.service`;
 }
 
-const homeOf = ({ cluster, node }: Installed): string => `/var/lib/meridian/${cluster}/${node}`;
+const homeOf = ({ cluster, node }: NodeInstallation): string => `/var/lib/meridian/${cluster}/${node}`;
 
 /** systemd waits for the volume of the working directory by itself, but the store may have its own. */
-function mountsText(installed: Installed): string {
-  if (installed.directory === undefined) return '';
-  const path = posix.resolve(homeOf(installed), installed.directory);
+function mountsText(installation: NodeInstallation): string {
+  if (installation.directory === undefined) return '';
+  const path = posix.resolve(homeOf(installation), installation.directory);
   return `RequiresMountsFor=${JSON.stringify(path).replaceAll('%', '%%')}\n`;
 }
 
-export function unitText(installed: Installed): string {
+export function unitText(installation: NodeInstallation): string {
   return `# Written by \`meridian render\`. To change it, use \`systemctl edit\`.
 [Unit]
-Description=Meridian node ${installed.node} of ${installed.cluster}
+Description=Meridian node ${installation.node} of ${installation.cluster}
 Wants=network-online.target
 After=network-online.target time-sync.target
-${mountsText(installed)}StartLimitIntervalSec=0
+${mountsText(installation)}StartLimitIntervalSec=0
 
 [Service]
 User=meridian
-WorkingDirectory=${homeOf(installed)}
-Environment=NODE_COMPILE_CACHE=${homeOf(installed)}/compiled
+WorkingDirectory=${homeOf(installation)}
+Environment=NODE_COMPILE_CACHE=${homeOf(installation)}/compiled
 ExecStart=/usr/bin/env meridian serve
 # SIGHUP would kill a node that does not handle it yet. Such a node has yet to read its certificates.
 ExecReload=/bin/sh -c 'if grep -qx "SigCgt:.*[13579bdf]" /proc/\${MAINPID}/status; then kill -HUP \${MAINPID}; fi'
@@ -86,8 +86,8 @@ WantedBy=multi-user.target
 `;
 }
 
-export function installText(installed: Installed): string {
-  const [files, secrets] = [installed.files, installed.secrets].map((names) => names.map(shellWord).join(' '));
+export function installText(installation: NodeInstallation): string {
+  const [files, secrets] = [installation.files, installation.secrets].map((names) => names.map(shellWord).join(' '));
   return `#!/bin/sh
 # Installs this node as a service, and waits until it answers. Run it as root on the node's machine.
 # A second run replaces the node's files with those of this folder, and keeps the data.
@@ -96,8 +96,8 @@ export function installText(installed: Installed): string {
 #   --check            only checks whether the node can be installed
 set -eu
 cd "$(dirname "$0")"
-home=${homeOf(installed)}
-unit=${unitName(installed)}
+home=${homeOf(installation)}
+unit=${unitName(installation)}
 fail() { echo "$*" >&2; exit 1; }
 meridian() { env PATH=/usr/local/bin:/usr/bin:/bin meridian "$@"; }
 
@@ -123,7 +123,7 @@ mkdir -p "$home"
 chown meridian: "$home"
 chmod 700 "$home"
 for file in ${files}; do install -D -o meridian -m 600 "$file" "$home/$file"; done
-${backupFoldersText(installed.backups)}install -m 644 "$unit" /etc/systemd/system
+${backupFoldersText(installation.backups)}install -m 644 "$unit" /etc/systemd/system
 systemctl daemon-reload
 outcome="The node runs."
 if systemctl is-active --quiet "$unit"; then
@@ -133,7 +133,7 @@ fi
 systemctl enable --now "$unit"
 
 # Exit code 5 says that nothing answers. Without a token, a running node answers with a refusal.
-answers() { code=0; meridian status --endpoint ${shellWord(installed.endpoint)} --ca-file ca.pem >/dev/null 2>&1 || code=$?; [ $code -le 1 ]; }
+answers() { code=0; meridian status --endpoint ${shellWord(installation.endpoint)} --ca-file ca.pem >/dev/null 2>&1 || code=$?; [ $code -le 1 ]; }
 until=$(($(date +%s) + ${START_SECONDS_MAX}))
 until answers && systemctl is-active --quiet "$unit"; do
   sleep 1

@@ -54,13 +54,13 @@ export function readerOf(folder: string): ReadInFolder {
 }
 
 export function nodeFoldersIn(folder: string): readonly string[] {
-  return entriesBesideNodes(folder)
+  return nodesDirectoryEntries(folder)
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => name);
 }
 
 /** What the directory of the nodes has at its top. */
-export function entriesBesideNodes(folder: string): readonly Dirent[] {
+export function nodesDirectoryEntries(folder: string): readonly Dirent[] {
   const nodes = join(folder, NAMES.nodes);
   return existsSync(nodes) ? readdirSync(nodes, { withFileTypes: true }) : [];
 }

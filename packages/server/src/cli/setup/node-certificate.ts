@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { SettingError } from '../../config/setting-error.ts';
-import { type Certified, newNodeCertificate } from './authority.ts';
+import { type CertificateWithKey, newNodeCertificate } from './authority.ts';
 import { NAMES } from './new-files.ts';
 
 /** Apple's systems refuse a certificate that lasts longer. */
@@ -23,11 +23,11 @@ export interface Signer {
 export async function certificateFor(
   node: string,
   host: string,
-  { certificate, key }: Partial<Record<keyof Certified, string | undefined>>,
+  { certificate, key }: Partial<Record<keyof CertificateWithKey, string | undefined>>,
   signer: Signer,
-): Promise<Certified> {
+): Promise<CertificateWithKey> {
   const root = signingRoot(signer);
-  if (certificate !== undefined && key !== undefined && fits({ certificate, key }, host, root))
+  if (certificate !== undefined && key !== undefined && isReusable({ certificate, key }, host, root))
     return { certificate, key };
   if (!root || signer.key === undefined)
     throw new SettingError(NAMES.rootKey, `there is no such file, and ${node} needs a new certificate`);
@@ -44,7 +44,11 @@ function signingRoot({ roots, key }: Signer): X509Certificate | undefined {
   return new X509Certificate(root);
 }
 
-function fits({ certificate, key }: Certified, host: string, root: X509Certificate | undefined): boolean {
+function isReusable(
+  { certificate, key }: CertificateWithKey,
+  host: string,
+  root: X509Certificate | undefined,
+): boolean {
   const present = orUndefined(() => new X509Certificate(certificate));
   if (!present || !orUndefined(() => present.checkPrivateKey(createPrivateKey(key)))) return false;
   const isForHost = (isIP(host) ? present.checkIP(host) : present.checkHost(host)) !== undefined;

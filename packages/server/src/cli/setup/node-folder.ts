@@ -5,7 +5,7 @@ import { isLoopback } from '../../config/loopback.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { databaseOf } from '../../config/store-place.ts';
 import { addressOf, REDIS_PORT_OFFSET, splitAddress } from './hosts.ts';
-import { type Installed, installText, unitName, unitText } from './install-script.ts';
+import { installText, type NodeInstallation, unitName, unitText } from './install-script.ts';
 import { NAMES, type NewFile, type ReadInFolder } from './new-files.ts';
 import { certificateFor, type Signer } from './node-certificate.ts';
 
@@ -38,7 +38,7 @@ export async function nodeFiles(
   if (settings.errors.length > 0) throw new SettingError(inFolder(NAMES.settings), 'is no valid YAML');
   const hasMoved = before !== undefined && (before.http !== node.http || before.peer !== node.peer);
   const isKept = written !== undefined && !hasMoved;
-  if (!isKept) setPlace(settings, node);
+  if (!isKept) setNameAndAddresses(settings, node);
   const files: NewFile[] = [
     ...shared,
     { path: NAMES.root, text: signer.roots },
@@ -47,7 +47,7 @@ export async function nodeFiles(
     { path: NAMES.settings, text: isKept ? written : settings.toString() },
   ];
   const listening = settings.get('http-listen');
-  const installed: Installed = {
+  const installed: NodeInstallation = {
     cluster,
     node: node.name,
     endpoint: ownEndpoint(typeof listening === 'string' ? listening : node.http),
@@ -69,7 +69,7 @@ export function secretsOfNode(shared: readonly NewFile[]): readonly string[] {
 }
 
 /** An operator's other settings stay. */
-function setPlace(settings: Document, { name, http, peer }: ClusterNode): void {
+function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNode): void {
   const listening = (address: string, offset = 0): string => {
     const { host, port } = splitAddress(address);
     // The address in the cluster file may be that of a router in front of the machine.

@@ -3,7 +3,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { printLine } from '../output/print.ts';
 import { hostScripts, installCommands, removeOutdatedScripts } from './host-script.ts';
 import { NAMES, nodeFoldersIn, readerOf, replaceFiles } from './new-files.ts';
-import { type Rendered, render } from './render.ts';
+import { type RenderResult, render } from './render.ts';
 
 const UP_TO_DATE = 'The directories of all nodes are up to date.';
 
@@ -36,7 +36,7 @@ export async function renderFolders(
 }
 
 /** Where a machine has several nodes, the command that installs them is too long to type, so it is printed even without a change. */
-function nextSteps({ files, installFlags, nodes }: Rendered, folder: string): readonly string[] {
+function nextSteps({ files, installFlags, nodes }: RenderResult, folder: string): readonly string[] {
   const isUpToDate = files.length === 0;
   if (isUpToDate && hostScripts(nodes).length === 0) return [UP_TO_DATE];
   return [

@@ -10,7 +10,7 @@ import { NAMES, type NewFile, type ReadInFolder } from './new-files.ts';
 import { nodeFiles, secretsOfNode } from './node-folder.ts';
 import { editionOf, recordChanges } from './store-editions.ts';
 
-export interface Rendered {
+export interface RenderResult {
   /** Those that are missing or differ. */
   readonly files: readonly NewFile[];
   readonly notes: readonly string[];
@@ -24,7 +24,7 @@ const NO_FOLDER =
   'there is no such file; run this in a directory that "meridian init --host ..." has written, or name it with --folder';
 
 /** @throws SettingError */
-export function needed(read: ReadInFolder, path: string): string {
+export function readRequired(read: ReadInFolder, path: string): string {
   const text = read(path);
   if (text === undefined) throw new SettingError(path, NO_FOLDER);
   return text;
@@ -34,19 +34,19 @@ export function needed(read: ReadInFolder, path: string): string {
  * Makes the folders of all nodes from the files at the top of a cluster's folder. It writes nothing. `folders` are the names of those that
  * there are. @throws SettingError
  */
-export async function render(read: ReadInFolder, folders: readonly string[]): Promise<Rendered> {
+export async function render(read: ReadInFolder, folders: readonly string[]): Promise<RenderResult> {
   const copies = new Map(folders.flatMap((name) => copyIn(read, name)));
   const [before] = [...copies.values()].sort((one, other) => editionOf(other) - editionOf(one));
-  const written = needed(read, NAMES.cluster);
+  const written = readRequired(read, NAMES.cluster);
   const [document, asWritten] = [parseDocument(written), parseClusterFile(NAMES.cluster, written)];
   const text = before && recordChanges(document, asWritten, before) ? textOf(document) : written;
   const file = parseClusterFile(NAMES.cluster, text);
   const clusterFile: NewFile = { path: NAMES.cluster, text, mode: 'secret' };
   const shared = [
     clusterFile,
-    ...filesNamedIn(document).map((path): NewFile => ({ path, text: needed(read, path), mode: 'secret' })),
+    ...filesNamedIn(document).map((path): NewFile => ({ path, text: readRequired(read, path), mode: 'secret' })),
   ];
-  const signer = { roots: needed(read, NAMES.root), key: read(NAMES.rootKey) };
+  const signer = { roots: readRequired(read, NAMES.root), key: read(NAMES.rootKey) };
   const stores = new Map(nodesOf(document.toJS() as ClusterFile).map(({ name, store }) => [name, store]));
   const sources = {
     stores,
@@ -99,7 +99,7 @@ const nodesOf = ({ regions }: ClusterFile) => regions.flatMap(({ nodes }) => nod
 /** The cluster file that a node was last given. A damaged one counts as none. */
 function copyIn(read: ReadInFolder, node: string): readonly [node: string, ClusterFile][] {
   try {
-    return [[node, parseClusterFile(NAMES.cluster, needed(read, `${NAMES.nodes}/${node}/${NAMES.cluster}`))]];
+    return [[node, parseClusterFile(NAMES.cluster, readRequired(read, `${NAMES.nodes}/${node}/${NAMES.cluster}`))]];
   } catch (error) {
     if (error instanceof SettingError) return [];
     throw error;

@@ -17,14 +17,14 @@ export function recordChanges(document: Document, now: ClusterFile, before: Clus
   for (const [at, { name, nodes, formerStores }] of now.regions.entries()) {
     const [stores, earlier] = [storesOf(nodes), storesOf(before.regions.find((one) => one.name === name)?.nodes ?? [])];
     // The operator has taken back the last change of these stores, by deleting its entry.
-    const takenBack = (before.regions.find((one) => one.name === name)?.formerStores ?? [])
+    const reverted = (before.regions.find((one) => one.name === name)?.formerStores ?? [])
       .filter(
         (former) =>
           former.left === edition && !formerStores.some((one) => one.name === former.name && one.left === edition),
       )
       .map((former) => former.name);
     for (const [store, { capacity, joined }] of earlier) {
-      if (takenBack.includes(store)) continue;
+      if (reverted.includes(store)) continue;
       const isRecorded = formerStores.some((former) => former.name === store && former.joined === joined);
       // The cluster may never have had a store that came with the last edition, so that one leaves no trace.
       const isUndone = !stores.has(store) && joined === edition && edition > 1;
@@ -36,7 +36,7 @@ export function recordChanges(document: Document, now: ClusterFile, before: Clus
     const written = (document.getIn(['regions', at, 'nodes']) as YAMLSeq).items;
     for (const [index, { storeName, capacity, joined }] of nodes.entries()) {
       const [was, item] = [earlier.get(storeName), written[index]];
-      if (takenBack.includes(storeName)) continue;
+      if (reverted.includes(storeName)) continue;
       if (was?.capacity !== capacity && joined === (was?.joined ?? 1) && isMap(item)) item.set('joined', edition + 1);
     }
   }

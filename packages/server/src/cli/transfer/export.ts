@@ -10,7 +10,7 @@ import { withRetries } from '../../bulk/retry-policy.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies, Output } from '../dependencies.ts';
-import { beforeSignalEnds } from '../input/stop-signals.ts';
+import { beforeSignalExit } from '../input/stop-signals.ts';
 import { isOpen } from '../output/broken-outputs.ts';
 import { print, printLine, printNote } from '../output/print.ts';
 import { openForWriting } from './open-for-writing.ts';
@@ -92,7 +92,7 @@ async function toFile(
   // In a shared folder, what has this name could be another user's link. If it cannot be removed, opening it fails.
   await unlink(partial).catch(() => undefined);
   const stream = await openForWriting(partial, givenPath, 'wx');
-  const release = beforeSignalEnds(dependencies.signals, () => rmSync(partial, { force: true }));
+  const release = beforeSignalExit(dependencies.signals, () => rmSync(partial, { force: true }));
   try {
     const exported = await writeTo(stream, client, flags, dependencies);
     const handle = await open(partial, 'r+');
@@ -136,9 +136,9 @@ async function writeRows(
   let cursor: string | undefined;
   try {
     do {
-      const ask = () => client.listPage(range, cursor);
+      const fetchPage = () => client.listPage(range, cursor);
       // A long export goes on after a node has restarted. At the beginning, the user learns at once that it does not answer.
-      const page: ListPage = await (cursor === undefined ? ask() : withRetries(ask, sleep));
+      const page: ListPage = await (cursor === undefined ? fetchPage() : withRetries(fetchPage, sleep));
       const rows = page.items.map(rowText);
       exported.rows += rows.length;
       exported.conflicts += page.items.filter((item) => item.conflict).length;

@@ -25,7 +25,7 @@ export class Failures {
   }
 
   /** The file for rows that could be written later. `undefined` if none can be made. */
-  keep(): Promise<FailedFile | undefined> {
+  ensureFile(): Promise<FailedFile | undefined> {
     this.#file ??= this.#newFile();
     return this.#file;
   }

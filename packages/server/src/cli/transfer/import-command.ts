@@ -6,7 +6,7 @@ export const INTO_IMPORT = '| meridian import';
 type Given = Readonly<Record<string, unknown>>;
 
 /** What says where rows go, with the variable that may say it in place of the flag. */
-const PLACE = { endpoint: 'MERIDIAN_ENDPOINT', namespace: 'MERIDIAN_NAMESPACE' } as const;
+const DESTINATION_FLAGS = { endpoint: 'MERIDIAN_ENDPOINT', namespace: 'MERIDIAN_NAMESPACE' } as const;
 const FOR_ANY_FILE = [
   ...['prefix', 'key', 'value', 'consistency', 'timeoutMs', 'session', 'inFlight'],
   ...['tokenFile', 'caFile', 'certificateFile', 'certificateKeyFile'],
@@ -20,7 +20,7 @@ const FOR_THIS_FILE = ['encoding', 'separator', 'detectTypes', 'errors'];
  */
 export function flagsText(flags: object, env: Given, file: 'same file' | 'another file'): string {
   const given = flags as Given;
-  const place = Object.entries(PLACE).map(([name, variable]) =>
+  const place = Object.entries(DESTINATION_FLAGS).map(([name, variable]) =>
     flagText(name, given[name] ?? (env[variable] || undefined)),
   );
   const others = [...FOR_ANY_FILE, ...(file === 'same file' ? FOR_THIS_FILE : [])];

@@ -11,14 +11,14 @@ import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import { printLine, printNote } from '../output/print.ts';
 import { startProgress } from './progress.ts';
 import { Bookmark } from './servers/bookmark.ts';
-import { type Copying, compare, copy, keysHere, type SourceComparison } from './servers/copy.ts';
+import { type CopyContext, compare, copy, keysInMeridian, type SourceComparison } from './servers/copy.ts';
 import { EtcdSource } from './servers/etcd-source.ts';
 import { OtherRegion } from './servers/other-regions.ts';
 import { prune } from './servers/prune.ts';
 import { connectToRedis } from './servers/redis-connection.ts';
 import { RedisSource } from './servers/redis-source.ts';
-import type { Rules, ServerSource } from './servers/server-source.ts';
-import { Examples, type SourceSurvey, surveyOf } from './servers/survey.ts';
+import type { ImportRules, ServerSource } from './servers/server-source.ts';
+import { KeyExamples, type SourceSurvey, surveyOf } from './servers/survey.ts';
 
 export interface ServerImportFlags extends ClientFlags, ConfirmFlags {
   readonly prefix?: string;
@@ -53,21 +53,21 @@ export async function importServer(
     const target = flags.dryRun ? undefined : await client.namespace(namespace);
     const source = await open(url, rules, dependencies);
     try {
-      const survey = await report(source, flags, dependencies);
+      const survey = await surveyAndReport(source, flags, dependencies);
       const sending = { written: 0, replaced: 0, expired: 0, inFlightMax, pause: sleep, onLimit: () => {} };
       const bookmark = new Bookmark(dependencies.folder, [source.identity, client.endpoint, namespace, rules.prefix]);
       // Every region reads a strong namespace as this one does.
       const regions = target?.mode === 'eventual' ? await otherRegions(client, target, flags, dependencies) : [];
       const copying = { source, client, regions: regions ?? [], prefix: rules.prefix, sending };
-      const { keys: extra, of: present } = flags.prune ? await keysHere(copying, false) : { keys: [], of: 0 };
+      const { keys: extra, of: present } = flags.prune ? await keysInMeridian(copying, false) : { keys: [], of: 0 };
       if (extra.length > 0)
         await printNote(
           dependencies.stderr,
-          listed(extra, 'only Meridian has, and that --prune deletes', bookmark),
+          keyListText(extra, 'only Meridian has, and that --prune deletes', bookmark),
           flags,
         );
       if (flags.dryRun) return flags.json ? await printLine(dependencies.stdout, JSON.stringify(survey)) : undefined;
-      await move(copying, { survey, extra, present, bookmark }, flags, dependencies);
+      await migrate(copying, { survey, extra, present, bookmark }, flags, dependencies);
       if (!regions)
         await printNote(
           dependencies.stderr,
@@ -80,7 +80,7 @@ export async function importServer(
   });
 }
 
-async function open(url: string, rules: Rules, dependencies: Dependencies): Promise<ServerSource> {
+async function open(url: string, rules: ImportRules, dependencies: Dependencies): Promise<ServerSource> {
   if (url.startsWith('etcd')) return new EtcdSource(url, rules, dependencies);
   return RedisSource.open(await connectToRedis(url, dependencies), rules);
 }
@@ -103,14 +103,14 @@ async function otherRegions(
 }
 
 /** Names a few of the keys, and a file that has all. */
-function listed(keys: readonly string[], what: string, bookmark: Bookmark): string {
-  const examples = Examples.of(keys);
-  const file = keys.length > examples.names.length ? bookmark.list(keys) : undefined;
+function keyListText(keys: readonly string[], what: string, bookmark: Bookmark): string {
+  const examples = KeyExamples.of(keys);
+  const file = keys.length > examples.names.length ? bookmark.writeKeyList(keys) : undefined;
   return `${examples.line(what)}.${file ? ` All are in ${file}.` : ''}`;
 }
 
 /** @throws CommandFailure if some keys cannot move, and the user has not accepted that */
-async function report(
+async function surveyAndReport(
   source: ServerSource,
   flags: ServerImportFlags,
   dependencies: Dependencies,
@@ -126,8 +126,8 @@ async function report(
 }
 
 /** After a cut-over, Meridian has the newer values. */
-async function refuseToReplace(copying: Copying): Promise<void> {
-  const shared = Examples.of((await keysHere(copying, true)).keys);
+async function refuseToReplace(copying: CopyContext): Promise<void> {
+  const shared = KeyExamples.of((await keysInMeridian(copying, true)).keys);
   if (shared.count === 0) return;
   const advice =
     'Nothing was written. Use another --namespace, or a --prefix. If Meridian has no newer values of them, add --replace to overwrite them.';
@@ -142,8 +142,8 @@ interface Plan {
   readonly bookmark: Bookmark;
 }
 
-async function move(
-  copying: Copying,
+async function migrate(
+  copying: CopyContext,
   { survey, extra, present, bookmark }: Plan,
   flags: ServerImportFlags,
   dependencies: Dependencies,
@@ -223,6 +223,6 @@ function comparisonLines(
     ...behind,
     ...(onlyHere.length === 0
       ? []
-      : [`${listed(onlyHere, 'only Meridian has, and that were left alone', bookmark)} --prune deletes them.`]),
+      : [`${keyListText(onlyHere, 'only Meridian has, and that were left alone', bookmark)} --prune deletes them.`]),
   ];
 }

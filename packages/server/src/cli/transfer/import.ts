@@ -19,7 +19,7 @@ import { flagsText, withFlags } from './import-command.ts';
 import type { ServerImportFlags } from './import-server.ts';
 import { startProgress, type TransferProgress } from './progress.ts';
 import { rowText } from './row.ts';
-import { NOT_SENT, type Sending, sendChunk } from './send-chunk.ts';
+import { NOT_SENT, type SendState, sendChunk } from './send-chunk.ts';
 import { sourceOf } from './source.ts';
 
 interface ImportFlags extends ServerImportFlags, FormatFlags {
@@ -62,12 +62,20 @@ export async function importRows(
       const errorsFile = flags.errors === undefined ? undefined : await namedFile(flags.errors, source, dependencies);
       for (const note of notes) await printNote(dependencies.stderr, note, flags);
       const progress = startProgress(dependencies, 'import', source.bytes, flags);
-      const say: Say = (line, fields) => progress.aside(() => printNote(dependencies.stderr, line, flags, fields));
+      const say: Say = (line, fields) =>
+        progress.whileHidden(() => printNote(dependencies.stderr, line, flags, fields));
       const failures = new Failures(errorsFile, () => newFile(source, dependencies), say);
       const chunks = chunksOf(rows, source.bytesRead, (bad) =>
         failures.add(bad, INVALID_ROW, completed(bad.problem), bad.text),
       );
-      await send(client, chunks, { ...limitedBy(say), inFlightMax }, { progress, failures, say }, flags, dependencies);
+      await send(
+        client,
+        chunks,
+        { ...initialState(say), inFlightMax },
+        { progress, failures, say },
+        flags,
+        dependencies,
+      );
     });
   } finally {
     source.close();
@@ -75,7 +83,7 @@ export async function importRows(
 }
 
 /** The starting state of an import, which tells the user once if a rate limit slows it down. */
-function limitedBy(say: Say): Pick<Sending, 'written' | 'replaced' | 'expired' | 'pause' | 'onLimit'> {
+function initialState(say: Say): Pick<SendState, 'written' | 'replaced' | 'expired' | 'pause' | 'onLimit'> {
   let isKnown = false;
   const onLimit = ({ figures: { perSecond } }: MeridianRequestError): void => {
     if (isKnown) return;
@@ -89,7 +97,7 @@ function limitedBy(say: Say): Pick<Sending, 'written' | 'replaced' | 'expired' |
 async function send(
   client: MeridianClient,
   chunks: AsyncGenerator<ImportChunk, void, void>,
-  sending: Sending,
+  sending: SendState,
   reports: Reports,
   flags: ImportFlags,
   dependencies: Dependencies,
@@ -98,7 +106,7 @@ async function send(
   const startedMs = performance.now();
   const sendOne = async ({ rows, end }: ImportChunk): Promise<void> => {
     const failed = await sendChunk(client, rows, sending);
-    if (failed.some(({ isTemporary }) => isTemporary)) await failures.keep();
+    if (failed.some(({ isTemporary }) => isTemporary)) await failures.ensureFile();
     for (const { row, code, detail } of failed) await failures.add(row, code, detail, rowText(row));
     progress.update(end, sending.written);
   };
@@ -109,7 +117,7 @@ async function send(
     isComplete = !stop;
     // If nothing was written, the input can be imported again as it is.
     if (stop && (sending.written > 0 || flags.errors !== undefined))
-      await keepRest(stop, chunks, sending, reports, flagsText(flags, dependencies.env, 'another file'));
+      await saveUnwrittenRows(stop, chunks, sending, reports, flagsText(flags, dependencies.env, 'another file'));
   } finally {
     progress.stop();
     await failures.close();
@@ -128,14 +136,14 @@ function sharesKey(chunk: ImportChunk, others: readonly ImportChunk[]): boolean 
 }
 
 /** Saves the rows that were not written, so that they can be imported later. */
-async function keepRest(
+async function saveUnwrittenRows(
   { error, unwritten }: SendFailure<ImportChunk>,
   chunks: AsyncGenerator<ImportChunk, void, void>,
-  { written }: Sending,
+  { written }: SendState,
   { progress, failures, say }: Reports,
   flags: string,
 ): Promise<void> {
-  const file = await failures.keep();
+  const file = await failures.ensureFile();
   if (!file) return say('The import stops here. Import everything again to write the rows that are left.');
   const command = `meridian import ${shellWord(file.name)}${flags}`;
   await say(`The import stops here. The rows that are left go to ${file.name}: import it to continue, with ${command}`);
@@ -148,7 +156,7 @@ async function keepRest(
 }
 
 async function printSummary(
-  { written, replaced, expired }: Sending,
+  { written, replaced, expired }: SendState,
   failures: Failures,
   tookMs: number,
   flags: ImportFlags,

@@ -16,7 +16,7 @@ function started(isTTY: boolean) {
 
 it('shows the bar again below a message, with the time that is left', () => {
   const { progress, stderr, signals } = started(true);
-  progress.aside(() => stderr.write('message\n'));
+  progress.whileHidden(() => stderr.write('message\n'));
   progress.stop();
   expect(stderr.read()).toMatch(/\[2Kmessage\n.*25% · 50 rows · 5\/s · 30 s left/s);
   expect(signals.eventNames()).toEqual([]);

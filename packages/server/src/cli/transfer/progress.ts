@@ -7,12 +7,12 @@ export interface TransferProgress {
   /** `done` is what is done of the total, `rows` the rows so far. */
   update(done: number, rows: number): void;
   /** Hides the progress while `write` prints lines, then shows it below them. */
-  aside<Result>(write: () => Result): Result;
+  whileHidden<Result>(write: () => Result): Result;
   stop(): void;
 }
 
 /** For a transfer that prints its rows to the terminal. */
-export const NO_PROGRESS: TransferProgress = { update: () => {}, aside: (write) => write(), stop: () => {} };
+export const NO_PROGRESS: TransferProgress = { update: () => {}, whileHidden: (write) => write(), stop: () => {} };
 
 const LINE_EVERY_MS = 5_000;
 
@@ -60,7 +60,7 @@ function bar(output: Output, signals: SignalSource, what: string, total: number 
       single.update(total === undefined ? 0 : furthest, shown);
     },
     // `stop` clears the bar, so that `write` prints in its place.
-    aside: (write) => {
+    whileHidden: (write) => {
       single.stop();
       try {
         return write();
@@ -94,7 +94,7 @@ function lines(
       const rate = countText((rows * 1_000) / (nowMs - startedMs));
       void printNote(output, `${what} ${countText(rows)} rows${share}, ${rate}/s`, flags);
     },
-    aside: (write) => write(),
+    whileHidden: (write) => write(),
     stop: () => {},
   };
 }

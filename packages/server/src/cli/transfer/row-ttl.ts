@@ -11,7 +11,7 @@ export interface RowTtl {
  * none. The node checks times, and what is no text.
  */
 export function rowTtl(given: unknown, end?: unknown): RowTtl | { readonly problem: string } {
-  const expiresAt = typeof end === 'string' ? timeIn(end.trim()) : end;
+  const expiresAt = typeof end === 'string' ? normalizeTime(end.trim()) : end;
   if (typeof given !== 'string') return { ttl: given, expiresAt };
   const text = given.trim();
   if (text === '') return { expiresAt };
@@ -21,7 +21,7 @@ export function rowTtl(given: unknown, end?: unknown): RowTtl | { readonly probl
 }
 
 /** Databases and spreadsheets write a space for the `T`, and offsets such as `+01` or `+0100`. A time without a zone stays refused. */
-function timeIn(text: string): string | null | undefined {
+function normalizeTime(text: string): string | null | undefined {
   if (text === 'null') return null;
   const [, day, time, hours, minutes = '00'] =
     /^(\d{4}-\d\d-\d\d)[T ]([\d:.]+) ?(?:Z|([+-]\d\d):?(\d\d)?)$/.exec(text) ?? [];

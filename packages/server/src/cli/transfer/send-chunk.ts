@@ -1,6 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
-import { isLimit, isTemporary, isWorthRetrying, type Pause, RetryPolicy } from '../../bulk/retry-policy.ts';
+import { isRateLimited, isTemporary, isWorthRetrying, type Pause, RetryPolicy } from '../../bulk/retry-policy.ts';
 import { errorLine } from '../failure-text.ts';
 import type { PlacedRow } from './chunks.ts';
 
@@ -26,7 +26,7 @@ interface Attempt {
 export const NOT_SENT = 'NOT_SENT';
 
 /** What the chunks of one import share. */
-export interface Sending {
+export interface SendState {
   /** How many rows were acknowledged. */
   written: number;
   /** How many of the acknowledged rows replaced a value. */
@@ -48,7 +48,7 @@ export interface Sending {
 export async function sendChunk(
   client: MeridianClient,
   rows: readonly PlacedRow[],
-  sending: Sending,
+  sending: SendState,
 ): Promise<readonly FailedRow[]> {
   const retryPolicy = new RetryPolicy();
   const failed: FailedRow[] = [];
@@ -57,7 +57,7 @@ export async function sendChunk(
     const { error, again, ...outcome } = await attemptRows(client, left);
     // Retries are not counted, because a retried row may only replace what its own earlier attempt wrote.
     if (!isRepeated) sending.replaced += outcome.replaced;
-    isRepeated ||= !isLimit(error);
+    isRepeated ||= !isRateLimited(error);
     sending.written += left.length - outcome.failed.length - again.length;
     const refused = outcome.failed.filter((one) => !hasExpired(one));
     sending.expired += outcome.failed.length - refused.length;
@@ -66,7 +66,7 @@ export async function sendChunk(
     const pauseMs = retryPolicy.after(error, again.length, sending.written);
     if (pauseMs === undefined && error !== undefined) throw error;
     if (pauseMs === undefined) return [...failed, ...again];
-    if (isLimit(error)) {
+    if (isRateLimited(error)) {
       sending.inFlightMax = Math.max(1, Math.floor(sending.inFlightMax / 2));
       sending.onLimit(error);
     }

@@ -17,7 +17,7 @@ interface Share {
  * Memory that all clients share. Each may use as much as is still free, so none can use it up: alone it gets half, and a new client finds
  * as much as each of the others has.
  */
-export class SharedRoom {
+export class SharedBudget {
   readonly bytesMax: number;
   #bytes = 0;
   readonly #byClient = new Map<string, number>();
@@ -31,7 +31,7 @@ export class SharedRoom {
   }
 
   /** Whether the client may use `bytes` more. */
-  hasFor(client: string, bytes: number): boolean {
+  hasRoomFor(client: string, bytes: number): boolean {
     return bytes <= this.freeFor(client);
   }
 
@@ -60,19 +60,19 @@ export class SharedRoom {
  * not free a body that has arrived, because the work on it goes on.
  */
 export class ArrivingBodies {
-  readonly #room: SharedRoom;
+  readonly #budget: SharedBudget;
   readonly #clientOf: ClientOf;
   readonly #shares = new Map<IncomingMessage, Share>();
 
   constructor(bytesMax: number, clientOf: ClientOf) {
-    this.#room = new SharedRoom(bytesMax);
+    this.#budget = new SharedBudget(bytesMax);
     this.#clientOf = clientOf;
   }
 
   /** How many bytes the body of this request may have in all. While it is the only one, it may take the whole room. */
   roomFor(request: IncomingMessage): number {
     const { client, bytes } = this.#shares.get(request) ?? { client: this.#clientOf(request), bytes: 0 };
-    return this.#room.bytes === bytes ? this.#room.bytesMax : bytes + this.#room.freeFor(client);
+    return this.#budget.bytes === bytes ? this.#budget.bytesMax : bytes + this.#budget.freeFor(client);
   }
 
   /** Counts the body as so many bytes in all, until `release`. @throws RATE_LIMITED */
@@ -80,7 +80,7 @@ export class ArrivingBodies {
     if (bytes > this.roomFor(request)) throw this.refusal();
     const share = this.#shares.get(request) ?? { client: this.#clientOf(request), bytes: 0 };
     this.#shares.set(request, share);
-    this.#room.take(share.client, bytes - share.bytes);
+    this.#budget.take(share.client, bytes - share.bytes);
     share.bytes = bytes;
   }
 
@@ -89,11 +89,11 @@ export class ArrivingBodies {
     const share = this.#shares.size === 0 ? undefined : this.#shares.get(request);
     if (!share) return;
     this.#shares.delete(request);
-    this.#room.release(share.client, share.bytes);
+    this.#budget.release(share.client, share.bytes);
   }
 
   refusal(): MeridianError {
-    const { bytesMax } = this.#room;
+    const { bytesMax } = this.#budget;
     return new MeridianError(
       'RATE_LIMITED',
       `Too many request bodies are arriving at once, from this client or from all clients: together they may use ${bytesMax} bytes of memory. Nothing was done. Try again later.`,
@@ -108,13 +108,13 @@ export class ArrivingBodies {
  * what was done.
  */
 export class UnsentAnswers {
-  readonly #room: SharedRoom;
+  readonly #budget: SharedBudget;
   readonly #clientOf: ClientOf;
   /** When a connection closes, an answer that waits behind others gets no event of its own. */
   readonly #bySocket = new WeakMap<Socket, Map<ServerResponse, Share>>();
 
   constructor(bytesMax: number, clientOf: ClientOf) {
-    this.#room = new SharedRoom(bytesMax);
+    this.#budget = new SharedBudget(bytesMax);
     this.#clientOf = clientOf;
   }
 
@@ -124,10 +124,10 @@ export class UnsentAnswers {
     const { socket } = raw.req;
     const counted = this.#bySocket.get(socket)?.get(raw)?.bytes ?? 0;
     if (bytes <= counted) return;
-    const room = this.#room;
+    const budget = this.#budget;
     // Nothing would release the answer on a closed connection, and nobody would get it.
-    if (socket.destroyed || (room.bytes > counted && !room.hasFor(this.#clientOf(raw.req), bytes - counted))) {
-      const { bytesMax } = room;
+    if (socket.destroyed || (budget.bytes > counted && !budget.hasRoomFor(this.#clientOf(raw.req), bytes - counted))) {
+      const { bytesMax } = budget;
       throw new MeridianError(
         'RATE_LIMITED',
         `Too many large responses are still being sent, to this client or to all clients: together they may use ${bytesMax} bytes of memory. Nothing was done. Try again later.`,
@@ -148,7 +148,7 @@ export class UnsentAnswers {
       unsent.set(raw, share);
       raw.once('finish', () => this.#release(unsent, raw));
     }
-    this.#room.take(share.client, bytes - share.bytes);
+    this.#budget.take(share.client, bytes - share.bytes);
     share.bytes = bytes;
   }
 
@@ -156,7 +156,7 @@ export class UnsentAnswers {
   release(raw: ServerResponse): void {
     const share = this.#bySocket.get(raw.req.socket)?.get(raw);
     if (!share) return;
-    this.#room.release(share.client, share.bytes);
+    this.#budget.release(share.client, share.bytes);
     share.bytes = 0;
   }
 
@@ -174,6 +174,6 @@ export class UnsentAnswers {
   #release(unsent: Map<ServerResponse, Share>, raw: ServerResponse): void {
     const share = unsent.get(raw);
     unsent.delete(raw);
-    if (share) this.#room.release(share.client, share.bytes);
+    if (share) this.#budget.release(share.client, share.bytes);
   }
 }

@@ -29,11 +29,11 @@ export function closeWithin(socket: Socket, forMs: number): void {
   socket.once('close', () => clearTimeout(timer));
 }
 
-const left = new WeakSet<Socket>();
+const closedByClient = new WeakSet<Socket>();
 
 /** Whether the client has closed its side. */
-export function hasLeft(socket: Socket): boolean {
-  return socket.destroyed || left.has(socket);
+export function hasClientClosed(socket: Socket): boolean {
+  return socket.destroyed || closedByClient.has(socket);
 }
 
 /**
@@ -42,7 +42,7 @@ export function hasLeft(socket: Socket): boolean {
  * the limit while a slow operation goes on.
  */
 export function closeUnlessAnswered(socket: Socket, forMs: number): void {
-  left.add(socket);
+  closedByClient.add(socket);
   const response = currentResponse(socket);
   if (!response) return;
   // Node does not notice that a body is cut off if the request also asks for another protocol, as the first request of Java's

@@ -5,7 +5,7 @@ import { currentResponse, onTurn } from './node-internals.ts';
 import { isRead } from './plain/plain-request.ts';
 import { PlainResponse } from './plain/plain-response.ts';
 
-const lines = new WeakMap<Socket, Line>();
+const queues = new WeakMap<Socket, PipelineQueue>();
 
 /**
  * For a pipelined request, which arrives before an earlier one of its connection is answered. It begins when the earlier one
@@ -15,23 +15,23 @@ const lines = new WeakMap<Socket, Line>();
  */
 export function beginInTurn(begin: RequestListener, request: IncomingMessage, response: ServerResponse): void {
   const { socket } = request;
-  let line = lines.get(socket);
-  if (!line) {
-    line = new Line(socket, begin);
-    lines.set(socket, line);
+  let queue = queues.get(socket);
+  if (!queue) {
+    queue = new PipelineQueue(socket, begin);
+    queues.set(socket, queue);
   }
-  line.join(request, response);
+  queue.enqueue(request, response);
 }
 
 /** The last pipelined request of a connection that waits for its turn. */
-export function lastInLine(socket: Socket): Pipelined | undefined {
-  return lines.get(socket)?.last;
+export function lastPipelined(socket: Socket): Pipelined | undefined {
+  return queues.get(socket)?.last;
 }
 
 /** Whether further requests have arrived on the connection of this response. */
 export function isFollowed(response: ServerResponse): boolean {
   if (response instanceof PlainResponse) return response.isFollowed;
-  const last = lastInLine(response.req.socket);
+  const last = lastPipelined(response.req.socket);
   return last !== undefined && last.response !== response;
 }
 
@@ -46,7 +46,7 @@ interface Pipelined {
  * only read. Node stops reading a socket when the waiting answers are too large. Requests that have not begun have no answers
  * yet, so this class limits their number.
  */
-class Line {
+class PipelineQueue {
   readonly #socket: Socket;
   readonly #begin: RequestListener;
   readonly #waiting: Pipelined[] = [];
@@ -65,7 +65,7 @@ class Line {
     return this.#waiting.at(-1);
   }
 
-  join(request: IncomingMessage, response: ServerResponse): void {
+  enqueue(request: IncomingMessage, response: ServerResponse): void {
     const { last } = this;
     const mayBegin = last ? last.hasBegun : isRead(currentResponse(this.#socket)?.req);
     const pipelined = {

@@ -37,20 +37,20 @@ export function readBody(request: IncomingMessage, bytesMax: number, arriving: A
     waiting.response.shouldKeepAlive = waiting.keepsAlive;
     waiting.response.writeContinue();
   }
-  const body = new Body(bytesMax, arriving, request, done);
+  const body = new IncomingBody(bytesMax, arriving, request, done);
   request.on('data', (part: Buffer) => body.part(part));
   request.on('end', () => body.end());
   // Node emits `close` after an error too, so `error` needs no listener.
-  request.on('close', () => body.lost());
+  request.on('close', () => body.onClose());
 }
 
 /** A body that is still arriving. */
-class Body {
+class IncomingBody {
   readonly #bytesMax: number;
   readonly #arriving: ArrivingBodies;
   readonly #request: IncomingMessage;
   readonly #done: BodyDone;
-  #parts: Buffer[] = [];
+  #chunks: Buffer[] = [];
   #bytes = 0;
   #isDone = false;
 
@@ -70,19 +70,19 @@ class Body {
     try {
       this.#arriving.admit(this.#request, this.#bytes + part.length);
       this.#bytes += part.length;
-      this.#parts.push(part);
+      this.#chunks.push(part);
     } catch (error) {
       this.#finish(error as Error);
     }
   }
 
   end(): void {
-    const [first, ...others] = this.#parts;
-    const body = first && others.length === 0 ? first : Buffer.concat(this.#parts, this.#bytes);
+    const [first, ...others] = this.#chunks;
+    const body = first && others.length === 0 ? first : Buffer.concat(this.#chunks, this.#bytes);
     this.#finish(null, body);
   }
 
-  lost(): void {
+  onClose(): void {
     if (!this.#isDone) this.#finish(connectionLost());
   }
 
@@ -91,7 +91,7 @@ class Body {
     this.#isDone = true;
     if (error) this.#arriving.release(this.#request);
     // The request's listeners keep this object in memory. Without this line they would keep a second copy of a large body.
-    this.#parts = [];
+    this.#chunks = [];
     this.#done(error, body);
   }
 }

@@ -2,11 +2,11 @@ import { JsonError } from '@meridian/core/base/json/scanner';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { finish } from './finish.testing.ts';
-import { ALL, checkJson as checking, type Parts, readJson, readLoneValue } from './reader.ts';
+import { ALL, type ContainerShape, checkJson as checking, readJson, readLoneValue } from './reader.ts';
 
 const checkJson = (bytes: Uint8Array) => finish(checking(bytes)).result;
 const read = (bytes: Uint8Array) => finish(readJson(bytes, ALL)).result;
-const ENVELOPE: Parts = { members: new Map([['value', 'sent']]), others: ALL };
+const ENVELOPE: ContainerShape = { members: new Map([['value', 'sent']]), others: ALL };
 const readEnvelope = (bytes: Uint8Array) => finish(readJson(bytes, ENVELOPE)).result;
 
 /** Compares with `JSON.parse`. The intended differences (UTF-8, depth, repeated names) have tests of their own. */

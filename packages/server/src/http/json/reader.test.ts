@@ -1,17 +1,17 @@
 import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 import { describe, expect, it } from 'vitest';
 import { finish } from './finish.testing.ts';
-import { ALL, type JsonShape, PartError, type Parts, readJson } from './reader.ts';
+import { ALL, type ContainerShape, type JsonShape, PartError, readJson } from './reader.ts';
 
 const read = (text: string, shape: JsonShape = ALL) => finish(readJson(Buffer.from(text), shape)).result;
-const ENVELOPE: Parts = {
+const ENVELOPE: ContainerShape = {
   members: new Map<string, JsonShape>([
     ['value', 'sent'],
     ['ttl', 'plain'],
     ['siblings', { items: { members: new Map([['context', 'plain']]), others: 'sent' }, isFirstOnly: true }],
   ]),
 };
-const BATCH: Parts = { members: new Map([['operations', { items: ENVELOPE, max: 2 }]]) };
+const BATCH: ContainerShape = { members: new Map([['operations', { items: ENVELOPE, max: 2 }]]) };
 
 describe('readJson', () => {
   it('treats __proto__ and constructor like other names', () => {
@@ -63,9 +63,9 @@ describe('readJson', () => {
       'has the unknown field "more"',
     ]);
     expect(refusal('{"operations":[{},{},{,')).toEqual(['operations', undefined, 'must not have more than 2 items']);
-    const vector: Parts = { others: 'plain', max: 1 };
+    const vector: ContainerShape = { others: 'plain', max: 1 };
     expect(() => read('{"a":1,"b":2,', vector)).toThrow('must not have more than 1 fields');
-    const records: Parts = { items: { others: ALL, partsMax: 3 } };
+    const records: ContainerShape = { items: { others: ALL, partsMax: 3 } };
     expect(read('[{"a":[1,2]},{"a":[1,2]}]', records)).toHaveLength(2);
     expect(() => read('[{"a":1},{"a":[1,2,{,', records)).toThrow('exceeds the 3 fields and items');
   });

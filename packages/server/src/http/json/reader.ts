@@ -8,10 +8,10 @@ type Scanner = JsonScanner<Buffer>;
  * What to build of a JSON value, so that a request cannot make the server build more than it uses. `sent`: nothing; the result is a
  * `Buffer` over the bytes that were sent. `plain`: texts, numbers, booleans and `null`; an array or object becomes an empty one.
  */
-export type JsonShape = 'sent' | 'plain' | Parts;
+export type JsonShape = 'sent' | 'plain' | ContainerShape;
 
 /** Shapes of the parts of an array or object. A value of another kind is read as `plain`. */
-export interface Parts {
+export interface ContainerShape {
   readonly members?: ReadonlyMap<string, JsonShape>;
   /** The shape of members with other names. Without it they are refused. */
   readonly others?: JsonShape;
@@ -52,13 +52,13 @@ export class PartError extends JsonError {
 }
 
 /** Where in the text a part is. */
-interface Place {
+interface ReadContext {
   readonly depth: number;
   /** The innermost value around it that has a `partsMax`, with the parts that were read of it. */
   readonly limited: { parts: number; readonly partsMax: number };
 }
 
-const OUTSIDE: Place = { depth: 0, limited: { parts: 0, partsMax: Number.POSITIVE_INFINITY } };
+const ROOT_CONTEXT: ReadContext = { depth: 0, limited: { parts: 0, partsMax: Number.POSITIVE_INFINITY } };
 
 /**
  * Reads JSON along a shape, and pauses with `yield` so that other requests can go on. An object that has a name twice is refused,
@@ -67,7 +67,7 @@ const OUTSIDE: Place = { depth: 0, limited: { parts: 0, partsMax: Number.POSITIV
  */
 export function* readJson(bytes: Uint8Array, shape: JsonShape): Generator<void, unknown> {
   const scanner = scannerOf(bytes);
-  const value = yield* readValue(scanner, shape, OUTSIDE);
+  const value = yield* readValue(scanner, shape, ROOT_CONTEXT);
   scanner.end();
   return value;
 }
@@ -120,21 +120,25 @@ function scannerOf(bytes: Uint8Array, at = 0): Scanner {
   return new JsonScanner(asBuffer(bytes), at);
 }
 
-function* readValue(scanner: Scanner, shape: JsonShape, place: Place): Generator<void, unknown> {
-  if (hasParts(scanner, shape)) return yield* readParts(scanner, shape, place);
+function* readValue(scanner: Scanner, shape: JsonShape, context: ReadContext): Generator<void, unknown> {
+  if (isContainerToBuild(scanner, shape)) return yield* readContainer(scanner, shape, context);
   const from = scanner.at;
   while (!scanner.skip()) yield;
   return simpleValue(scanner, from, shape);
 }
 
 /** Whether an array or object comes next whose parts are to be built. */
-function hasParts(scanner: Scanner, shape: JsonShape): shape is Parts {
+function isContainerToBuild(scanner: Scanner, shape: JsonShape): shape is ContainerShape {
   const first = scanner.peek();
   if (typeof shape !== 'object') return false;
   return first === 0x7b ? (shape.members ?? shape.others) !== undefined : first === 0x5b && shape.items !== undefined;
 }
 
-function readParts(scanner: Scanner, shape: Parts, { depth, limited }: Place): Generator<void, object> {
+function readContainer(
+  scanner: Scanner,
+  shape: ContainerShape,
+  { depth, limited }: ReadContext,
+): Generator<void, object> {
   if (depth === JSON_DEPTH_MAX) throw new JsonError(`is nested more than ${JSON_DEPTH_MAX} levels deep`);
   const { partsMax } = shape;
   const inside = { depth: depth + 1, limited: partsMax === undefined ? limited : { parts: 0, partsMax } };
@@ -144,22 +148,22 @@ function readParts(scanner: Scanner, shape: Parts, { depth, limited }: Place): G
 }
 
 /** Before each part. */
-function count({ limited }: Place): void {
+function count({ limited }: ReadContext): void {
   if (++limited.parts > limited.partsMax)
     throw new PartError(`exceeds the ${limited.partsMax} fields and items that are allowed there together`);
 }
 
 function* readObject(
   scanner: Scanner,
-  { members: known, others, max = Infinity }: Parts,
-  place: Place,
+  { members: known, others, max = Infinity }: ContainerShape,
+  context: ReadContext,
 ): Generator<void, object> {
   // Without a prototype, `__proto__` is a name like any other.
   const object = (others === undefined ? {} : Object.create(null)) as Record<string, unknown>;
   if (scanner.takeIf(0x7d)) return object;
   for (let members = 1; ; members++) {
     if (scanner.isDue()) yield;
-    count(place);
+    count(context);
     if (scanner.peek() !== 0x22) scanner.take(0x22, 'a member name');
     const nameFrom = scanner.at;
     while (!scanner.skip()) yield;
@@ -170,8 +174,8 @@ function* readObject(
     if (members > max) throw new PartError(`must not have more than ${max} fields`);
     if (name in object) throw new JsonError(`has the name ${JSON.stringify(shortened(name))} twice in one object`);
     scanner.take(0x3a, 'a colon');
-    if (hasParts(scanner, shape)) {
-      object[name] = yield* within(name, readParts(scanner, shape, place));
+    if (isContainerToBuild(scanner, shape)) {
+      object[name] = yield* within(name, readContainer(scanner, shape, context));
     } else {
       const from = scanner.at;
       while (!scanner.skip()) yield;
@@ -184,17 +188,17 @@ function* readObject(
 
 function* readArray(
   scanner: Scanner,
-  { items = 'plain', max = Infinity, isFirstOnly }: Parts,
-  place: Place,
+  { items = 'plain', max = Infinity, isFirstOnly }: ContainerShape,
+  context: ReadContext,
 ): Generator<void, unknown[]> {
   const array: unknown[] = [];
   if (scanner.takeIf(0x5d)) return array;
   for (let index = 0; ; index++) {
     if (scanner.isDue()) yield;
-    count(place);
+    count(context);
     if (index === max) throw new PartError(`must not have more than ${max} items`);
     if (index > 0 && isFirstOnly) while (!scanner.skip()) yield;
-    else array.push(yield* within(index, readValue(scanner, items, place)));
+    else array.push(yield* within(index, readValue(scanner, items, context)));
     if (scanner.takeIf(0x5d)) return array;
     scanner.take(0x2c, 'a comma or the end of the array');
   }

@@ -14,7 +14,7 @@ const textOf = (json: JsonWriter) => json.take().join('');
 describe('JsonWriter', () => {
   it('adds finished work at once', () => {
     const json = new JsonWriter();
-    json.later(written('1', 0), 10);
+    json.appendDeferred(written('1', 0), 10);
     expect([json.isFinished, textOf(json)]).toEqual([true, '1']);
   });
 
@@ -27,10 +27,10 @@ describe('JsonWriter', () => {
   it('finishes work that paused, and keeps the order', () => {
     const json = new JsonWriter();
     json.ascii('[');
-    json.later(written('1', 2), 10);
+    json.appendDeferred(written('1', 2), 10);
     json.ascii(',');
-    json.later(written('2', 0), 10);
-    json.later(written(',3', 1), 10);
+    json.appendDeferred(written('2', 0), 10);
+    json.appendDeferred(written(',3', 1), 10);
     json.ascii(']');
     expect([json.isFinished, json.byteLength]).toEqual([false, 24]);
     const { result, pauses } = finish(json.finish());

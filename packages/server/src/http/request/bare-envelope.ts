@@ -63,7 +63,7 @@ function* isBareEnvelope(body: Buffer, type: string | undefined): Generator<void
   const essence = essenceOf(type);
   if (essence === URLENCODED)
     return (yield* isEnvelope(body)) || UNQUOTED.test(body.toString('latin1', 0, 40)) || isEnvelopeForm(body);
-  return essence === MULTIPART && (yield* isEnvelopeInParts(body));
+  return essence === MULTIPART && (yield* isMultipartEnvelope(body));
 }
 
 /** `value=5` alone is a value: nothing of it would be ignored. */
@@ -73,14 +73,14 @@ function isEnvelopeForm(body: Buffer): boolean {
     if (!NAMES.has(name) || names.has(name)) return false;
     names.add(name);
   }
-  return names.size > 1 && areOfEnvelope(names);
+  return names.size > 1 && areEnvelopeFields(names);
 }
 
 /** Either the fields are those of an envelope, or one of them, such as an uploaded file, contains it. */
-function* isEnvelopeInParts(body: Buffer): Generator<void, boolean> {
+function* isMultipartEnvelope(body: Buffer): Generator<void, boolean> {
   const fields = multipartFields(body, ENVELOPE_FIELDS.length);
   const names = fields.map(({ name }) => name);
-  if (names.every((name) => NAMES.has(name)) && areOfEnvelope(new Set(names))) return true;
+  if (names.every((name) => NAMES.has(name)) && areEnvelopeFields(new Set(names))) return true;
   for (const { content } of fields) if (yield* isEnvelope(content)) return true;
   return false;
 }
@@ -89,14 +89,14 @@ function* isEnvelope(body: Buffer): Generator<void, boolean> {
   if (!OBJECT.test(body.toString('latin1', 0, 40))) return false;
   try {
     const envelope = (yield* readJson(withoutByteOrderMark(body), ENVELOPE)) as object;
-    return areOfEnvelope(new Set(Object.keys(envelope)));
+    return areEnvelopeFields(new Set(Object.keys(envelope)));
   } catch (error) {
     if (error instanceof JsonError) return false;
     throw error;
   }
 }
 
-function areOfEnvelope(names: ReadonlySet<string>): boolean {
+function areEnvelopeFields(names: ReadonlySet<string>): boolean {
   return names.has('value') && (names.has('context') || !NAMES_OF_ANSWERS.some((name) => names.has(name)));
 }
 

@@ -12,7 +12,7 @@ import { ALL, type JsonShape, PartError, readJson, readLoneValue, withoutByteOrd
 import { envelopeBytesMax, RESTORE_BYTES_MAX } from '../limits.ts';
 import { refuseBareEnvelope } from './bare-envelope.ts';
 import { BATCH, CONTEXT, EDIT, ENVELOPE, RECORDS, RECORDS_ADVICE, RESTORE, TRANSACTION } from './body-shapes.ts';
-import { Expansions } from './expansions.ts';
+import { BodyDecompressor } from './expansions.ts';
 import { fingerprintBody } from './fingerprint.ts';
 import { BYTES_MEDIA, JSON_PATCH_MEDIA, MERGE_PATCH_MEDIA, storedType } from './media.ts';
 import { checkRightToSend } from './right-to-send.ts';
@@ -60,7 +60,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
   };
   const rawValue = { shape: undefined, bytesMax: valueBytesMax };
   const merge = { shape: 'sent', bytesMax: valueBytesMax } as const;
-  const expansions = new Expansions(http.compressor, http.arriving);
+  const expansions = new BodyDecompressor(http.compressor, http.arriving);
   app.decorateRequest('bodyFingerprint', 0);
   app.removeAllContentTypeParsers();
   app.addContentTypeParser([...COMMON_TYPES, '*'], (request, _payload, done: BodyDone) => {

@@ -1,6 +1,6 @@
 import { TRANSACTION_OPERATIONS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/merge/ledger';
-import type { JsonShape, Parts } from '../json/reader.ts';
+import type { ContainerShape, JsonShape } from '../json/reader.ts';
 import { BATCH_OPERATIONS_MAX, RECORD_PARTS_MAX, RECORDS_MAX } from '../limits.ts';
 import { ENVELOPE_FIELDS } from './envelope.ts';
 
@@ -12,18 +12,21 @@ const plain = (...names: readonly string[]): readonly (readonly [string, JsonSha
   names.map((name) => [name, 'plain']);
 
 /** A write uses only the context of the first sibling, so the others are not built, however many there are. */
-const SIBLINGS: Parts = { items: { members: new Map(plain('valueContext')), others: 'sent' }, isFirstOnly: true };
+const SIBLINGS: ContainerShape = {
+  items: { members: new Map(plain('valueContext')), others: 'sent' },
+  isFirstOnly: true,
+};
 /** The value stays as it was sent, and so do fields that a write ignores. */
 const ENVELOPE_MEMBERS = new Map<string, JsonShape>([
   ...ENVELOPE_FIELDS.map((name) => [name, 'sent'] as const),
   ...plain('key', 'context', 'valueContext', 'ttl', 'encoding', 'contentType', 'expiresAt'),
   ['siblings', SIBLINGS],
 ]);
-export const ENVELOPE: Parts = { members: ENVELOPE_MEMBERS };
+export const ENVELOPE: ContainerShape = { members: ENVELOPE_MEMBERS };
 /** These and `limit` are meant to hold a `DELETE` back. They do not belong in its body, and must not be ignored there. */
 export const DRY_RUN_FIELDS = ['dryRun', 'dry_run', 'dry-run', 'dryrun'];
 /** The body of a `DELETE`, such as the answer to a read or one of its siblings. */
-export const CONTEXT: Parts = {
+export const CONTEXT: ContainerShape = {
   members: new Map([...plain('context', 'valueContext', 'limit', ...DRY_RUN_FIELDS), ['siblings', SIBLINGS]]),
   others: 'sent',
 };
@@ -35,27 +38,27 @@ const EDIT_MEMBERS = new Map<string, JsonShape>([
   ['merge', 'sent'],
 ]);
 /** The body of `PATCH /kv/{key}`. */
-export const EDIT: Parts = { members: EDIT_MEMBERS };
+export const EDIT: ContainerShape = { members: EDIT_MEMBERS };
 
-const OPERATION: Parts = { members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...plain('op')]) };
-export const BATCH: Parts = {
+const OPERATION: ContainerShape = { members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...plain('op')]) };
+export const BATCH: ContainerShape = {
   members: new Map<string, JsonShape>([
     ...plain('automatic'),
     ['operations', { items: OPERATION, max: BATCH_OPERATIONS_MAX }],
   ]),
 };
 
-const CONDITIONAL: Parts = {
+const CONDITIONAL: ContainerShape = {
   members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...plain('op', 'ifMatch', 'ifNoneMatch')]),
 };
-export const TRANSACTION: Parts = {
+export const TRANSACTION: ContainerShape = {
   members: new Map<string, JsonShape>([
     ...plain('forUpdate'),
     ['operations', { items: CONDITIONAL, max: TRANSACTION_OPERATIONS_MAX }],
   ]),
 };
 
-const VECTOR: Parts = { others: 'plain', max: STORES_MAX };
+const VECTOR: ContainerShape = { others: 'plain', max: STORES_MAX };
 const VALUE_MEMBERS = new Map<string, JsonShape>([
   ...plain('store', 'sequence', 'timeMs', 'body', 'contentType', 'kind', 'expiresAtMs', 'notes'),
   ...plain('hiddenAtMs', 'keepUntilMs'),
@@ -67,7 +70,7 @@ const RECORD = new Map<string, JsonShape>([
   ['siblings', { items: { members: VALUE_MEMBERS }, max: SIBLINGS_MAX }],
   ['ledger', { items: { members: VALUE_MEMBERS }, max: LEDGER_ENTRIES_MAX }],
 ]);
-const RESTORED_VALUES: Parts = {
+const RESTORED_VALUES: ContainerShape = {
   items: { members: new Map(plain('body', 'contentType', 'expiresAtMs')) },
   max: SIBLINGS_MAX,
 };
@@ -77,7 +80,7 @@ const RESTORED = new Map<string, JsonShape>([
   ['values', RESTORED_VALUES],
 ]);
 /** The body of `POST /admin/restore`. */
-export const RESTORE: Parts = {
+export const RESTORE: ContainerShape = {
   members: new Map<string, JsonShape>([
     ...plain('into', 'replace', 'repeated'),
     ['records', { items: { members: RESTORED }, max: RECORDS_MAX }],
@@ -89,6 +92,6 @@ export const RECORDS_ADVICE =
   'The body must be {"records":[...]}, with the "record" of each change from GET /replicate/changes. To write plain keys and values, use POST /kv/batch. To compare regions now, use POST /replicate/sync.';
 
 /** The body of `POST /replicate/`. */
-export const RECORDS: Parts = {
+export const RECORDS: ContainerShape = {
   members: new Map([['records', { items: { members: RECORD, partsMax: RECORD_PARTS_MAX }, max: RECORDS_MAX }]]),
 };

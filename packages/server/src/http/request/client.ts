@@ -10,11 +10,11 @@ interface Identified {
 }
 
 /** Keeps the service for a request, so that its client is identified only once. */
-export function keepService(request: object, service: Service): void {
+export function cacheService(request: object, service: Service): void {
   (request as Identified)[SERVICE] = service;
 }
 
-export function keptService(request: object): Service | undefined {
+export function cachedService(request: object): Service | undefined {
   return (request as Identified)[SERVICE];
 }
 
@@ -57,10 +57,10 @@ export class ClientAddresses {
     const forwarded = headers['x-forwarded-for'];
     if (forwarded === undefined) return remoteAddress;
     // Each proxy adds the address that it got the request from at the end.
-    const way = String(forwarded).split(',');
+    const hops = String(forwarded).split(',');
     let address = remoteAddress;
-    while (way.length > 0 && isIn(this.#proxies, address)) {
-      const before = (way.pop() as string).trim();
+    while (hops.length > 0 && isIn(this.#proxies, address)) {
+      const before = (hops.pop() as string).trim();
       const [, ipv6, ipv4] = WITH_PORT.exec(before) ?? [];
       const next = ipv6 ?? ipv4 ?? before;
       if (isIP(next) === 0) break;

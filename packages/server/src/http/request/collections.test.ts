@@ -1,7 +1,7 @@
-import { completed } from '@meridian/core/base/coroutine';
+import { runToCompletion } from '@meridian/core/base/coroutine';
 import { expect, it } from 'vitest';
 import { checkCollection } from './collections.ts';
 
 it.each(['{"a":true', '{"a":true}x', '{"a":true,"b":false}'])('refuses %s as a set', (text) => {
-  expect(() => completed(checkCollection(Buffer.from(text), 'set'))).toThrow('A set must be');
+  expect(() => runToCompletion(checkCollection(Buffer.from(text), 'set'))).toThrow('A set must be');
 });

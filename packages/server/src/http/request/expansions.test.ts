@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { ThreadedCompressor } from '../../adapters/compression/threaded-compressor.ts';
 import { ArrivingBodies } from '../connection/client-memory.ts';
 import { openHttp } from '../http.testing.ts';
-import { Expansions } from './expansions.ts';
+import { BodyDecompressor } from './expansions.ts';
 
 const KIB = 1024;
 
@@ -35,7 +35,7 @@ it.each([
   ['of one byte more', gzipSync('x'.repeat(101)), { code: 'VALUE_TOO_LARGE' }],
   ['that is cut short', gzipSync('x').subarray(0, -8), { code: 'INVALID_BODY' }],
 ])('judges a body by its content: one %s', async (_what, bytes, outcome) => {
-  const expansions = new Expansions(new ThreadedCompressor(), new ArrivingBodies(KIB, () => 'client'));
+  const expansions = new BodyDecompressor(new ThreadedCompressor(), new ArrivingBodies(KIB, () => 'client'));
   const content = expansions.contentOf({ socket: {} } as IncomingMessage, bytes, 'gzip', 100);
   expect(
     await content.then(

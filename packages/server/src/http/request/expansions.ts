@@ -11,7 +11,7 @@ const SHORT_BYTES = 256 * 1024;
  * Unpacks the bodies of requests, and counts their content for the limit on bodies. Nobody knows its size before, so large ones are decompressed
  * one at a time, and only as far as their clients have room.
  */
-export class Expansions {
+export class BodyDecompressor {
   readonly #compressor: Compressor;
   readonly #bodies: ArrivingBodies;
   #last: Promise<unknown> = Promise.resolve();

@@ -13,13 +13,13 @@ const KEY_IN_QUERY = /^(?:\/result-of)?(?:\/namespaces\/[^/]+)?\/kv\/-$/;
  */
 export function fromProxySafeForm(handle: RequestListener): RequestListener {
   return (request, response) => {
-    toUsualForm(request);
+    toStandardForm(request);
     handle(request, response);
   };
 }
 
 /** A second `method` or `key` stays in the query, where the route refuses it. */
-export function toUsualForm(request: Pick<IncomingMessage, 'method' | 'url'>): void {
+export function toStandardForm(request: Pick<IncomingMessage, 'method' | 'url'>): void {
   const { url = '' } = request;
   if (!url.includes(request.method === 'POST' ? '?' : '/kv/-?')) return;
   const queryAt = url.indexOf('?');

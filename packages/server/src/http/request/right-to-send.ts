@@ -1,5 +1,5 @@
 import type { FastifyRequest } from 'fastify';
-import type { WantedRight, WantedSomewhere } from '../../node/service/rights.ts';
+import type { RequiredOnAnyKey, WantedRight } from '../../node/service/rights.ts';
 import type { HttpContext } from '../http-context.ts';
 import { keyOf, namespaceOf, serviceOf } from './call.ts';
 import { traceIdOf } from './trace-parent.ts';
@@ -15,7 +15,7 @@ export function checkRightToSend(http: HttpContext, request: FastifyRequest): vo
   for (const wanted of rightsFor(request)) service.checkAhead(wanted, caller);
 }
 
-function rightsFor(request: FastifyRequest): readonly (WantedRight | WantedSomewhere)[] {
+function rightsFor(request: FastifyRequest): readonly (WantedRight | RequiredOnAnyKey)[] {
   const path = request.routeOptions.url ?? '';
   const namespace = namespaceOf(request);
   if (path.endsWith('/kv/*')) {

@@ -58,11 +58,11 @@ function withoutIgnored(names: readonly string[]): readonly string[] {
 }
 
 /** `dry_run`, `dryRun` and `Meridian-Dry-Run` are the same word. */
-function bare(name: string): string {
+function normalizeName(name: string): string {
   return name.toLowerCase().replaceAll(/^meridian|[-_ ]/g, '');
 }
 
-const sameSpot = (names: readonly string[]): Place => ({ names, advice: (name) => `It is called "${name}" here.` });
+const inSamePlace = (names: readonly string[]): Place => ({ names, advice: (name) => `It is called "${name}" here.` });
 export const inQuery = (names: readonly string[]): Place => ({
   names,
   advice: (name) => `Send it as "${name}" in the query.`,
@@ -75,8 +75,10 @@ const inBody = (names: readonly string[]): Place => ({ names, advice: (name) => 
 
 /** How to spell an unknown name, or where to send it. Earlier places are preferred. `undefined` if they have nothing like it. */
 export function spellingOf(unknown: string, places: readonly Place[]): string | undefined {
-  const word = bare(unknown);
-  const known = places.flatMap(({ names, advice }) => names.map((name) => ({ name, word: bare(name), advice })));
+  const word = normalizeName(unknown);
+  const known = places.flatMap(({ names, advice }) =>
+    names.map((name) => ({ name, word: normalizeName(name), advice })),
+  );
   const same = known.find((one) => one.word === word);
   if (same) return same.advice(same.name);
   const meaning = MEANINGS.find(({ words }) => words.test(word));
@@ -93,7 +95,7 @@ export function spellingOf(unknown: string, places: readonly Place[]): string | 
   return misspelt?.advice(misspelt.name);
 }
 
-interface Unknown {
+interface UnknownName {
   readonly kind: 'field' | 'parameter';
   readonly name: string;
   /** The names that may stand where it stood. */
@@ -106,14 +108,14 @@ interface Unknown {
 
 /** A field of a body or a parameter of a query that the call does not have. */
 export class UnknownNameError extends MeridianError {
-  readonly #unknown: Unknown;
+  readonly #unknown: UnknownName;
 
-  constructor(unknown: Unknown, elsewhere: readonly Place[] = []) {
+  constructor(unknown: UnknownName, elsewhere: readonly Place[] = []) {
     const { kind, name, problem, hint } = unknown;
     const known = withoutIgnored(unknown.known);
     const advice =
-      spellingOf(name, [sameSpot(known), ...elsewhere]) ??
-      MEANINGS.find(({ words }) => words.test(bare(name)))?.otherwise ??
+      spellingOf(name, [inSamePlace(known), ...elsewhere]) ??
+      MEANINGS.find(({ words }) => words.test(normalizeName(name)))?.otherwise ??
       (known.length === 0 ? `It takes no ${kind}s.` : `Its ${kind}s are: ${known.join(', ')}.`);
     super(kind === 'field' ? 'INVALID_BODY' : 'INVALID_PARAMETER', sentences(problem, advice, hint), { [kind]: name });
     this.#unknown = unknown;

@@ -226,11 +226,11 @@ function messageOf(error: ErrorObject): string {
  * repeated name becomes an array, which every schema refuses.
  */
 export function parseQuery(text: string): Record<string, string | string[]> {
-  return text.length === 0 ? EMPTY : (USUAL_QUERIES.get(text) ?? parsed(text));
+  return text.length === 0 ? EMPTY : (COMMON_QUERIES.get(text) ?? parsed(text));
 }
 
 /** Those that clients send with many requests. Validation converts nothing in them, so they can be shared. */
-const USUAL_QUERIES = new Map(
+const COMMON_QUERIES = new Map(
   ['raw', ...['eventual', 'session', 'quorum', 'strong'].map((level) => `consistency=${level}`)].map((text) => [
     text,
     Object.freeze(parsed(text)),

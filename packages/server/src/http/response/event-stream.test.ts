@@ -17,7 +17,7 @@ it('tells an EventSource with its status if another try cannot help', async () =
 
 it('keeps an EventSource trying while the node stops, and gives other clients the status', async () => {
   const hurry = new AbortController();
-  const leaving = opened.http.letClientsLeave(1_000_000, hurry.signal);
+  const leaving = opened.http.drainClients(1_000_000, hurry.signal);
   hurry.abort();
   await leaving;
   const answer = await fetch(`${url}/namespaces/default/watch?prefix=a`, { headers: { accept } });

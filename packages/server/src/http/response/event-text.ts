@@ -1,4 +1,4 @@
-import { completed } from '@meridian/core/base/coroutine';
+import { runToCompletion } from '@meridian/core/base/coroutine';
 import type { WatchEvent } from '../../node/service/watch.ts';
 import { asBuffer, JsonWriter, jsonString } from '../json/writer.ts';
 import { versionText, writeEnvelope } from './envelope.ts';
@@ -36,7 +36,7 @@ function dataOf(event: Extract<WatchEvent, { readonly key: string }>, withValues
   const json = new JsonWriter();
   json.ascii('{');
   writeEnvelope(json, { ...event, context }, withValues);
-  const parts = (json.isFinished ? json : completed(json.finish())).take();
+  const parts = (json.isFinished ? json : runToCompletion(json.finish())).take();
   const text = parts.map((part) => (typeof part === 'string' ? part : asBuffer(part).toString('latin1'))).join('');
   // JSON is stored as it was sent. It can have line breaks only between its tokens, and there they would end the event.
   return text.replace(LINE_BREAKS, ' ');

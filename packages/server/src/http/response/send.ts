@@ -164,13 +164,13 @@ function sendCoded(
   const accept = raw.req.headers['accept-encoding'];
   const coding = codingFor(http.compressor.codings, accept, headers, byteLength);
   if (!coding) return deliver(http, raw, headers, body);
-  const sendIt = (bytes: Uint8Array | undefined): void => {
+  const sendSmaller = (bytes: Uint8Array | undefined): void => {
     if (!bytes || (bytes.length >= 0.9 * byteLength && !wantedCodings(accept ?? '').needsCoding))
       deliver(http, raw, headers, body);
     else deliver(http, raw, codedHeaders(headers, coding), JsonWriter.of(bytes));
   };
   const compressed = http.compressor.compress(bytesOf(body), coding);
-  return compressed instanceof Promise ? compressed.then(sendIt) : sendIt(compressed);
+  return compressed instanceof Promise ? compressed.then(sendSmaller) : sendSmaller(compressed);
 }
 
 /** Sends the answer to a read whose body is a frame of zstd already. @throws RATE_LIMITED */

@@ -70,7 +70,7 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
         200: jsonAnswer('Sorted by request rate, highest first.', model('BusyKeyList', { keys: Type.Array(BusyKey) })),
       }),
     },
-    respond: (service, options) => ({ body: { keys: service.demand.busiestKeys(options) } }),
+    respond: (service, options) => ({ body: { keys: service.demand.hottestKeys(options) } }),
   });
   jsonRoute(app, http, {
     method: 'POST',

@@ -72,14 +72,14 @@ export function inspectRoute(app: App, http: HttpContext): void {
       const found = await service.inspection.inspect(namespace ?? DEFAULT_NAMESPACE, checkKey(key), options);
       const replicas = found.replicas.map(({ copy, ...replica }) => ({
         ...replica,
-        copy: copy && { ...copy, values: copy.values.map(shownValue) },
+        copy: copy && { ...copy, values: copy.values.map(renderValue) },
       }));
       return { body: { ...found, replicas } };
     },
   });
 }
 
-function shownValue({ start, timeMs, expiresAtMs, ...value }: InspectedValue): Static<typeof Value> {
+function renderValue({ start, timeMs, expiresAtMs, ...value }: InspectedValue): Static<typeof Value> {
   const isTruncated = start.length < value.bytes;
   // With `stream`, a character that is cut in two is left out.
   const text = orUndefined(() =>

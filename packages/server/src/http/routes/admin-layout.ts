@@ -84,7 +84,7 @@ export function layoutRoutes(app: App, http: HttpContext): void {
       headers: OptionsHeaders,
       response: responses({ 200: jsonAnswer('The layout.', Layout, HEADERS) }, LayoutErrors),
     },
-    respond: async (service, options) => outcomeOf(await service.layout.agreed(options)),
+    respond: async (service, options) => layoutResponse(await service.layout.agreed(options)),
   });
   jsonRoute(app, http, {
     method: 'POST',
@@ -107,7 +107,7 @@ export function layoutRoutes(app: App, http: HttpContext): void {
     },
     respond: async (service, options, request) => {
       const { store } = request.body;
-      return outcomeOf(await service.layout.retire(store, options));
+      return layoutResponse(await service.layout.retire(store, options));
     },
   });
 }
@@ -222,7 +222,7 @@ function changeRoute(app: App, http: HttpContext): void {
           { version },
         );
       await service.layout.change(regionsOf(request.body), version, options);
-      return { ...outcomeOf(await service.layout.agreed(options)), status: 202 };
+      return { ...layoutResponse(await service.layout.agreed(options)), status: 202 };
     },
   });
 }
@@ -236,7 +236,7 @@ function versionIn(tag: string | undefined): number {
   );
 }
 
-function outcomeOf(layout: LayoutAnswer): JsonResponse<JsonOf<typeof Layout>> {
+function layoutResponse(layout: LayoutAnswer): JsonResponse<JsonOf<typeof Layout>> {
   const { version, phase, regions, retired, differingNodes } = layout;
   const body = {
     version,

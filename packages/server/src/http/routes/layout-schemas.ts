@@ -2,7 +2,7 @@ import { invalidBody } from '@meridian/core/base/errors';
 import { NAME_PATTERN } from '@meridian/core/base/ids';
 import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import { type Static, Type } from 'typebox';
-import type { WantedRegion } from '../../node/service/layout.ts';
+import type { RequestedRegion } from '../../node/service/layout.ts';
 import { model, nullable, oneOf, strictModel } from './schemas.ts';
 
 export const Phase = oneOf(['stable', ...CHANGE_PHASES], {
@@ -91,7 +91,7 @@ export const WantedLayout = model(
 const NAME = new RegExp(NAME_PATTERN);
 
 /** @throws INVALID_BODY for a name that no cluster file can have */
-export function regionsOf({ regions }: Static<typeof WantedLayout>): readonly WantedRegion[] {
+export function regionsOf({ regions }: Static<typeof WantedLayout>): readonly RequestedRegion[] {
   const named = regions.flatMap((region) => [
     region,
     ...region.stores,
@@ -115,6 +115,6 @@ export function regionsOf({ regions }: Static<typeof WantedLayout>): readonly Wa
       stores: stores.map(storeOf),
       formerStores: formerStores.map(storeOf),
       nodes: nodes?.map((node) => ({ ...node, region: region.name })),
-    } as unknown as WantedRegion;
+    } as unknown as RequestedRegion;
   });
 }

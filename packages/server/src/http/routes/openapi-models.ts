@@ -50,11 +50,11 @@ export function extractModels(
 ): Record<string, Schema> {
   const models = new Map<string, Model>();
   for (const { parameters = [], requestBody, responses } of operations) {
-    for (const parameter of parameters) parameter.schema = described(asBoolean(parameter.schema), models);
+    for (const parameter of parameters) parameter.schema = toPublishedSchema(asBoolean(parameter.schema), models);
     for (const body of [requestBody, ...Object.values(responses)])
-      for (const media of Object.values(body?.content ?? {})) media.schema = described(media.schema, models);
+      for (const media of Object.values(body?.content ?? {})) media.schema = toPublishedSchema(media.schema, models);
   }
-  for (const schema of unreferenced) described(schema, models);
+  for (const schema of unreferenced) toPublishedSchema(schema, models);
   const names = [...models.keys()].sort();
   return Object.fromEntries(names.map((name) => [name, withSharedDescription(models.get(name) as Model)]));
 }
@@ -64,8 +64,8 @@ function asBoolean(schema: Schema): Schema {
   return schema.enum?.includes('true') ? { type: 'boolean' } : schema;
 }
 
-function described(schema: Schema, models: Map<string, Model>): Schema {
-  const { title, description, ...shape } = withParts(schema, (part) => described(part, models));
+function toPublishedSchema(schema: Schema, models: Map<string, Model>): Schema {
+  const { title, description, ...shape } = mapSubschemas(schema, (part) => toPublishedSchema(part, models));
   if (title === undefined) return description === undefined ? shape : { ...shape, description };
   const reference: Reference = { $ref: pathOf(title), description };
   const model: Model = models.get(title) ?? { schema: shape, references: [] };
@@ -76,7 +76,7 @@ function described(schema: Schema, models: Map<string, Model>): Schema {
 }
 
 /** A copy of the schema in which `change` was applied to the schemas directly inside it. */
-function withParts(schema: Schema, change: (part: Schema) => Schema): Schema {
+function mapSubschemas(schema: Schema, change: (part: Schema) => Schema): Schema {
   const { type = '', properties, additionalProperties, items, anyOf, oneOf, discriminator } = schema;
   const fields = Object.entries(properties ?? {}).map(([name, field]) => [name, change(field)] as const);
   return {

@@ -92,13 +92,13 @@ export function* checkRecords(records: readonly PortableRecord[], valueBytesMax:
   for (const [at, record] of records.entries()) {
     yield;
     const valid = checkSchema(record);
-    if (valid !== true) throw within(`records.${at}`, valid.error);
+    if (valid !== true) throw errorAtPath(`records.${at}`, valid.error);
     yield* checkRecord(record, `"records.${at}"`, valueBytesMax);
   }
 }
 
 /** Rewords an error that calls the record at `path` the body, and says where records come from. */
-function within(path: string, { code, message, figures }: MeridianError): MeridianError {
+function errorAtPath(path: string, { code, message, figures }: MeridianError): MeridianError {
   const detail = message.startsWith('"') ? `"${path}.${message.slice(1)}` : message.replace('The body', `"${path}"`);
   return new MeridianError(code, `${detail} ${RECORDS_ADVICE}`, figures);
 }

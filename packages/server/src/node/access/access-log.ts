@@ -14,7 +14,7 @@ const LOGGED_TEXT_MAX = 64;
 /** The characters that are replaced in logged text: all but visible ASCII. With a line break, a client could forge lines of the log. */
 const UNSAFE = /[^\x21-\x7e]/g;
 
-interface Counted {
+interface RejectionCount {
   readonly client: string;
   readonly address: string | undefined;
   count: number;
@@ -28,7 +28,7 @@ export class AccessLog {
   readonly #log: Log;
   readonly #clock: Clock;
   readonly #mode: AccessMode;
-  readonly #refusals = new Map<string, Counted>();
+  readonly #refusals = new Map<string, RejectionCount>();
   #cancel: CancelTimer | undefined;
 
   constructor(log: Log, clock: Clock, mode: AccessMode) {
@@ -46,12 +46,19 @@ export class AccessLog {
     const counted = this.#countedFor(client, address);
     counted.count += 1;
     if (counted.count > LINES_MAX) return;
-    const fields = { requestId, traceId, client, address, verb: wanted?.verb, namespace: safe(wanted?.namespace) };
+    const fields = {
+      requestId,
+      traceId,
+      client,
+      address,
+      verb: wanted?.verb,
+      namespace: sanitizeForLog(wanted?.namespace),
+    };
     if (this.#mode === 'log') this.#log.warn({ event: 'audit.would_deny', ...fields }, 'access would be refused');
     else this.#log.warn({ event: 'audit.denied', ...fields }, 'access refused');
   }
 
-  #countedFor(client: string, address: string | undefined): Counted {
+  #countedFor(client: string, address: string | undefined): RejectionCount {
     this.#cancel ??= this.#clock.timer(PERIOD_MS, () => this.stop());
     const key = `${client} ${address}`;
     let counted = this.#refusals.get(key);
@@ -63,7 +70,7 @@ export class AccessLog {
     return counted;
   }
 
-  #others(): Counted {
+  #others(): RejectionCount {
     return this.#refusals.get('') ?? { client: 'others', address: undefined, count: LINES_MAX };
   }
 
@@ -73,7 +80,7 @@ export class AccessLog {
   }
 
   /** Logs an administrative action. A restore to a time before `beganAt` undoes it. `target` is the namespace, token or role that it changed. */
-  acted(
+  logAction(
     { requestId, traceId, address }: Caller,
     client: string,
     act: string,
@@ -81,7 +88,7 @@ export class AccessLog {
     outcome: string,
     beganAt?: string,
   ): void {
-    const fields = { requestId, traceId, client, address, act, target: safe(target), outcome, beganAt };
+    const fields = { requestId, traceId, client, address, act, target: sanitizeForLog(target), outcome, beganAt };
     this.#log.info({ event: 'audit.admin_action', ...fields }, 'administrative act');
   }
 
@@ -99,6 +106,6 @@ export class AccessLog {
 }
 
 /** Makes text from a client safe to log: truncates it, and replaces everything but visible ASCII characters. */
-export function safe<Text extends string | undefined>(text: Text): Text {
+export function sanitizeForLog<Text extends string | undefined>(text: Text): Text {
   return text?.slice(0, LOGGED_TEXT_MAX).replaceAll(UNSAFE, '?') as Text;
 }

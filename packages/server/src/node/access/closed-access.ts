@@ -14,11 +14,11 @@ import type { Clock, WallClock } from '../../ports/clock.ts';
 import type { Sha256 } from '../../ports/digest.ts';
 import type { JwtVerifier } from '../../ports/jwt-verifier.ts';
 import type { Log } from '../../ports/log.ts';
-import type { TokenEnd } from '../../ports/machine.ts';
+import type { TokenExpiry } from '../../ports/machine.ts';
 import type { Caller } from '../service/request.ts';
 import type { Identity, Service, ServiceAccess } from '../service/service.ts';
 import { unauthenticated, uncheckable } from './access-errors.ts';
-import { AccessLog, safe } from './access-log.ts';
+import { AccessLog, sanitizeForLog } from './access-log.ts';
 import { guardedService } from './guarded-service.ts';
 
 /** The names under which clients without valid credentials appear in the log. */
@@ -29,14 +29,14 @@ const BEARER = /^bearer +([A-Za-z0-9._~+/-]+=*)$/i;
 /** The shape of a JWT: header, payload and signature, separated by dots. */
 const JWT = /^[\w-]+\.[\w-]+\.[\w-]*$/;
 /** The most `Authorization` headers whose verified client is cached. Each entry takes 1 to 8 KiB. */
-const REMEMBERED_MAX = 4_096;
+const CACHED_HEADERS_MAX = 4_096;
 /**
  * An unknown token makes this node reread all tokens from a quorum. Anybody can send unknown tokens, so the node does that at most once in
  * this time, and the requests share the result. It is also the timeout of that read.
  */
-const ASK_EVERY_MS = 1_000;
+const TOKEN_REFRESH_INTERVAL_MS = 1_000;
 
-export interface AccessParts {
+export interface AccessDependencies {
   readonly sha256: Sha256;
   readonly log: Log;
   readonly clock: Clock;
@@ -66,7 +66,7 @@ export class ClosedAccess implements ServiceAccess {
   readonly publicService: Service;
   readonly #service: Service;
   readonly #rules: AccessRules;
-  readonly #parts: AccessParts;
+  readonly #dependencies: AccessDependencies;
   readonly #log: AccessLog;
   readonly #anonymous: Identity;
   readonly #unknown: Identity;
@@ -78,25 +78,25 @@ export class ClosedAccess implements ServiceAccess {
    */
   #byHash = new Map<string, Client>();
   /** Caches clients by their `Authorization` header, so that a token or JWT is verified only once. Invalid ones are never cached. */
-  #byHeader = new BoundedMap<string, Client>(REMEMBERED_MAX);
+  #byHeader = new BoundedMap<string, Client>(CACHED_HEADERS_MAX);
   #byCertificate = new WeakMap<ClientCertificate, Identity>();
   #created: AccessDefinition['tokens'] = [];
-  #askedAtMs = Number.NEGATIVE_INFINITY;
-  #asked: Promise<boolean> = Promise.resolve(false);
+  #refreshedAtMs = Number.NEGATIVE_INFINITY;
+  #lastRefresh: Promise<boolean> = Promise.resolve(false);
 
-  constructor(service: Service, rules: AccessRules, parts: AccessParts) {
+  constructor(service: Service, rules: AccessRules, dependencies: AccessDependencies) {
     this.#service = service;
     this.#rules = rules;
-    this.#parts = parts;
+    this.#dependencies = dependencies;
     this.#roles = rules.roles;
-    this.#log = new AccessLog(parts.log, parts.clock, rules.mode);
+    this.#log = new AccessLog(dependencies.log, dependencies.clock, rules.mode);
     this.publicService = this.#serviceWith(ANONYMOUS, [], false);
     this.#anonymous =
       rules.anonymous.length > 0
         ? { name: ANONYMOUS, service: this.#serviceWith(ANONYMOUS, rules.anonymous, false) }
         : this.#withoutRights(ANONYMOUS);
     this.#unknown = this.#withoutRights(UNKNOWN);
-    parts.jwtVerifier?.onKeysChange(() => this.#forget());
+    dependencies.jwtVerifier?.onKeysChange(() => this.#clearCaches());
     this.learn(NO_ACCESS_DEFINITION);
   }
 
@@ -110,12 +110,12 @@ export class ClosedAccess implements ServiceAccess {
       this.#byHash.set(sha256, this.#client(`token ${name} (id ${id})`, its, expiresAtMs ?? Infinity));
     for (const { name, sha256, roles: its } of this.#rules.tokens)
       this.#byHash.set(sha256, this.#client(`token ${name}`, its, Infinity));
-    this.#forget();
+    this.#clearCaches();
   }
 
   /** The tokens that are valid now but will end, the earliest first. */
-  tokenEnds(): readonly TokenEnd[] {
-    const nowMs = this.#parts.clusterClock.wallMs();
+  tokenEnds(): readonly TokenExpiry[] {
+    const nowMs = this.#dependencies.clusterClock.wallMs();
     return this.#created
       .flatMap(({ id, name, expiresAtMs }) =>
         expiresAtMs !== null && expiresAtMs > nowMs ? { id, name, expiresAtMs } : [],
@@ -153,17 +153,17 @@ export class ClosedAccess implements ServiceAccess {
       return client;
     }
     if (CREATED_TOKEN.test(token)) return this.#lookUp(token);
-    const { jwtVerifier } = this.#parts;
+    const { jwtVerifier } = this.#dependencies;
     return jwtVerifier && JWT.test(token) ? this.#verify(token, jwtVerifier) : this.#unknown;
   }
 
   /** An issuer may have withdrawn a key while the machine slept. */
   onWake(): void {
-    this.#parts.jwtVerifier?.reloadKeys();
+    this.#dependencies.jwtVerifier?.reloadKeys();
   }
 
   #byToken(token: string): Client | undefined {
-    const client = this.#byHash.get(this.#parts.sha256(token));
+    const client = this.#byHash.get(this.#dependencies.sha256(token));
     return client && this.#isValid(client) ? client : undefined;
   }
 
@@ -180,16 +180,16 @@ export class ClosedAccess implements ServiceAccess {
    * new, or because it was down or cut off when the token was created. Only a quorum can show that a token does not exist.
    */
   #learnTokens(): Promise<boolean> {
-    const { clock, readTokens } = this.#parts;
+    const { clock, readTokens } = this.#dependencies;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#askedAtMs >= ASK_EVERY_MS) {
-      this.#askedAtMs = nowMs;
-      this.#asked = readTokens(ASK_EVERY_MS).then(
+    if (nowMs - this.#refreshedAtMs >= TOKEN_REFRESH_INTERVAL_MS) {
+      this.#refreshedAtMs = nowMs;
+      this.#lastRefresh = readTokens(TOKEN_REFRESH_INTERVAL_MS).then(
         () => true,
         () => false,
       );
     }
-    return this.#asked;
+    return this.#lastRefresh;
   }
 
   #ofCertificate(certificate: ClientCertificate): Identity {
@@ -201,7 +201,7 @@ export class ClosedAccess implements ServiceAccess {
     const roles = rules.flatMap((rule) => rule.roles);
     const identity = rules[0]
       ? this.#client(`certificate ${rules[0].subject}`, roles, expiresAtMs)
-      : this.#withoutLogin(safe(names.join(',')));
+      : this.#withoutLogin(sanitizeForLog(names.join(',')));
     this.#byCertificate.set(certificate, identity);
     return identity;
   }
@@ -213,24 +213,24 @@ export class ClosedAccess implements ServiceAccess {
   }
 
   #isValid({ expiresAtMs }: Pick<Client, 'expiresAtMs'>): boolean {
-    return expiresAtMs === Infinity || expiresAtMs > this.#parts.clusterClock.wallMs();
+    return expiresAtMs === Infinity || expiresAtMs > this.#dependencies.clusterClock.wallMs();
   }
 
   async #verify(token: string, verifier: JwtVerifier): Promise<Identity> {
     // Keep a reference to the current cache. If the issuer's keys change during the check, the cache is replaced and this result is
     // discarded.
     const byHeader = this.#byHeader;
-    const result = await verifier.verify(token, this.#parts.clusterClock.wallMs());
+    const result = await verifier.verify(token, this.#dependencies.clusterClock.wallMs());
     if ('problem' in result) return this.#withoutRights(`${UNKNOWN} (JWT: ${result.problem})`, result.isUnchecked);
     const { rule, claims, expiresAtMs } = result;
-    const subject = typeof claims.sub === 'string' ? safe(claims.sub) : '?';
+    const subject = typeof claims.sub === 'string' ? sanitizeForLog(claims.sub) : '?';
     const client = this.#client(`jwt ${subject} (issuer ${rule.issuer})`, claimedRoles(rule, claims), expiresAtMs);
     byHeader.set(`Bearer ${token}`, client);
     return client;
   }
 
-  #forget(): void {
-    this.#byHeader = new BoundedMap(REMEMBERED_MAX);
+  #clearCaches(): void {
+    this.#byHeader = new BoundedMap(CACHED_HEADERS_MAX);
     this.#byCertificate = new WeakMap();
   }
 
@@ -240,7 +240,7 @@ export class ClosedAccess implements ServiceAccess {
   }
 
   stop(): void {
-    this.#parts.jwtVerifier?.stop();
+    this.#dependencies.jwtVerifier?.stop();
     this.#log.stop();
   }
 }

@@ -19,7 +19,7 @@ import { DROP_RIGHTS, LEDGER_RIGHTS, NAMESPACE_RIGHTS } from '../service/namespa
 import { asFailure } from '../service/outcome.ts';
 import { CHANGE_RIGHTS, COMPARISON_RIGHTS, IMPORT_RIGHTS, REFILL_RIGHTS } from '../service/replication.ts';
 import type { Caller } from '../service/request.ts';
-import type { Guard, Right, Rights, WantedRight, WantedSomewhere } from '../service/rights.ts';
+import type { Guard, RequiredOnAnyKey, Right, Rights, WantedRight } from '../service/rights.ts';
 import type { Service } from '../service/service.ts';
 import { SEVERAL_KEYS_RIGHTS } from '../service/several-keys.ts';
 import { DEMAND_RIGHTS, SLOW_REQUEST_RIGHTS, STATUS_RIGHTS, UPGRADE_RIGHTS } from '../service/status.ts';
@@ -77,7 +77,7 @@ export type ServiceMethod = (...args: readonly unknown[]) => unknown;
  */
 export function guardedService(service: Service, client: GuardedClient, mode: AccessMode, log: AccessLog): Service {
   const guard = new ClientGuard(client, mode, log);
-  const parts = Object.entries(RIGHTS).map(([part, rights]: [string, Readonly<Record<string, Right>>]) => {
+  const subServices = Object.entries(RIGHTS).map(([part, rights]: [string, Readonly<Record<string, Right>>]) => {
     const calls = Object.entries(rights).map(([call, right]) => [
       call,
       guard.guarded(service, part as ServicePart, call, right),
@@ -85,13 +85,13 @@ export function guardedService(service: Service, client: GuardedClient, mode: Ac
     return [part, Object.fromEntries(calls)];
   });
   return {
-    ...(Object.fromEntries(parts) as Pick<Service, ServicePart>),
+    ...(Object.fromEntries(subServices) as Pick<Service, ServicePart>),
     node: service.node,
     region: service.region,
     client: client.isAuthenticated ? client : undefined,
     permit: (verb, caller, act) => {
       guard.check({ verb }, caller);
-      if (act !== undefined) log.acted(caller, client.name, act, undefined, 'allowed');
+      if (act !== undefined) log.logAction(caller, client.name, act, undefined, 'allowed');
     },
     checkAhead: (wanted, caller) => guard.checkAhead(wanted, caller),
     mayChange: (namespace, key) => guard.mayChange(namespace, key),
@@ -192,7 +192,7 @@ class ClientGuard implements Guard {
       this.#refuse({ verb: 'read', namespace }, caller, false);
   }
 
-  checkAhead(wanted: WantedRight | WantedSomewhere, caller: Caller): void {
+  checkAhead(wanted: WantedRight | RequiredOnAnyKey, caller: Caller): void {
     // Mode `log` only logs refusals. Skip this early check there, because the call itself is checked and logged when it follows.
     if (this.mode === 'log') return;
     if (!('somewhereIn' in wanted)) {
@@ -219,7 +219,7 @@ class ClientGuard implements Guard {
       outcome = error instanceof MeridianError ? error.code : 'INTERNAL';
       throw error;
     } finally {
-      this.#log.acted(caller, this.#client.name, act, target, outcome, beganAt);
+      this.#log.logAction(caller, this.#client.name, act, target, outcome, beganAt);
     }
   }
 }

@@ -48,8 +48,8 @@ export function guardedByStatus<Whole extends Service>(
       return Promise.reject(notInLayout(status));
     };
   };
-  const parts = (Object.keys(NEEDS_DATA) as ServicePart[])
+  const subServices = (Object.keys(NEEDS_DATA) as ServicePart[])
     .filter((part) => NEEDS_DATA[part])
     .map((part) => [part, Object.fromEntries(Object.keys(RIGHTS[part]).map((call) => [call, guarded(part, call)]))]);
-  return { ...service, ...(Object.fromEntries(parts) as Pick<Service, DataPart>) };
+  return { ...service, ...(Object.fromEntries(subServices) as Pick<Service, DataPart>) };
 }

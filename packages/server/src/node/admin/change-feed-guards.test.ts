@@ -26,7 +26,7 @@ function feedOf(rows: readonly object[], removed: readonly object[] = [], isDefa
       store: { changes: vi.fn().mockResolvedValue({ rows, upTo: 9, isComplete: true }) },
       catalog: { isDefaultWithheld, get, held: () => live, byId: (id) => get(namespaceNameOf(id)) ?? { name: 'shop' } },
       localStore: { onDamaged, removedFrom: () => ({ upTo: 7 }) },
-      valueCompressor: { atOnce: {} },
+      valueCompressor: { synchronous: {} },
     }),
     stub<RemovedKeys>({ now: () => ++now, noticed, after }),
   );

@@ -112,7 +112,10 @@ export class ChangeFeed implements ChangeService {
       if (!shown) continue;
       // A record with changes is listed twice: as it is stored, and with the changes applied.
       bytes += shown.changes ? 2 * plainBytesIn(shown) + CHANGES_COST * shown.changes.bytes : plainBytesIn(shown);
-      changes.push({ sequence, record: toPortable(name, plainKeyOf(key), shown, valueCompressor.atOnce.decompress) });
+      changes.push({
+        sequence,
+        record: toPortable(name, plainKeyOf(key), shown, valueCompressor.synchronous.decompress),
+      });
     }
     return { changes, read: rows.length };
   }

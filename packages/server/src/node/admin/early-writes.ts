@@ -39,8 +39,8 @@ export class EarlyWrites {
     this.#importer = importer;
     this.job = new Job(context, {
       name: 'early-writes',
-      isDue: () => this.#isUnnoted || (this.#writers.length > 0 && this.#isDecided),
-      pass: () => (this.#isUnnoted ? this.noteWriter() : this.#finish()),
+      isDue: () => this.#isUnrecorded || (this.#writers.length > 0 && this.#isDecided),
+      pass: () => (this.#isUnrecorded ? this.noteWriter() : this.#finish()),
       behindAfterMs: WHOLE_STORE_MS,
     });
   }
@@ -48,7 +48,7 @@ export class EarlyWrites {
   /** Call it before the node serves. The job repeats it if the store takes a new id. */
   async noteWriter(): Promise<void> {
     const { store } = this.#context;
-    if (this.#isUnnoted) await store.setNote(WRITERS_NOTE, [...this.#writers, store.id].join(' '));
+    if (this.#isUnrecorded) await store.setNote(WRITERS_NOTE, [...this.#writers, store.id].join(' '));
   }
 
   /** Whether the rows of a dropped namespace are still needed. */
@@ -68,7 +68,7 @@ export class EarlyWrites {
     return note ? (note.split(' ') as StoreId[]) : [];
   }
 
-  get #isUnnoted(): boolean {
+  get #isUnrecorded(): boolean {
     const { bootstrap, catalog, peers, store } = this.#context;
     if (this.#writers.length > 0) return !this.#writers.includes(store.id);
     return (
@@ -116,7 +116,7 @@ export class EarlyWrites {
   /** A store that is not bootstrapped takes no partial updates, so only whole values have to be carried over. */
   #carried({ key, record: bytes }: StoredRow): PortableRecord | undefined {
     const { catalog, clusterClock, valueCompressor } = this.#context;
-    const { decompress } = valueCompressor.atOnce;
+    const { decompress } = valueCompressor.synchronous;
     const [record, writers] = [decodeRecord(bytes), this.#writers];
     const last = Math.max(0, ...writers.map((id) => sequenceIn(record.vector, id)));
     if (last === 0) return undefined;

@@ -171,10 +171,10 @@ export class RecordImport implements ImportService {
     if (peer.storeId === undefined) throw cannotBeAsked;
     // Ask all live nodes of the store, because nodes that share a store may know different sequences.
     const nodes = peers.nodesOf(peer.storeName).filter((node) => node === peer || peers.isLive(node));
-    const told = await Promise.allSettled(
+    const responses = await Promise.allSettled(
       nodes.map(({ node }) => calls.call(node, options.requestId, options.timeoutMs, [STATUS], statusResult)),
     );
-    const sequences = told
+    const sequences = responses
       .filter((answer) => answer.status === 'fulfilled')
       .map(({ value }) => value[statusResult.field.sequence]);
     if (sequences.length === 0) throw cannotBeAsked;

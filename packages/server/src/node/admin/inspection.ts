@@ -18,7 +18,7 @@ import { shownValues } from '@meridian/core/record/view/whole-values';
 import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
 import { CallFailed } from '../cluster/calls.ts';
 import type { CallHandlers } from '../cluster/handlers.ts';
-import { seenValue, showingOf, type ValueReader } from '../kv/seen-values.ts';
+import { seenValue, type ValueReader, viewOptionsOf } from '../kv/seen-values.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { publicReason } from '../runtime/public-reason.ts';
 import { within } from '../runtime/timing.ts';
@@ -82,10 +82,10 @@ export class Inspection implements InspectionService {
   async #ask(store: StoreName, key: RecordKey, { requestId, timeoutMs }: RequestOptions): Promise<DescribeResult> {
     const { calls, clock, peers, self } = this.#context;
     const waitMs = Math.min(WAIT_MS_MAX, timeoutMs);
-    const silence = () => new CallFailed(`${self.node} cannot reach it`, false);
-    if (store === self.store) return within(clock, waitMs, this.#describeOwn(key), silence);
+    const unreachable = () => new CallFailed(`${self.node} cannot reach it`, false);
+    if (store === self.store) return within(clock, waitMs, this.#describeOwn(key), unreachable);
     const peer = peers.ofStore(store);
-    if (!peer || !peers.isLive(peer)) throw silence();
+    if (!peer || !peers.isLive(peer)) throw unreachable();
     if ((peer.protocol ?? 0) >= DESCRIBE_SINCE)
       return calls.call(peer.node, requestId, waitMs, [DESCRIBE, key], describeResult);
     const rows = await calls.call(peer.node, requestId, waitMs, [FETCH, [key]], fetchResult);
@@ -103,7 +103,7 @@ export class Inspection implements InspectionService {
     if (!isReadable(row)) throw damagedRecord(key);
     // The row of a register may not say yet that its latest value is committed.
     const record = decodeStored(isOwn ? this.#registers.ofBytes(key, row) : row) ?? EMPTY_RECORD;
-    const live = shownValues(record, showingOf(this.#context, namespace, record));
+    const live = shownValues(record, viewOptionsOf(this.#context, namespace, record));
     const values = [];
     // One at a time, and only a copy of its start is kept, because each may have megabytes.
     for (const value of live.slice(0, DESCRIBED_VALUES_MAX)) {

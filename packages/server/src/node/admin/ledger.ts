@@ -12,7 +12,7 @@ import type { WholeValue } from '@meridian/core/record/view/whole-values';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
 import type { RecordReads } from '../eventual/record-reads.ts';
 import type { KeyValues } from '../kv/key-values.ts';
-import { seenValue, showingOf, type ValueReader } from '../kv/seen-values.ts';
+import { seenValue, type ValueReader, viewOptionsOf } from '../kv/seen-values.ts';
 import type { Tokens } from '../kv/tokens.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { begin } from '../runtime/deadline.ts';
@@ -100,7 +100,7 @@ export class Ledger implements LedgerService {
     const { record } = await this.#reads.read(key, token, begin(this.#context.clock, options));
     if (!record) return { entries: [], token };
     const wallMs = this.#context.clusterClock.wallMs();
-    const shown = new ShownKey(record, { ...showingOf(this.#context, namespace, record), nowMs: wallMs });
+    const shown = new ShownKey(record, { ...viewOptionsOf(this.#context, namespace, record), nowMs: wallMs });
     const kept = record.ledger
       .filter(({ sibling, keepUntilMs }) => keepUntilMs > wallMs && isLive(sibling, wallMs))
       .map(({ sibling, hiddenAtMs }) => ({ id: dotText(sibling.dot), sibling: sibling as WholeValue, hiddenAtMs }));

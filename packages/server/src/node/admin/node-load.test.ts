@@ -3,21 +3,21 @@ import { STATUS, statusResult } from '@meridian/core/protocol/calls';
 import {
   EXTRA,
   loadedStatusResult,
+  reportedLoad,
   storageStatusResult,
-  toldLoad,
   withExtras,
 } from '@meridian/core/protocol/extra-fields';
 import { REQUEST, type Request } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { expect, it } from 'vitest';
 import { onCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { readLoad, readStorage, tellLoad, tellStorage } from './node-load.ts';
+import { decodeLoad, decodeStorage, encodeLoad, encodeStorage } from './node-load.ts';
 import type { Status } from './status.ts';
 
 it('sends whole numbers, and keeps a rate below one per second', () => {
-  const told = tellLoad({ cpuPercent: 12.4, memoryBytes: 9, operationsPerSecond: 0.25 }, Number.POSITIVE_INFINITY);
-  expect(toldLoad.check(told)).toBe(true);
-  expect(readLoad(told)).toEqual({ cpuPercent: 12, memoryBytes: 9, bytesFree: null, operationsPerSecond: 0.25 });
+  const told = encodeLoad({ cpuPercent: 12.4, memoryBytes: 9, operationsPerSecond: 0.25 }, Number.POSITIVE_INFINITY);
+  expect(reportedLoad.check(told)).toBe(true);
+  expect(decodeLoad(told)).toEqual({ cpuPercent: 12, memoryBytes: 9, bytesFree: null, operationsPerSecond: 0.25 });
 });
 
 it('accepts the status of a node of 0.8.0', () => {
@@ -36,11 +36,11 @@ it('reports the load of peers, but no outdated one', { tags: ['ci'] }, () =>
 
 it("sends the cache's reads, and accepts a status of 0.9.0 without them", () => {
   const load = { cpuPercent: 1, memoryBytes: 9, operationsPerSecond: 0, cache: { reads: 8, hits: 6 } };
-  const ofOlderNode = [1, 2, 3, tellLoad(load, 0)];
-  const told = tellStorage('postgres', load);
+  const ofOlderNode = [1, 2, 3, encodeLoad(load, 0)];
+  const told = encodeStorage('postgres', load);
   expect([ofOlderNode, [...ofOlderNode, told]].map(storageStatusResult.check)).toEqual([true, true]);
-  expect(readStorage(told)).toEqual({ engine: 'postgres', cache: { reads: 8, hits: 6, hitRate: 0.75 } });
-  expect(readStorage(undefined)).toEqual({ engine: null, cache: null });
+  expect(decodeStorage(told)).toEqual({ engine: 'postgres', cache: { reads: 8, hits: 6, hitRate: 0.75 } });
+  expect(decodeStorage(undefined)).toEqual({ engine: null, cache: null });
 });
 
 it('reports the engine of each node, but not to a node of 0.9.0', () =>

@@ -1,9 +1,9 @@
-import type { ToldLoad, ToldStorage } from '@meridian/core/protocol/extra-fields';
+import type { ReportedLoad, ReportedStorage } from '@meridian/core/protocol/extra-fields';
 import type { ProcessLoad } from '../../ports/machine.ts';
 import { type CacheUse, cacheUseOf, type NodeLoad } from '../service/status.ts';
 
 /** Messages have only whole numbers, so the rate is sent per minute. */
-export function tellLoad(load: ProcessLoad | undefined, bytesFree: number | null | undefined): ToldLoad {
+export function encodeLoad(load: ProcessLoad | undefined, bytesFree: number | null | undefined): ReportedLoad {
   return [
     rounded(load?.cpuPercent),
     rounded(load?.memoryBytes),
@@ -12,18 +12,18 @@ export function tellLoad(load: ProcessLoad | undefined, bytesFree: number | null
   ];
 }
 
-export function readLoad([cpuPercent, memoryBytes, bytesFree, perMinute]: ToldLoad): NodeLoad {
+export function decodeLoad([cpuPercent, memoryBytes, bytesFree, perMinute]: ReportedLoad): NodeLoad {
   const operationsPerSecond = perMinute === null ? null : Number((perMinute / 60).toFixed(2));
   return { cpuPercent, memoryBytes, bytesFree, operationsPerSecond };
 }
 
-export function tellStorage(engine: string, load: ProcessLoad | undefined): ToldStorage {
+export function encodeStorage(engine: string, load: ProcessLoad | undefined): ReportedStorage {
   return [engine, load?.cache ? [load.cache.reads, load.cache.hits] : null];
 }
 
-export function readStorage(told: ToldStorage | undefined): { engine: string | null; cache: CacheUse | null } {
-  if (!told) return { engine: null, cache: null };
-  const [engine, cache] = told;
+export function decodeStorage(sent: ReportedStorage | undefined): { engine: string | null; cache: CacheUse | null } {
+  if (!sent) return { engine: null, cache: null };
+  const [engine, cache] = sent;
   if (!cache) return { engine, cache };
   const [reads, hits] = cache;
   return { engine, cache: cacheUseOf({ reads, hits }) };

@@ -150,7 +150,7 @@ function storedRecordFrom(bytes: Uint8Array, vector: VersionVector): VersionedRe
     }
     if (
       sameVector(record.vector, vector) &&
-      siblings.every((sibling) => isOfKind(sibling) && isAsTyped(plainOf(sibling)))
+      siblings.every((sibling) => isOfKind(sibling) && matchesContentType(plainOf(sibling)))
     )
       return record;
   } catch (error) {
@@ -162,7 +162,7 @@ function storedRecordFrom(bytes: Uint8Array, vector: VersionVector): VersionedRe
 }
 
 /** Readers trust that a value with the type of JSON is valid. */
-function isAsTyped({ body, contentType }: Sibling): boolean {
+function matchesContentType({ body, contentType }: Sibling): boolean {
   return body === null || contentType !== JSON_MEDIA || isValidJson(body);
 }
 

@@ -3,14 +3,17 @@
 import { vector } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import type { RestoreWay } from '../service/backups.ts';
+import type { RestoreWriteOptions } from '../service/backups.ts';
 
 const recordOf = (key: string, ...texts: string[]) => ({
   key,
   values: texts.map((text) => ({ body: new TextEncoder().encode(text), contentType: 'text/plain' })),
 });
-const restore = (cluster: TestCluster, records: ReturnType<typeof recordOf>[], how: RestoreWay = { replace: false }) =>
-  cluster.node('us-1').service.backupRestore.write('default', records, how, optionsOf());
+const restore = (
+  cluster: TestCluster,
+  records: ReturnType<typeof recordOf>[],
+  how: RestoreWriteOptions = { replace: false },
+) => cluster.node('us-1').service.backupRestore.write('default', records, how, optionsOf());
 const valuesAt = async (cluster: TestCluster, key: string) => (await cluster.get('eu-1', key)).toSorted();
 
 const SHAPES: readonly Regions[] = [THREE_REGIONS, { us: 3, eu: 1 }, { us: { sharing: 2 }, eu: 1 }];

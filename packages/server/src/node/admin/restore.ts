@@ -1,7 +1,7 @@
 import { sameBytes } from '@meridian/core/base/bytes';
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, NO_SEQUENCE, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
-import { type Former, withFilling } from '@meridian/core/cluster/definitions/namespace-changes';
+import { type BackedUpNamespace, withFilling } from '@meridian/core/cluster/definitions/namespace-changes';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
@@ -18,7 +18,13 @@ import { invalidName, isNamespaceName, namespaceNotFound } from '../namespaces/n
 import { ensureKnownToAll } from '../namespaces/new-settings.ts';
 import { ensureLasting, ensurePlacement } from '../namespaces/placement-checks.ts';
 import { begin, type RunningRequest } from '../runtime/deadline.ts';
-import type { RestoreCounts, RestoredRecord, RestoredValue, RestoreService, RestoreWay } from '../service/backups.ts';
+import type {
+  RestoreCounts,
+  RestoredRecord,
+  RestoredValue,
+  RestoreService,
+  RestoreWriteOptions,
+} from '../service/backups.ts';
 import type { KeyValueService } from '../service/key-values.ts';
 import type { NamespaceChange } from '../service/namespaces.ts';
 import { resultOf } from '../service/outcome.ts';
@@ -34,7 +40,7 @@ const FILL_MS_MAX = 7 * 24 * 3_600_000;
 /** What a read gets if no replica that answers has the writes of its session. */
 const NOT_ARRIVED: readonly string[] = ['SESSION_NOT_COVERED', 'REPLICA_UNAVAILABLE'];
 
-interface RestoreParts {
+interface Collaborators {
   readonly definitions: DefinitionRegisters;
   readonly recordWrites: RecordWrites;
   readonly keyValues: Pick<KeyValueService, 'get'>;
@@ -55,26 +61,26 @@ type Outcome = 'written' | 'kept' | 'postponed';
  */
 export class Restore implements RestoreService {
   readonly #context: Dependencies;
-  readonly #parts: RestoreParts;
+  readonly #collaborators: Collaborators;
   readonly #tokens: Tokens;
 
-  constructor(context: Dependencies, parts: RestoreParts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
     this.#tokens = new Tokens(context.seal);
   }
 
   async prepare(
     name: string,
     settings: NamespaceChange,
-    inBackup: Former,
+    inBackup: BackedUpNamespace,
     options: RequestOptions,
   ): Promise<NamespaceId> {
     if (!isNamespaceName(name)) throw invalidName(name);
     if (settings.placement !== undefined) ensurePlacement(settings.placement, this.#context);
     await ensureKnownToAll(settings, this.#context, options);
     const nowMs = this.#context.clusterClock.wallMs();
-    const definition = await this.#parts.definitions.change(name, options, (found) => {
+    const definition = await this.#collaborators.definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       const changed = withFilling(former, settings, inBackup, nowMs, FILL_MS_MAX);
       const { placement } = changed.kept?.at(-1) ?? changed;
@@ -87,7 +93,7 @@ export class Restore implements RestoreService {
   async write(
     into: string,
     records: readonly RestoredRecord[],
-    how: RestoreWay,
+    how: RestoreWriteOptions,
     options: RequestOptions,
   ): Promise<RestoreCounts> {
     const { catalog } = this.#context;
@@ -127,7 +133,7 @@ export class Restore implements RestoreService {
   async #writeAll(
     namespace: Namespace,
     records: readonly LiveRecord[],
-    { replace, repeated }: RestoreWay,
+    { replace, repeated }: RestoreWriteOptions,
     isOneWrite: boolean,
     options: RequestOptions,
   ): Promise<readonly Outcome[]> {
@@ -147,7 +153,7 @@ export class Restore implements RestoreService {
     const addOthers = async (record: LiveRecord, at: number): Promise<void> => {
       const isWritten = outcomes[at] === 'written';
       if (isWritten ? isOneWrite : !(mayBeCutOff && outcomes[at] === 'kept')) return;
-      for (const value of isWritten ? record.others : await this.#leftOver(namespace, record, options)) {
+      for (const value of isWritten ? record.others : await this.#unwrittenValues(namespace, record, options)) {
         const stored = await this.#context.valueCompressor.compress(value);
         const write = this.#writeOf(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, 'put');
         await this.#write([write], begin(clock, options));
@@ -160,7 +166,7 @@ export class Restore implements RestoreService {
 
   /** Says of each write whether it wrote anything. */
   async #write(writes: readonly KeyWrite[], request: RunningRequest): Promise<readonly boolean[]> {
-    const outcomes = await this.#parts.recordWrites.writeEach(writes, request);
+    const outcomes = await this.#collaborators.recordWrites.writeEach(writes, request);
     return outcomes.map((outcome) => resultOf(outcome).sequence !== NO_SEQUENCE);
   }
 
@@ -203,7 +209,7 @@ export class Restore implements RestoreService {
     try {
       // A read is asked first, because a forwarded write that waits in vain would have an unknown outcome.
       const [session, timeoutMs] = [this.#tokens.session(includes), Math.ceil(options.timeoutMs / 2)];
-      await this.#parts.keyValues.get(name, plainKeyOf(write.key), {
+      await this.#collaborators.keyValues.get(name, plainKeyOf(write.key), {
         ...options,
         level: 'session',
         session,
@@ -221,12 +227,12 @@ export class Restore implements RestoreService {
    * Returns the concurrent values of a key that an interrupted restore has yet to write. They are written in order, so the key must hold
    * exactly the first few of them. If it holds anything else, the result is empty.
    */
-  async #leftOver(
+  async #unwrittenValues(
     namespace: Namespace,
     { key, first, others }: LiveRecord,
     options: RequestOptions,
   ): Promise<readonly RestoredValue[]> {
-    const { values } = await this.#parts.keyValues.get(namespace.name, key, options);
+    const { values } = await this.#collaborators.keyValues.get(namespace.name, key, options);
     const isThere = ({ body, contentType }: RestoredValue): boolean =>
       values.some((value) => value.contentType === contentType && sameBytes(value.body, body));
     const wasCutOff = values.length > 0 && [first, ...others].slice(0, values.length).every(isThere);
@@ -250,7 +256,7 @@ export class Restore implements RestoreService {
     namespace: Namespace,
     records: readonly RestoredRecord[],
     live: readonly LiveRecord[],
-    { replace }: RestoreWay,
+    { replace }: RestoreWriteOptions,
     options: RequestOptions,
   ): Promise<readonly Outcome[]> {
     const liveKeys = new Set(live.map(({ key }) => key));
@@ -268,7 +274,7 @@ export class Restore implements RestoreService {
     const write = { key: recordKey(namespace.id, key), mutation: DELETE, context: undefined, session: EMPTY_VECTOR };
     const asAsked = { asked: DELETE, sawNoValue: true, refusal: undefined, past };
     try {
-      await this.#parts.strong.write(namespace, write, asAsked, begin(this.#context.clock, options));
+      await this.#collaborators.strong.write(namespace, write, asAsked, begin(this.#context.clock, options));
     } catch (error) {
       if (!(error instanceof MeridianError && error.code === 'CONDITION_FAILED')) throw error;
     }
@@ -285,7 +291,7 @@ export class Restore implements RestoreService {
     const write = this.#writeOf(recordKey(namespace.id, key), value, stored, undefined, kind);
     const asAsked = { asked: { kind, value }, sawNoValue: false, refusal: undefined, past } as const;
     try {
-      await this.#parts.strong.write(namespace, write, asAsked, begin(this.#context.clock, options));
+      await this.#collaborators.strong.write(namespace, write, asAsked, begin(this.#context.clock, options));
       return 'written';
     } catch (error) {
       if (error instanceof MeridianError && error.code === 'KEY_EXISTS') return 'kept';

@@ -19,7 +19,7 @@ export function ringOf(context: Dependencies, namespace: Namespace, plainKey: st
     region,
     nodes: placement.nodesOf(store).map(({ name }) => name),
     reachable: store === self.store || peers.isStoreLive(store),
-    why: whyThere(context, store, region, partition),
+    why: placementReason(context, store, region, partition),
   }));
   return {
     key: plainKey,
@@ -30,7 +30,7 @@ export function ringOf(context: Dependencies, namespace: Namespace, plainKey: st
   };
 }
 
-function whyThere(
+function placementReason(
   { self, peers, placement }: Dependencies,
   store: StoreName,
   region: RegionName,

@@ -7,9 +7,9 @@ import { STATUS } from '@meridian/core/protocol/calls';
 import {
   EXTRA,
   extraOf,
+  type ReportedLoad,
+  type ReportedStorage,
   storageStatusResult,
-  type ToldLoad,
-  type ToldStorage,
 } from '@meridian/core/protocol/extra-fields';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { StoreMetrics } from '../../ports/store.ts';
@@ -42,7 +42,7 @@ import type { NodeContext } from '../store/context.ts';
 import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
 import { warningsOf } from '../store/health/warnings.ts';
 import { KeyCount } from './key-count.ts';
-import { readLoad, readStorage, tellLoad, tellStorage } from './node-load.ts';
+import { decodeLoad, decodeStorage, encodeLoad, encodeStorage } from './node-load.ts';
 import { regionRingsOf } from './region-rings.ts';
 import { ringOf } from './ring.ts';
 
@@ -77,14 +77,14 @@ const NAMESPACES_SHOWN = 20;
 /** `/health/` lists a namespace as near its quota once it uses this fraction of it. */
 const NEAR_QUOTA = 0.8;
 
-interface Holdings extends Size {
-  readonly load?: ToldLoad | undefined;
-  readonly storage?: ToldStorage | undefined;
+interface NodeStats extends Size {
+  readonly load?: ReportedLoad | undefined;
+  readonly storage?: ReportedStorage | undefined;
 }
 
 type Wanted = Readonly<Record<'wantsLoad' | 'wantsStorage', boolean | undefined>>;
 
-export interface StatusParts {
+export interface StatusSources {
   readonly sender: StreamSender;
   readonly namespaces: Namespaces;
   readonly layoutAgreement: LayoutManager['agreement'];
@@ -105,7 +105,7 @@ export class Status implements StatusService {
       }),
   };
   readonly #context: Dependencies;
-  readonly #parts: StatusParts;
+  readonly #sources: StatusSources;
   readonly #version: string;
   readonly #keyCount: KeyCount;
   readonly #startedAtMs: number;
@@ -113,9 +113,9 @@ export class Status implements StatusService {
   #engine = 'unknown';
   readonly #lastHeld = new Map<NodeName, Size>();
 
-  constructor(context: Dependencies, parts: StatusParts, version: string) {
+  constructor(context: Dependencies, sources: StatusSources, version: string) {
     this.#context = context;
-    this.#parts = parts;
+    this.#sources = sources;
     this.#version = version;
     this.#keyCount = new KeyCount(context);
     this.#startedAtMs = context.clock.monotonicMs();
@@ -142,11 +142,11 @@ export class Status implements StatusService {
   #lagMs(peer: Peer): number | null {
     const { store, peers } = this.#context;
     if (peers.sharesStore(peer)) return 0;
-    const lagMs = this.#parts.sender.lagMs(peer.node);
+    const lagMs = this.#sources.sender.lagMs(peer.node);
     if (lagMs !== undefined) return Math.round(lagMs);
     if (peer.storeId === undefined) return null;
     const claim = Math.max(...peers.nodesOf(peer.storeName).map(({ applied }) => sequenceIn(applied, store.id)));
-    return Math.round(this.#parts.sender.lagOfClaimMs(claim as Sequence));
+    return Math.round(this.#sources.sender.lagOfClaimMs(claim as Sequence));
   }
 
   isReady(): boolean {
@@ -157,7 +157,7 @@ export class Status implements StatusService {
     return this.#context.status.isReadyWithData;
   }
 
-  isClusterWell(): boolean {
+  isClusterHealthy(): boolean {
     const { incompleteStores, peers } = this.#context;
     const lacksRows = (peer: Peer): boolean => peers.isLive(peer) && incompleteStores.has(peer.storeId);
     if (incompleteStores.hasOwn || [...peers.all()].some(lacksRows)) return false;
@@ -186,7 +186,7 @@ export class Status implements StatusService {
       node: self.node,
       region: self.region,
       version: this.#version,
-      canPack: this.#context.valueCompressor.canPack,
+      canPack: this.#context.valueCompressor.canCompress,
       uptimeSeconds: Math.floor((clock.monotonicMs() - this.#startedAtMs) / 1000),
       store: {
         id: store.id,
@@ -202,13 +202,13 @@ export class Status implements StatusService {
       },
       namespaces: this.namespaces().slice(0, NAMESPACES_SHOWN),
       nearQuota: this.#nearQuota().slice(0, NAMESPACES_SHOWN),
-      localReads: this.#parts.localReads().slice(0, NAMESPACES_SHOWN),
+      localReads: this.#sources.localReads().slice(0, NAMESPACES_SHOWN),
       peers,
       upgrade: { isFinished, waitingFor },
       layout: this.#layoutHealth(),
       removal: this.#removalHealth(),
-      backups: this.#parts.backups(),
-      jobs: this.#parts.jobs(),
+      backups: this.#sources.backups(),
+      jobs: this.#sources.jobs(),
       problems: problemsOf(this.#context),
       warnings: warningsOf(this.#context),
       access: 'open',
@@ -242,15 +242,15 @@ export class Status implements StatusService {
   }
 
   #removalHealth(): GcHealth {
-    const { waitingKeys, waitingBytes, waitingFor } = this.#parts.removal();
+    const { waitingKeys, waitingBytes, waitingFor } = this.#sources.removal();
     return { waitingKeys, waitingBytes, waitingFor };
   }
 
   #layoutHealth(): LayoutHealth {
     const { layout } = this.#context.catalog;
     return {
-      ...this.#parts.layoutChange(),
-      differingNodes: this.#parts.layoutAgreement.differingNodes(),
+      ...this.#sources.layoutChange(),
+      differingNodes: this.#sources.layoutAgreement.differingNodes(),
       retired: layout.away().map(({ store }) => store),
     };
   }
@@ -298,11 +298,11 @@ export class Status implements StatusService {
     const troubled = isSelf ? troubledLinks(this.#context) : (reachable && peer?.troubledLinks) || [];
     // A node that serves but answers late is behind a full link. Its last figures are nearer to the truth than "no store".
     const held = reachable
-      ? await this.#holdings(node).catch((error: unknown) =>
+      ? await this.#statsOf(node).catch((error: unknown) =>
           error instanceof CallFailed ? (this.#lastHeld.get(node.name) ?? 'late') : undefined,
         )
       : undefined;
-    const size: Holdings | undefined = held === 'late' ? undefined : held;
+    const size: NodeStats | undefined = held === 'late' ? undefined : held;
     const problems = isSelf ? problemsOf(this.#context) : (reachable && peer?.problems) || [];
     return {
       name: node.name,
@@ -314,8 +314,8 @@ export class Status implements StatusService {
       lagMs: isSelf ? 0 : peer === undefined ? null : this.#lagMs(peer),
       keys: size?.keys ?? null,
       bytes: size?.bytes ?? null,
-      load: size?.load ? readLoad(size.load) : null,
-      ...readStorage(size?.storage),
+      load: size?.load ? decodeLoad(size.load) : null,
+      ...decodeStorage(size?.storage),
       state: isSelf ? this.#context.status.state : (reachable && peer?.state) || null,
       problems:
         held === 'late' && problems.length === 0
@@ -327,7 +327,7 @@ export class Status implements StatusService {
     };
   }
 
-  async #holdings(node: LayoutNode): Promise<Holdings | undefined> {
+  async #statsOf(node: LayoutNode): Promise<NodeStats | undefined> {
     const { self, calls, peers } = this.#context;
     if (node.name !== self.node) {
       // Do not ask a node that has reported that its store does not answer.
@@ -349,16 +349,16 @@ export class Status implements StatusService {
     const figures = await this.storeMetrics();
     if (!figures) return undefined;
     await this.#keyCount.refresh(figures);
-    return this.#ownHoldings(figures);
+    return this.#ownStats(figures);
   }
 
-  #ownHoldings(figures: StoreMetrics): Size & { readonly load: ToldLoad; readonly storage: ToldStorage } {
+  #ownStats(figures: StoreMetrics): Size & { readonly load: ReportedLoad; readonly storage: ReportedStorage } {
     const load = this.#context.processLoad?.();
     return {
       keys: this.#keyCount.read(figures),
       bytes: bytesOfData(figures),
-      load: tellLoad(load, figures.bytesFree),
-      storage: tellStorage(figures.engine, load),
+      load: encodeLoad(load, figures.bytesFree),
+      storage: encodeStorage(figures.engine, load),
     };
   }
 
@@ -368,7 +368,7 @@ export class Status implements StatusService {
     const figures = await store.metrics();
     // An import asks only for the sequence.
     if (wantsLoad) await this.#keyCount.refresh(figures);
-    const { keys, bytes, load, storage } = this.#ownHoldings(figures);
+    const { keys, bytes, load, storage } = this.#ownStats(figures);
     const status = [keys, bytes, store.sequence] as const;
     if (!wantsLoad) return status;
     return wantsStorage ? [...status, load, storage] : [...status, load];
@@ -376,7 +376,7 @@ export class Status implements StatusService {
 
   async partitions(name: string, options: RequestOptions): Promise<HeldPartitions> {
     const { catalog, self } = this.#context;
-    const namespace = catalog.get(name) ?? (await this.#parts.namespaces.find(name, options));
+    const namespace = catalog.get(name) ?? (await this.#sources.namespaces.find(name, options));
     const isHeld = (_none: unknown, partition: number): boolean =>
       catalog.replicasAt(namespace, partition as Partition).some(({ store }) => store === self.store);
     const { id, partitionBy = 'key' } = namespace;
@@ -384,12 +384,12 @@ export class Status implements StatusService {
   }
 
   async rings(namespace: string, options: RequestOptions): Promise<RegionRings> {
-    return regionRingsOf(this.#context, await this.#parts.namespaces.find(namespace, options));
+    return regionRingsOf(this.#context, await this.#sources.namespaces.find(namespace, options));
   }
 
   async ring(namespaceName: string, key: string): Promise<RingAnswer> {
     const options = { requestId: 'ring', level: 'eventual', timeoutMs: RING_TIMEOUT_MS } as const;
-    return ringOf(this.#context, await this.#parts.namespaces.find(namespaceName, options), key);
+    return ringOf(this.#context, await this.#sources.namespaces.find(namespaceName, options), key);
   }
 }
 

@@ -56,15 +56,17 @@ export class AllStores {
         add({ node, region, store: storeName }, results);
       }),
     );
-    const told = new Set(stores.map(({ store }) => store));
-    const missing = peers.otherStores().flatMap(([store]) => (told.has(store) ? [] : [store]));
+    const reported = new Set(stores.map(({ store }) => store));
+    const missing = peers.otherStores().flatMap(([store]) => (reported.has(store) ? [] : [store]));
     const uncovered = unscheduled(this.#context, this.#schedules);
-    const targets = [...new Set(stores.flatMap(({ target }) => target ?? []))].map((one) => this.#ofAll(one, stores));
+    const targets = [...new Set(stores.flatMap(({ target }) => target ?? []))].map((one) =>
+      this.#targetStatus(one, stores),
+    );
     return { stores: stores.sort((a, b) => (a.store < b.store ? -1 : 1)), missing, uncovered, targets };
   }
 
   /** A backup is as old as its oldest store. Those that are retired or do not answer count only if the others lack keys without them. */
-  #ofAll(target: string, all: readonly StoreBackup[]): TargetBackup {
+  #targetStatus(target: string, all: readonly StoreBackup[]): TargetBackup {
     const { catalog, peers } = this.#context;
     const retired = new Set([...peers.all()].flatMap((peer) => (peers.isRetired(peer) ? peer.node : [])));
     const stores = new Set(all.flatMap(({ node, store }) => (retired.has(node) ? [] : store)));

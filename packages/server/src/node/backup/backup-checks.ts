@@ -17,7 +17,7 @@ const namesText = (names: readonly string[]): string =>
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'self'>;
 
 /** What the checks read of the copying. */
-interface Checked {
+interface BackupState {
   readonly schedules: readonly BackupSchedule[];
   readonly copies: ReadonlyMap<string, Copy>;
   readonly due: DueCopies;
@@ -30,9 +30,9 @@ interface Checked {
 /** Judges the backups of this node's store, for its status and its metrics. */
 export class BackupChecks {
   readonly #context: Dependencies;
-  readonly #checked: Checked;
+  readonly #checked: BackupState;
 
-  constructor(context: Dependencies, checked: Checked) {
+  constructor(context: Dependencies, checked: BackupState) {
     this.#context = context;
     this.#checked = checked;
   }

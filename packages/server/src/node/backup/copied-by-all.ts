@@ -14,7 +14,7 @@ const HOLD_MS_MAX = 3_600_000;
 /** An interrupted backup by hand keeps them for this long, also over a restart, so that it can be resumed. */
 const RESUME_MS_MAX = 600_000;
 
-interface Copying {
+interface CopyingState {
   readonly schedules: readonly BackupSchedule[];
   readonly copies: ReadonlyMap<string, Copy>;
   readonly renewals: ReadonlyMap<string, Renewal>;
@@ -25,7 +25,7 @@ interface Copying {
 /** The sequence up to which the store is copied by all backups that are still waited for. */
 export function copiedByAll(
   { clusterClock, store }: Pick<NodeContext, 'clusterClock' | 'store'>,
-  { schedules, copies, renewals, startedAtMs }: Copying,
+  { schedules, copies, renewals, startedAtMs }: CopyingState,
 ): Sequence {
   const nowMs = clusterClock.wallMs();
   let upTo = EVERYTHING;
@@ -40,8 +40,8 @@ export function copiedByAll(
     if (isWorking && copied < upTo) upTo = copied as Sequence;
   }
   for (const { target, atMs, beganAt } of unfinishedCopies(store)) {
-    const isByHand = !schedules.some(({ name }) => name === target);
-    if (isByHand && Math.abs(nowMs - atMs) < RESUME_MS_MAX && beganAt < upTo) upTo = beganAt;
+    const isManual = !schedules.some(({ name }) => name === target);
+    if (isManual && Math.abs(nowMs - atMs) < RESUME_MS_MAX && beganAt < upTo) upTo = beganAt;
   }
   return upTo;
 }

@@ -1,6 +1,6 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { orUndefined } from '@meridian/core/base/or-undefined';
-import { folderOf, needlessSince, type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
+import { folderOf, obsoleteSegments, type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { BackupListing } from './listing.ts';
 import { readIfThere } from './side-by-side.ts';
@@ -70,7 +70,7 @@ export async function settingsOf(target: BackupTarget, copy: Copy, { notes }: Ba
 /** The names of the objects that are not needed to restore any moment since `fromMs`, in the order in which to remove them. */
 export function namesToPrune(listing: BackupListing, fromMs: number): readonly string[] {
   const [{ segments, packed, notes }, incomplete] = [listing, [...incompleteIn(listing)]];
-  const needless = needlessSince([...segments, ...packed], fromMs);
+  const needless = obsoleteSegments([...segments, ...packed], fromMs);
   const copies = new Map(needless.map((segment) => [folderOf(segment), segment]));
   const theirNotes = [...copies.values()].flatMap((copy) => [
     settingsName(copy),

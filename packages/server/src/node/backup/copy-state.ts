@@ -89,7 +89,7 @@ export function resultOf(copy: Copy, restorableAtMs: number | null, isAwaited: b
   const lacksCut = restorableAtMs !== completeAtMs && (restorableAtMs ?? 0) < requestedAtMs;
   // With a slow target, the stores are hardly ever idle at the same time. So later copies do not hide that a request was fulfilled.
   const isFulfilled = !lacksCut && !copy.problem && nowMs - requestedAtMs < FULFILLED_MS;
-  const hasEnded = copy.state === 'done' ? !(lacksCut && copy.stored.isTelling) : isFulfilled;
+  const hasEnded = copy.state === 'done' ? !(lacksCut && copy.stored.isNotifying) : isFulfilled;
   const state = copy.state === 'failed' ? 'failed' : hasEnded && !isAwaited ? 'done' : 'running';
   const { records, bytes, share } = progress;
   if (state !== 'done') {

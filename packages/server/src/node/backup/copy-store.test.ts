@@ -53,7 +53,7 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
       ahead: new ReadAhead(),
       bytesPerSecond: undefined,
       limits: { segmentBytes: 1_000, page: { rowsMax: 100, bytesMax: 1_000 } },
-      ensureGoingOn: () => {},
+      ensureMayContinue: () => {},
       ...options,
     });
     return end;

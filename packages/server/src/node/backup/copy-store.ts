@@ -8,9 +8,9 @@ import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
 import { forkName, noteSettings } from './copy-notes.ts';
 import { type CopySearch, canBeContinued, findCopy, hasRemovedSince, isUpToDate } from './find-copy.ts';
 import { isChain, listBackup } from './listing.ts';
-import { isAheadOfDisk, type OwnSegment, remember } from './own-segments.ts';
+import { isAheadOfDisk, type OwnSegment, recordSegments } from './own-segments.ts';
 import { type CommitThrottle, CopyPace, type PaceOptions } from './pace.ts';
-import { pagesToCopy, type ReadFrom, readAll, readBehind } from './pages-to-copy.ts';
+import { pagesToCopy, type ReadFrom, readAll, resumePositionAfter } from './pages-to-copy.ts';
 import type { ReadAhead, ReadPlace } from './read-ahead.ts';
 import { type ReadOptions, type ReadSegment, readSegment, SEGMENT_LIMITS } from './read-segment.ts';
 import type { Summarize } from './summarize-store.ts';
@@ -108,10 +108,10 @@ async function startOf(context: Dependencies, target: BackupTarget, options: Cop
   const { last, writers } = options;
   // Check that the last segment still exists, because somebody may have emptied the target.
   const [isThere] = await Promise.all([last && target.has(segmentName(last)), writers?.check(target)]);
-  const goesOn = last && isThere && !writers?.avoids(last) && canBeContinued(last, context);
-  const { latest, usable } = goesOn ? { latest: last, usable: last } : await findCopy(context, target, options);
-  const behind = usable && (await readBehind(store, usable));
-  if (behind) return { ...usable, before: usable, from: behind };
+  const isContinuation = last && isThere && !writers?.avoids(last) && canBeContinued(last, context);
+  const { latest, usable } = isContinuation ? { latest: last, usable: last } : await findCopy(context, target, options);
+  const resumeFrom = usable && (await resumePositionAfter(store, usable));
+  if (resumeFrom) return { ...usable, before: usable, from: resumeFrom };
   // A full copy is numbered by its start time. The number is raised above that of the previous copy if a clock was wrong.
   let copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + untracedRemovalMs(store));
   while (writers?.avoids({ store: store.id, copy })) copy += 1;
@@ -135,7 +135,7 @@ async function addSegments(
 ): Promise<OwnSegment | undefined> {
   const { store, clock } = context;
   const { target } = backup;
-  const { progress, bytesPerSecond, ensureGoingOn, ahead } = options;
+  const { progress, bytesPerSecond, ensureMayContinue, ahead } = options;
   const start = { store: id, copy, upTo: before?.upTo ?? NO_SEQUENCE };
   const segments = ahead.segments(start, segmentReader(context, from, pace, options, !before?.isEnd), pace);
   progress.upTo = before && !before.isByKey ? before.upTo : NO_SEQUENCE;
@@ -157,10 +157,10 @@ async function addSegments(
     const format = backupFormatWith((since) => context.upgrade.isOn(since));
     const [stored] = await Promise.all([
       backup.encode(segment.take(format)),
-      remember(store, options.targetName, recent),
+      recordSegments(store, options.targetName, recent),
     ]);
     if (writing) await pace.waitFor(isWriting ? writing : undefined);
-    ensureGoingOn();
+    ensureMayContinue();
     if (store.id !== id) throw new Error('the store has taken a new id');
     // Most removals wait for a running copy. The exceptions are those that began earlier, and those made by anti-entropy repair.
     if (hasRemovedSince({ copy, beganAt, upTo: after }, context)) return undefined;

@@ -11,8 +11,8 @@ export function areEnoughFor(
   { catalog, peers, self }: Pick<ClusterView, 'catalog' | 'peers' | 'self'>,
 ): boolean {
   if (stores.has(self.store) && peers.otherStores().every(([store]) => stores.has(store))) return true;
-  const unlike = new Map(namespaces.map((one) => [JSON.stringify([one.mode, one.placement]), one]));
-  for (const namespace of unlike.values())
+  const distinct = new Map(namespaces.map((one) => [JSON.stringify([one.mode, one.placement]), one]));
+  for (const namespace of distinct.values())
     for (let partition = 0; partition < PARTITIONS; partition++) {
       const replicas = catalog.replicasAt(namespace, partition as Partition);
       const copied = replicas.filter(({ store }) => stores.has(store)).length;

@@ -5,17 +5,17 @@ import { range, writeSegment } from '../../restore/segments.testing.ts';
 import { stub } from '../store/context.testing.ts';
 import { listBackup } from './listing.ts';
 import { maintainBackup } from './maintain-backup.ts';
-import { needlessOriginals, runsToPack, writePack } from './pack-segments.ts';
+import { redundantOriginals, runsToPack, writePack } from './pack-segments.ts';
 
 const AT_MS = Date.UTC(2026, 0, 2);
 const periods = { shortMs: 1_000, longMs: 10_000 };
 
-function maintain(target: SimulatedTarget, { isAgreed = true, ensureGoingOn = () => {} } = {}): Promise<void> {
+function maintain(target: SimulatedTarget, { isAgreed = true, ensureMayContinue = () => {} } = {}): Promise<void> {
   const clusterClock = { wallMs: () => AT_MS + 60_000, isAgreed };
   return maintainBackup(stub({ clusterClock, self: { store: 'us' } }), target, {
     keepMs: 30_000,
     periods,
-    ensureGoingOn,
+    ensureMayContinue,
   });
 }
 
@@ -47,7 +47,7 @@ describe('a node that prunes a backup', () => {
     await maintain(target, { isAgreed: false });
     await expect(
       maintain(target, {
-        ensureGoingOn: () => {
+        ensureMayContinue: () => {
           throw new Error('it stops');
         },
       }),
@@ -124,7 +124,7 @@ describe('packing', () => {
     await writePack(target, segments);
     const pack = (await listBackup(target)).segments[0]!;
     target.objects.set(pack.object.name, harm(await target.read(pack.object.name)));
-    expect(await needlessOriginals(target, pack)).toHaveLength(needless);
+    expect(await redundantOriginals(target, pack)).toHaveLength(needless);
   });
 
   it('leaves no gap for a reader whose list has missed an object', async () => {

@@ -4,7 +4,7 @@ import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
 import { namesToPrune } from './copy-notes.ts';
 import { listBackup, type Segment } from './listing.ts';
-import { needlessOriginals, type PackPeriods, runsToPack, writePack } from './pack-segments.ts';
+import { type PackPeriods, redundantOriginals, runsToPack, writePack } from './pack-segments.ts';
 import { removeAll } from './side-by-side.ts';
 import { unlessDenied, WriterLog } from './writer-log.ts';
 
@@ -14,7 +14,7 @@ export interface MaintenanceOptions {
   readonly keepMs: number;
   readonly periods: PackPeriods;
   /** Is called between the steps. @throws to end the work */
-  readonly ensureGoingOn: () => void;
+  readonly ensureMayContinue: () => void;
 }
 
 /**
@@ -27,7 +27,7 @@ export async function maintainBackup(
   target: BackupTarget,
   options: MaintenanceOptions,
 ): Promise<void> {
-  const { keepMs, periods, ensureGoingOn } = options;
+  const { keepMs, periods, ensureMayContinue } = options;
   const nowMs = context.clusterClock.wallMs();
   const listing = await listBackup(target, `stores/${context.self.store}.`);
   // To a node whose clock is far ahead, everything is old.
@@ -36,7 +36,7 @@ export async function maintainBackup(
   let refusal: unknown;
   const remove = async (names: readonly string[]): Promise<void> => {
     if (refusal) return;
-    await removeAll(target, names, ensureGoingOn).catch((error: unknown) => {
+    await removeAll(target, names, ensureMayContinue).catch((error: unknown) => {
       refusal = error;
     });
   };
@@ -44,13 +44,13 @@ export async function maintainBackup(
   if (pruned.size > 0 && !refusal)
     await WriterLog.read(target, context.self.store)
       .then((log) =>
-        removeAll(target, log.namesToPrune(listing.segments.filter(isKept), nowMs - keepMs), ensureGoingOn),
+        removeAll(target, log.namesToPrune(listing.segments.filter(isKept), nowMs - keepMs), ensureMayContinue),
       )
       .catch(unlessDenied);
   for (const pack of listing.segments)
-    if (pack.originals && !refusal && isKept(pack)) await remove(namesOf(await needlessOriginals(target, pack)));
+    if (pack.originals && !refusal && isKept(pack)) await remove(namesOf(await redundantOriginals(target, pack)));
   for (const run of runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed()) {
-    ensureGoingOn();
+    ensureMayContinue();
     if (await writePack(target, run)) await remove(namesOf(run));
   }
   if (refusal) throw refusal;

@@ -13,7 +13,7 @@ const OTHERS_MS = 60_000;
 
 interface MaintenanceOptions {
   readonly isDoneHere: () => boolean;
-  readonly ensureGoingOn: () => void;
+  readonly ensureMayContinue: () => void;
   readonly periods: PackPeriods | undefined;
 }
 
@@ -22,17 +22,17 @@ export class BackupMaintenance {
   readonly job: Job;
   readonly #context: Dependencies;
   readonly #schedule: BackupSchedule;
-  readonly #ensureGoingOn: () => void;
+  readonly #ensureMayContinue: () => void;
   readonly #periods: PackPeriods;
   /** The stores that were not in the target in the last pass, and those that were not in the pass before either. */
   #unseen: readonly StoreName[] = [];
   #missing: readonly StoreName[] = [];
 
   constructor(context: Dependencies, schedule: BackupSchedule, options: MaintenanceOptions) {
-    const { isDoneHere, ensureGoingOn, periods = PERIODS } = options;
+    const { isDoneHere, ensureMayContinue, periods = PERIODS } = options;
     this.#context = context;
     this.#schedule = schedule;
-    this.#ensureGoingOn = ensureGoingOn;
+    this.#ensureMayContinue = ensureMayContinue;
     this.#periods = periods;
     this.job = new Job(context, {
       name: `backup-pruning:${schedule.name}`,
@@ -62,7 +62,7 @@ export class BackupMaintenance {
     const unseen = await storesNotIn(target, this.#context);
     this.#missing = unseen.filter((store) => this.#unseen.includes(store));
     this.#unseen = unseen;
-    await maintainBackup(this.#context, target, { keepMs, periods, ensureGoingOn: this.#ensureGoingOn });
+    await maintainBackup(this.#context, target, { keepMs, periods, ensureMayContinue: this.#ensureMayContinue });
     return { pauseMs: unseen.length > 0 ? Math.min(periods.shortMs, OTHERS_MS) : periods.shortMs };
   }
 }

@@ -57,7 +57,7 @@ export function unfinishedCopies(store: Notes): readonly Remembered[] {
  * Call it before the upload, so that a crash after the upload loses nothing. `segments` are all with which the copy may end then. A store
  * that takes no writes needs its backup most, so its failure is ignored.
  */
-export async function remember(store: Store, target: string, segments: readonly OwnSegment[]): Promise<void> {
+export async function recordSegments(store: Store, target: string, segments: readonly OwnSegment[]): Promise<void> {
   const added = segments.map(
     ({ copy, upTo, atMs, isEnd, beganAt, landmarks }): Remembered => ({
       target,

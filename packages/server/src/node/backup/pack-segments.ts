@@ -67,7 +67,7 @@ export async function writePack(target: BackupTarget, run: readonly Segment[]): 
  * Returns the originals that can be removed, because the pack holds the same bytes. Originals remain if the node that packed them was
  * interrupted. Returns none if the pack is damaged. @throws BackupTargetError
  */
-export async function needlessOriginals(target: BackupTarget, pack: Segment): Promise<readonly Segment[]> {
+export async function redundantOriginals(target: BackupTarget, pack: Segment): Promise<readonly Segment[]> {
   const members = segmentsOfPack({ ...pack, stored: await target.read(pack.object.name) });
   if (members.length !== pack.pack?.segments) return [];
   const bytesOf = new Map(members.map(({ object, stored }) => [object.name, stored]));

@@ -4,13 +4,13 @@ import { expect, it } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import { above } from '../store/rows/pages.ts';
 import { onStore } from '../store/store.testing.ts';
-import { readBehind } from './pages-to-copy.ts';
+import { resumePositionAfter } from './pages-to-copy.ts';
 
 it('a copy in key order resumes behind the last of its landmarks that has not changed', () =>
   onStore(async ({ store }) => {
     for (const key of 'abcc') await putRow(store, storedKey(key), encodeRecord(record([sibling(dot('us.a', 1))])));
     const behind = (...landmarks: number[]) =>
-      readBehind(store, stub({ isByKey: true, upTo: 0, beganAt: 3, landmarks }));
+      resumePositionAfter(store, stub({ isByKey: true, upTo: 0, beganAt: 3, landmarks }));
     expect(await behind(3, 2, 1)).toEqual({ after: 3, key: above(storedKey('b')) });
     expect(await behind(3)).toBeUndefined();
   }));

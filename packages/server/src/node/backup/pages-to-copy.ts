@@ -32,7 +32,7 @@ export interface ReadFrom {
 export const readAll = (sequence: Sequence): ReadFrom => ({ after: sequence, key: FIRST_KEY });
 
 /** Where a copy goes on after this segment. `undefined` if it was read in key order, and all its landmarks have changed. */
-export async function readBehind(store: Store, segment: OwnSegment): Promise<ReadFrom | undefined> {
+export async function resumePositionAfter(store: Store, segment: OwnSegment): Promise<ReadFrom | undefined> {
   if (!segment.isByKey) return { after: segment.upTo };
   for (const sequence of segment.landmarks ?? []) {
     const [row] = (await store.changes((sequence - 1) as Sequence, { rowsMax: 1, bytesMax: 1 })).rows;

@@ -11,7 +11,7 @@ export type ReadPlace = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'cut'>;
 /** Gives the cut's id once the store is released, or `undefined` if the store is not in the cut after all. */
 export type OnRead = () => Promise<string | undefined>;
 
-interface Waiting {
+interface BufferedCut {
   readonly after: ReadPlace;
   readonly sinceMs: number;
   /** `undefined` if the store could not be read to its end. */
@@ -24,7 +24,7 @@ interface Waiting {
  */
 export class ReadAhead {
   #place: ReadPlace | undefined;
-  #waiting: Waiting | undefined;
+  #waiting: BufferedCut | undefined;
 
   /** `undefined` until a copy has reached the end of the store. */
   get place(): ReadPlace | undefined {
@@ -77,7 +77,7 @@ export class ReadAhead {
   }
 
   /** The segments of a cut fit only at the place from which they were read. */
-  async #take({ after, segments }: Waiting, pace: CopyPace): Promise<readonly ReadSegment[] | undefined> {
+  async #take({ after, segments }: BufferedCut, pace: CopyPace): Promise<readonly ReadSegment[] | undefined> {
     await pace.waitFor(segments);
     return after === this.#place ? segments : undefined;
   }

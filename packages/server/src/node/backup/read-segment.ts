@@ -31,7 +31,7 @@ export interface ReadOptions {
   /** Called for each row of a key that has been in a transaction. */
   readonly onTransacted: () => void;
   /** Called before each page is read and each segment is written. @throws to abort the copy */
-  readonly ensureGoingOn: () => void;
+  readonly ensureMayContinue: () => void;
 }
 
 /** A segment that was read from the store, with what its last page says. */
@@ -47,11 +47,11 @@ export async function readSegment(
   context: Dependencies,
   pages: AsyncGenerator<PageToCopy, never>,
   summary: (() => StoreSummary) | undefined,
-  { region, limits = SEGMENT_LIMITS, ensureGoingOn, onTransacted }: ReadOptions,
+  { region, limits = SEGMENT_LIMITS, ensureMayContinue, onTransacted }: ReadOptions,
 ): Promise<ReadSegment> {
   const pageEnds: Sequence[] = [];
   for (let segment: SegmentWriter | undefined; ; ) {
-    ensureGoingOn();
+    ensureMayContinue();
     const { rows, ...page } = (await pages.next()).value;
     segment ??= new SegmentWriter(page.isEnd ? undefined : limits.segmentBytes + limits.page.bytesMax);
     for (const row of rows) {

@@ -28,8 +28,8 @@ export class Renewal {
       hurryAfterMs: Number.POSITIVE_INFINITY,
       onCovered: () => {},
       onUploaded: () => {},
-      ensureGoingOn: () => {
-        options.ensureGoingOn();
+      ensureMayContinue: () => {
+        options.ensureMayContinue();
         const caughtUp = { ...this.old, upTo: context.store.sequence };
         if (this.old.copy !== copy || !canBeContinued(caughtUp, context)) throw new Error('the old copy has ended');
       },

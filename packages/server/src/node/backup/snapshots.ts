@@ -40,13 +40,13 @@ export interface CutCopies {
 }
 
 /** The state of this store's participation in one cut, from the `copy` step until the release. */
-interface Part {
+interface Participation {
   readonly id: string;
   readonly read: PromiseWithResolvers<boolean>;
   readonly lasted: PromiseWithResolvers<boolean>;
 }
 
-interface Led {
+interface LedCut {
   readonly askedAtMs: number;
   readonly members: Promise<readonly NodeName[]>;
   hasBegun: boolean;
@@ -64,8 +64,8 @@ export class BackupSnapshots {
   readonly #context: Dependencies;
   readonly #copies: CutCopies;
   /** These three collections are keyed by backup target. */
-  readonly #parts = new Map<string, Part>();
-  readonly #led = new Map<string, Led>();
+  readonly #participations = new Map<string, Participation>();
+  readonly #led = new Map<string, LedCut>();
   readonly #awaited = new Map<string, Promise<void>>();
   #hasSeenTransactions = false;
   #lastCutMs = 0;
@@ -96,7 +96,7 @@ export class BackupSnapshots {
   /**
    * Asks the leader for a cut, if cuts are needed. A scheduled backup can reuse a recent cut, but one that `isRequested` needs a new cut.
    */
-  ask(target: string, isRequested: boolean): void {
+  requestCut(target: string, isRequested: boolean): void {
     if (!this.areNeeded) return;
     const lead = async (): Promise<void> => {
       for (let left = isRequested ? ATTEMPTS_MAX : 1; left > 0; left--) {
@@ -151,13 +151,13 @@ export class BackupSnapshots {
 
   /** Reads this store for a cut. Returns whether it has read its last page within `HOLD_MS_MAX`. */
   async #copy(target: string, id: string): Promise<boolean> {
-    const part: Part = { id, read: Promise.withResolvers(), lasted: Promise.withResolvers() };
+    const part: Participation = { id, read: Promise.withResolvers(), lasted: Promise.withResolvers() };
     const onRead: OnRead = async () => {
       part.read.resolve(true);
       return (await this.#inTime(HOLD_MS_MAX, part.lasted.promise)) ? part.id : undefined;
     };
-    this.#parts.get(target)?.lasted.resolve(false);
-    this.#parts.set(target, part);
+    this.#participations.get(target)?.lasted.resolve(false);
+    this.#participations.set(target, part);
     void this.#copies.read(target, onRead).then(() => part.read.resolve(false));
     return (await this.#inTime(HOLD_MS_MAX, part.read.promise)) ?? false;
   }
@@ -165,14 +165,14 @@ export class BackupSnapshots {
   #onStored(from: NodeName, target: string, id: string): CutResult {
     const { peers } = this.#context;
     const [peer, stored] = [peers.get(from), this.#copies.stored(target)];
-    return [Boolean(peer && !peers.isRetired(peer) && stored?.onTold(peer.storeName, id)), NOTED];
+    return [Boolean(peer && !peers.isRetired(peer) && stored?.onPeerStored(peer.storeName, id)), NOTED];
   }
 
   async #release(target: string, id: string, isIncluded: boolean): Promise<boolean> {
     const hasLasted = await release(this.#context.store, id);
-    const part = this.#parts.get(target);
+    const part = this.#participations.get(target);
     if (part?.id !== id) return false;
-    this.#parts.delete(target);
+    this.#participations.delete(target);
     part.lasted.resolve(hasLasted && isIncluded);
     return hasLasted;
   }
@@ -203,7 +203,7 @@ export class BackupSnapshots {
         (nodes) => this.#areEnough(nodes),
       );
     });
-    const led: Led = { askedAtMs: clock.monotonicMs(), members, hasBegun: false };
+    const led: LedCut = { askedAtMs: clock.monotonicMs(), members, hasBegun: false };
     this.#led.set(target, led);
     return members;
   }

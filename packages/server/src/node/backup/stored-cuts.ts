@@ -37,7 +37,7 @@ export class StoredCuts {
   readonly #targetName: string;
   readonly #cuts = new Map<string, StoredCut>();
   #own: string | undefined;
-  #telling = 0;
+  #notifying = 0;
   #usableAtMs: number | null = null;
 
   constructor(context: Dependencies, targetName: string) {
@@ -45,8 +45,8 @@ export class StoredCuts {
     this.#targetName = targetName;
   }
 
-  get isTelling(): boolean {
-    return this.#telling > 0;
+  get isNotifying(): boolean {
+    return this.#notifying > 0;
   }
 
   /**
@@ -62,12 +62,12 @@ export class StoredCuts {
   /** Call it when the target has a copy that ends with `end`, and again from time to time, because messages get lost. */
   onCopied({ cut, atMs }: SegmentName, target: BackupTarget): void {
     const isNew = cut !== this.#own;
-    if (cut === undefined || (!isNew && (this.isTelling || this.#cuts.get(cut)?.isUsable))) return;
+    if (cut === undefined || (!isNew && (this.isNotifying || this.#cuts.get(cut)?.isUsable))) return;
     this.#own = cut;
     this.#add(cut, this.#context.self.store, atMs);
-    this.#telling += 1;
-    void this.#tell(cut, target).finally(() => {
-      this.#telling -= 1;
+    this.#notifying += 1;
+    void this.#notifyPeers(cut, target).finally(() => {
+      this.#notifying -= 1;
     });
   }
 
@@ -78,7 +78,7 @@ export class StoredCuts {
   }
 
   /** Notes that the target has the part of another store. Returns whether it has this store's part too. */
-  onTold(store: StoreName, markedId: string): boolean {
+  onPeerStored(store: StoreName, markedId: string): boolean {
     return this.#add(markedId.slice(MARK.length), store).stores.has(this.#context.self.store);
   }
 
@@ -93,7 +93,7 @@ export class StoredCuts {
     return cut;
   }
 
-  async #tell(id: string, target: BackupTarget): Promise<void> {
+  async #notifyPeers(id: string, target: BackupTarget): Promise<void> {
     const { peers, calls, clock, lifecycle } = this.#context;
     const live = [...peers.all()].filter((peer) => peers.isLive(peer) && !peers.isRetired(peer));
     const earlier = new Map<StoreName, string>();

@@ -107,7 +107,7 @@ export class WriterLog {
   }
 
   /** The entry with this id, and then its ancestors. */
-  lineOf(id: string | undefined): ReadonlySet<WriterEntry> {
+  ancestryOf(id: string | undefined): ReadonlySet<WriterEntry> {
     const line = new Set<WriterEntry>();
     for (let one = this.#byId.get(id); one && !line.has(one); one = this.#byId.get(one.parent)) line.add(one);
     return line;
@@ -131,7 +131,7 @@ export class WriterLog {
 
   /** The first entries of the branches that lead to these two. */
   #forkOf(id: string, otherId: string): Conflict | undefined {
-    const [own, other] = [this.lineOf(id), this.lineOf(otherId)];
+    const [own, other] = [this.ancestryOf(id), this.ancestryOf(otherId)];
     const one = [...own].findLast((entry) => !other.has(entry));
     const two = [...other].findLast((entry) => !own.has(entry));
     return one && two && [one, two];

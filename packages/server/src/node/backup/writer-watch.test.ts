@@ -31,5 +31,5 @@ it('continues from an entry that reached the target although its write failed, u
 
     const log = await WriterLog.read(target);
     expect(log.entries).toHaveLength(2);
-    expect([...log.lineOf(log.entries.at(-1)?.id)]).toEqual(log.entries.toReversed());
+    expect([...log.ancestryOf(log.entries.at(-1)?.id)]).toEqual(log.entries.toReversed());
   }));

@@ -152,12 +152,12 @@ export class WriterWatch {
     const fromMs = Math.floor(clusterClock.wallMs() - (clock.monotonicMs() - sinceMs));
     const added = log.entries.filter(({ id, rival, atMs }) => !rival && !this.#seen.has(id) && atMs >= fromMs);
     if (added.length === 0) return [];
-    const own = new Set(this.#ownIds.flatMap((id) => [...log.lineOf(id)].map((entry) => entry.id)));
+    const own = new Set(this.#ownIds.flatMap((id) => [...log.ancestryOf(id)].map((entry) => entry.id)));
     return added.filter(({ id }) => !own.has(id));
   }
 
   #learnFrom(log: WriterLog): void {
-    const line = log.lineOf(this.#lastId());
+    const line = log.ancestryOf(this.#lastId());
     const conflicts = log.conflicts().filter((conflict) => conflict.some((first) => line.has(first)));
     const otherIn = ([one, other]: Conflict): WriterEntry => (line.has(one) ? other : one);
     const theirs = conflicts

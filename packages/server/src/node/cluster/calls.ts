@@ -328,7 +328,7 @@ export class Calls {
         this.#executing--;
         const answer: Answer = [ANSWER, id, null, result];
         if (ANSWERS_RESENT.has(call[KIND])) this.#sendAnswer(from, answer, traffic, untilMs);
-        else if (!this.#offer(from, answer, traffic))
+        else if (!this.#trySend(from, answer, traffic))
           this.#sendAnswer(from, [ANSWER, id, NO_ROOM, null], traffic, untilMs);
       },
       (error: unknown) => {
@@ -345,7 +345,7 @@ export class Calls {
     this.#answers.get(`${from} ${id}`)?.cancel();
   }
 
-  #offer(to: NodeName, answer: Answer, traffic: Traffic): boolean {
+  #trySend(to: NodeName, answer: Answer, traffic: Traffic): boolean {
     const transfer = this.#links.transfer(to, answer, traffic);
     if (transfer?.isMoving) this.#answers.set(`${to} ${answer[ANSWER_FIELD.id]}`, transfer);
     return transfer !== undefined;
@@ -357,7 +357,7 @@ export class Calls {
 
   /** Sends an answer, and retries until the link takes it, the peer disconnects, or the call has timed out. */
   #sendAnswer(to: NodeName, answer: Answer, traffic: Traffic, untilMs: number): void {
-    if (this.#offer(to, answer, traffic) || !this.#links.isUp(to) || this.#clock.monotonicMs() >= untilMs) return;
+    if (this.#trySend(to, answer, traffic) || !this.#links.isUp(to) || this.#clock.monotonicMs() >= untilMs) return;
     this.#clock.timer(RESEND_MS, () => this.#sendAnswer(to, answer, traffic, untilMs));
   }
 }

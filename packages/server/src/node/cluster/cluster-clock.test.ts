@@ -67,8 +67,8 @@ describe('the clock of the cluster', () => {
     const { peers, ping, offMs } = clockOf({ us: 1, eu: 1, ap: 1 }, 0);
     for (const node of ['eu-1', 'ap-1']) {
       const peer = peers.get(node as NodeName) as Peer;
-      peers.measured(peer, 40);
-      peers.measured(peer, HOUR_MS);
+      peers.recordRoundTrip(peer, 40);
+      peers.recordRoundTrip(peer, HOUR_MS);
       ping(node, 0, 20);
     }
     expect(Math.abs(offMs())).toBeLessThan(5);

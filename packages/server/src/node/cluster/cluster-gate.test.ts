@@ -14,7 +14,7 @@ it.each([
 ])('a node hears of a new connection once, and %s', async (_name, hasOtherName, timesBeforeVerdict) => {
   const [start, onUp] = [vi.fn(), vi.fn()];
   const gate = new ClusterGate(stub({ start, isUp: () => true, send: () => true }));
-  gate.judgeBy(stub({ hasOtherName, origin: {}, update: () => false, meet: () => {}, verdictOn: () => 'same' }));
+  gate.setMembership(stub({ hasOtherName, origin: {}, update: () => false, meet: () => {}, verdictOn: () => 'same' }));
   await gate.start(stub({ onUp }));
   const wire: TransportHandler = start.mock.lastCall?.[0];
   wire.onUp(PEER, PROTOCOL_VERSION);

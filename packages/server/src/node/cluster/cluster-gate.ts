@@ -39,7 +39,7 @@ export class ClusterGate extends WrappedTransport {
   readonly #unadmitted = new Map<NodeName, Unadmitted>();
 
   /** Call it before any other method. */
-  judgeBy(membership: Membership): void {
+  setMembership(membership: Membership): void {
     this.#membership = membership;
   }
 
@@ -77,7 +77,7 @@ export class ClusterGate extends WrappedTransport {
   /** Asks again where an ORIGIN message may have been lost. */
   onTick(): void {
     this.#review();
-    for (const node of this.#unadmitted.keys()) this.#tell(node, true);
+    for (const node of this.#unadmitted.keys()) this.#sendOrigin(node, true);
   }
 
   send(to: NodeName, message: Message, lane?: Lane): boolean {
@@ -96,7 +96,7 @@ export class ClusterGate extends WrappedTransport {
     const isUp = this.#handler !== undefined && !this.#membership.hasOtherName;
     this.#versions.set(node, version);
     this.#unadmitted.set(node, { held: [], isUp });
-    this.#tell(node, false);
+    this.#sendOrigin(node, false);
     if (!isUp) return;
     this.#handler?.onUp(node, version);
     if (version < CLUSTER_ID_SINCE) this.#onOrigin(node, this.#membership.originOfOlderRelease([]));
@@ -107,7 +107,7 @@ export class ClusterGate extends WrappedTransport {
       const [, id, name, formerNames, isBlank, storeIds, wantsReply] = message;
       if (!this.#handler && !this.earlyReports.has(from))
         this.earlyReports.set(from, { storeId: storeIds[0], reachesStore: true });
-      if (wantsReply) this.#tell(from, false);
+      if (wantsReply) this.#sendOrigin(from, false);
       this.#onOrigin(from, { id, name, formerNames, isBlank, storeIds });
       return;
     }
@@ -122,7 +122,7 @@ export class ClusterGate extends WrappedTransport {
         storeId: message[PING_FIELD.storeId],
         reachesStore: message[PING_FIELD.isServing],
       });
-    if (this.#tellsOrigin(from) || (message[KIND] !== GREETING && message[KIND] !== PING)) return;
+    if (this.#supportsOrigin(from) || (message[KIND] !== GREETING && message[KIND] !== PING)) return;
     // A greeting has these fields in the same places.
     const [storeId, claims] = [message[PING_FIELD.storeId], message[PING_FIELD.claims]];
     this.#onOrigin(from, this.#membership.originOfOlderRelease([storeId, ...claims.map(([id]) => id)]));
@@ -135,7 +135,7 @@ export class ClusterGate extends WrappedTransport {
   }
 
   #review(): void {
-    if (this.#membership.update()) for (const node of this.#versions.keys()) this.#tell(node, false);
+    if (this.#membership.update()) for (const node of this.#versions.keys()) this.#sendOrigin(node, false);
     for (const [node, version] of this.#versions) {
       const verdict = this.#membership.verdictOn(node);
       if (verdict === 'same') this.#admit(node, version);
@@ -157,12 +157,12 @@ export class ClusterGate extends WrappedTransport {
     if (wasUp) this.#handler?.onDown(node, 'the stores belong to different clusters');
   }
 
-  #tellsOrigin(node: NodeName): boolean {
+  #supportsOrigin(node: NodeName): boolean {
     return (this.#versions.get(node) ?? 0) >= CLUSTER_ID_SINCE;
   }
 
-  #tell(node: NodeName, wantsReply: boolean): void {
-    if (!this.#tellsOrigin(node)) return;
+  #sendOrigin(node: NodeName, wantsReply: boolean): void {
+    if (!this.#supportsOrigin(node)) return;
     const { id, name, formerNames, isBlank, storeIds } = this.#membership.origin;
     this.inner.send(node, [ORIGIN, id, name, formerNames, isBlank, storeIds, wantsReply]);
   }

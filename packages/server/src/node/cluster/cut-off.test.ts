@@ -6,13 +6,13 @@ import { isCutOff } from './cut-off.ts';
 const LOST = {
   region: 'us',
   storeName: 'other',
-  heardAtMs: 0,
+  receivedAtMs: 0,
   isReached: false,
   isRetired: false,
   isOnOwnStore: false,
 };
 const FAR = { region: 'eu' };
-const WITNESS = { heardAtMs: SUSPECT_MS + 1, layout: { unreachable: ['other'] } };
+const WITNESS = { receivedAtMs: SUSPECT_MS + 1, layout: { unreachable: ['other'] } };
 
 it.each<[string, boolean, readonly object[]]>([
   ['both other nodes of its region', true, [{}, {}]],
@@ -25,7 +25,7 @@ it.each<[string, boolean, readonly object[]]>([
   ['two nodes, of which one has said that it stops', false, [{}, { isLeaving: true }]],
   ['two nodes, of which one had lost the other before', false, [{}, WITNESS]],
   ['two nodes, of which one still reached the other', true, [{}, { ...WITNESS, layout: undefined }]],
-  ['two nodes at nearly the same time', true, [{}, { ...WITNESS, heardAtMs: SUSPECT_MS }]],
+  ['two nodes at nearly the same time', true, [{}, { ...WITNESS, receivedAtMs: SUSPECT_MS }]],
 ])('a node that has lost %s is cut off: %s', (_what, expected, others) => {
   const all = others.map((other) => ({ ...LOST, ...other }));
   const peers = {

@@ -20,11 +20,11 @@ export function isCutOff(peers: Peers, region: RegionName): boolean {
 
 /** Whether a lost peer has said that it stops, or a node that was lost later had lost it too. Pings say that only of whole stores. */
 function hadGoneBefore(peers: Peers, peer: Peer): boolean {
-  const { isLeaving, heardAtMs, storeName } = peer;
+  const { isLeaving, receivedAtMs, storeName } = peer;
   const isShared = peers.sharesStore(peer) || peers.nodesOf(storeName).length > 1;
   const isWitness = (other: Peer): boolean =>
     !peers.isResponding(other) &&
-    other.heardAtMs - heardAtMs > SUSPECT_MS &&
+    other.receivedAtMs - receivedAtMs > SUSPECT_MS &&
     (other.layout?.unreachable.includes(storeName) === true || isShared);
   return isLeaving || [...peers.all()].some(isWitness);
 }

@@ -47,8 +47,8 @@ it.each<[string, (monitor: LinkMonitor) => void, Grade]>([
 
 it('does not blame a new way for the former one', () => {
   const monitor = monitorAfter(false, times(5, 200));
-  monitor.onWay(null);
+  monitor.onRoute(null);
   expect(monitor.grading.grade).toBe(SLOW);
-  monitor.onWay('ap-1' as NodeName);
+  monitor.onRoute('ap-1' as NodeName);
   expect(monitor.grading.grade).toBe(WELL);
 });

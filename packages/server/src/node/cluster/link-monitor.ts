@@ -41,7 +41,7 @@ export class LinkMonitor {
   }
 
   /** A way that the transport has just tried and chosen does not inherit the strikes of the former one. */
-  onWay(via: NodeName | null): void {
+  onRoute(via: NodeName | null): void {
     if (via === this.#via) return;
     this.#via = via;
     this.grading = new Grading(LATE_MS);

@@ -23,7 +23,7 @@ const FOREIGN_USE_MS = 300_000;
 export const CLUSTER_NOTE = 'cluster';
 const FORMER_NAMES_NOTE = 'former-cluster-names';
 
-interface Parts {
+interface Dependencies {
   readonly nameInFile: string;
   readonly store: Store;
   readonly peers: Peers;
@@ -42,7 +42,7 @@ export class Membership {
   isUnconfirmed = false;
   /** Peers belong to another cluster, and this node is probably the one with the wrong store. */
   isOutvoted = false;
-  readonly #parts: Parts;
+  readonly #dependencies: Dependencies;
   readonly #origins = new Map<NodeName, StoreOrigin>();
   readonly #foreign = new Map<NodeName, StoreOrigin>();
   #identity: ClusterIdentity;
@@ -57,9 +57,9 @@ export class Membership {
   #announced = '';
   #onConfirmed: () => Promise<void> = () => Promise.resolve();
 
-  constructor(parts: Parts) {
-    const { store, nameInFile } = parts;
-    this.#parts = parts;
+  constructor(dependencies: Dependencies) {
+    const { store, nameInFile } = dependencies;
+    this.#dependencies = dependencies;
     this.#identity = {
       id: store.note(CLUSTER_ID_NOTE) ?? null,
       name: store.note(CLUSTER_NOTE) ?? nameInFile,
@@ -69,7 +69,7 @@ export class Membership {
 
   /** Call it once the catalog is loaded. If the store then `isUnconfirmed`, `onConfirmed` is called when that ends. It must not reject. */
   start(onConfirmed: () => Promise<void>): void {
-    const { nameInFile, layout, log } = this.#parts;
+    const { nameInFile, layout, log } = this.#dependencies;
     if (this.#isBlank) this.#identity = { id: null, name: nameInFile, formerNames: [] };
     this.#identity = { ...this.#identity, id: this.id ?? layout.clusterId ?? null };
     this.isUnconfirmed = this.hasOtherName && this.#witnesses().length > 0;
@@ -100,16 +100,16 @@ export class Membership {
   }
 
   get hasOtherName(): boolean {
-    return this.#identity.name !== this.#parts.nameInFile;
+    return this.#identity.name !== this.#dependencies.nameInFile;
   }
 
   get #isBlank(): boolean {
-    const { layout, isNeverBootstrapped } = this.#parts;
+    const { layout, isNeverBootstrapped } = this.#dependencies;
     return !this.#hasAdopted && this.id === null && !layout.latest && isNeverBootstrapped();
   }
 
   get origin(): StoreOrigin {
-    const { store } = this.#parts;
+    const { store } = this.#dependencies;
     return {
       ...this.#identity,
       isBlank: this.#isBlank,
@@ -119,11 +119,11 @@ export class Membership {
 
   /** Such a node tells no origin, but has stored the name in its cluster file. */
   originOfOlderRelease(storeIds: readonly StoreId[]): StoreOrigin {
-    return { id: null, name: this.#parts.nameInFile, formerNames: [], isBlank: false, storeIds };
+    return { id: null, name: this.#dependencies.nameInFile, formerNames: [], isBlank: false, storeIds };
   }
 
   meet(node: NodeName, origin: StoreOrigin): void {
-    const { store, peers } = this.#parts;
+    const { store, peers } = this.#dependencies;
     // That node waits to hear whether this one still reaches its database, which an idle node would not check.
     if (origin.storeIds[0] !== store.id && peers.sharingStore().some((peer) => peer.node === node))
       store.shared?.refresh().catch(() => undefined);
@@ -138,8 +138,8 @@ export class Membership {
 
   /** Lets a node that waits for confirmation report why its peers do not connect. */
   onRefused(node: NodeName, refusal: ConnectionRefusal | undefined): void {
-    const peer = this.#parts.peers.get(node);
-    if (peer) this.#parts.refusals.note(peer, refusal);
+    const peer = this.#dependencies.peers.get(node);
+    if (peer) this.#dependencies.refusals.note(peer, refusal);
   }
 
   verdictOn(node: NodeName): 'same' | 'other' | undefined {
@@ -156,7 +156,7 @@ export class Membership {
 
   /** Draws the conclusions from what is known now. Returns whether the identity has changed, so that the peers must be told. */
   update(): boolean {
-    const { blanksConfirmRename, layout, nameInFile } = this.#parts;
+    const { blanksConfirmRename, layout, nameInFile } = this.#dependencies;
     if (this.id === null && layout.clusterId) this.#identity = { ...this.#identity, id: layout.clusterId };
     const mayRename = blanksConfirmRename || !this.isUnconfirmed;
     // A majority would not do: two wrong disks of three would take this cluster's name.
@@ -174,7 +174,7 @@ export class Membership {
 
   /** This store's cluster, and the one in which its node runs. */
   bothClusters(): string {
-    const { nameInFile } = this.#parts;
+    const { nameInFile } = this.#dependencies;
     const other = [...this.#foreign.values()].find(({ name }) => name === nameInFile);
     return `${clusterText(this.#identity)}, not ${other ? clusterText(other) : nameInFile}`;
   }
@@ -189,7 +189,7 @@ export class Membership {
    * name, and that node replaces it again for as long as it runs.
    */
   #checkStoredName(): void {
-    const { store, nameInFile, clock, log } = this.#parts;
+    const { store, nameInFile, clock, log } = this.#dependencies;
     if (!store.shared || this.#isBlank || this.hasOtherName) return;
     if (clock.monotonicMs() - this.#foreignUseAtMs >= FOREIGN_USE_MS) this.#foreignUse = undefined;
     const stored = store.note(CLUSTER_NOTE) ?? nameInFile;
@@ -207,7 +207,7 @@ export class Membership {
   }
 
   #judge(node: NodeName, origin: StoreOrigin): void {
-    const { nameInFile, log } = this.#parts;
+    const { nameInFile, log } = this.#dependencies;
     if (this.#isDoubtful(origin)) return;
     const own = this.origin;
     if (isSameCluster(own, origin, nameInFile)) {
@@ -226,7 +226,7 @@ export class Membership {
 
   /** A blank store does not follow a single store that contradicts the cluster file. It waits for a second opinion. */
   #isDoubtful({ name }: StoreOrigin): boolean {
-    if (name === this.#parts.nameInFile || !this.#isBlank) return false;
+    if (name === this.#dependencies.nameInFile || !this.#isBlank) return false;
     return storeCount(this.#witnesses().filter(({ node }) => this.#origins.get(node)?.name === name)) < 2;
   }
 
@@ -241,7 +241,7 @@ export class Membership {
     );
     // A store that contradicts its own cluster file is no evidence against this one.
     const against = storeCount(
-      witnesses.filter(({ node }) => this.#foreign.get(node)?.name === this.#parts.nameInFile),
+      witnesses.filter(({ node }) => this.#foreign.get(node)?.name === this.#dependencies.nameInFile),
     );
     this.#hasMetWitness ||= agreeing > 0;
     this.isOutvoted = against > (this.hasOtherName || !this.#hasMetWitness ? 0 : agreeing + 1);
@@ -249,13 +249,13 @@ export class Membership {
 
   /** The peers that can vouch for this store. Nodes that share it may share the mistake, so they count only if it is the only store. */
   #witnesses(): readonly Peer[] {
-    const { peers, layout } = this.#parts;
-    const others = peers.otherStores().flatMap(([name, nodes]) => (layout.isWithout(name) ? [] : nodes));
+    const { peers, layout } = this.#dependencies;
+    const others = peers.otherStores().flatMap(([name, nodes]) => (layout.isRetiredAndAway(name) ? [] : nodes));
     return others.length > 0 ? others : peers.sharingStore();
   }
 
   #save(): void {
-    const { store } = this.#parts;
+    const { store } = this.#dependencies;
     const { id, name, formerNames } = this.#identity;
     const stored = store.note(FORMER_NAMES_NOTE)?.split(' ') ?? [];
     const notes = new Map<string, string>();

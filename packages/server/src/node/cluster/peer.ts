@@ -7,8 +7,8 @@ import {
   type StoreName,
 } from '@meridian/core/base/ids';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
-import { NOTHING, type Size } from '@meridian/core/cluster/placement/plan/placement-groups';
-import type { AnnouncedLinks, ToldRollback } from '@meridian/core/protocol/extra-fields';
+import { type Size, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
+import type { AnnouncedLinks, AnnouncedRollback } from '@meridian/core/protocol/extra-fields';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { ClaimReport } from '@meridian/core/replication/gc';
 import type { Timeline, UnusedTimeline } from '../../ports/store.ts';
@@ -25,7 +25,7 @@ export class Peer {
   readonly http: string;
   isUp = false;
   readonly link: LinkMonitor;
-  told: ReportedGrades = ALL_WELL;
+  reportedGrades: ReportedGrades = ALL_WELL;
   hasBadNearLink = false;
   /** See `Standing.slowLinks`. */
   slowLinks: readonly NodeName[] = [];
@@ -41,7 +41,7 @@ export class Peer {
   refusal: ConnectionRefusal | undefined;
   lastMessageAtMs = Number.NEGATIVE_INFINITY;
   /** When the peer's last message arrived, on a clock that stands still while this process is paused (see `Peers`). */
-  heardAtMs = Number.NEGATIVE_INFINITY;
+  receivedAtMs = Number.NEGATIVE_INFINITY;
   /** When the peer last proved that it receives this node's messages, on the same clock as `heardAtMs`. `undefined` before it connected. */
   lastReplyAtMs: number | undefined;
   /** The smoothed round trip; `undefined` until the first answer to a ping. */
@@ -56,7 +56,7 @@ export class Peer {
   /** Whether the peer's last ping said that its store is being bootstrapped onto an empty disk, or after damage. */
   lacksFormerData = false;
   /** `Bootstrap.rollback` of the peer's store, as of its last ping. */
-  rollback: ToldRollback | undefined;
+  rollback: AnnouncedRollback | undefined;
   /** How often the peer has reported that its store is being bootstrapped. */
   bootstrappingReports = 0;
   /** Whether the peer can reach its own store. A node may be up, but cut off from its database or waiting for a stalled disk. */
@@ -100,7 +100,7 @@ export class Peer {
    */
   registersFreshAtMs: number | undefined;
   /** Whether the peer has recently had a value chosen that it could not announce (`Peers.onUntold`), or whose notice was lost. */
-  hasUntold = false;
+  hasUnannounced = false;
   /** Whether this node may have missed a notice of the peer, and the peer has not reported since that it replicates all chosen values. */
   mayLackNotices = false;
   /** Counts the notices of chosen values between the two nodes. Each connection has its own. */
@@ -118,13 +118,13 @@ export class Peer {
    * Whether the peer and this node both place keys by their cluster files, and these differ. They then treat each other as down, because
    * they would count different replicas as a majority, and leave the wrong keys out of their streams.
    */
-  placesOtherwise = false;
+  hasDifferentPlacement = false;
   /** Whether its disk, or this node's, was given up as lost. The two then exchange nothing but pings. */
   isShutOut = false;
   /** How far the peer's store has got in an online change of the layout. */
   progress: LayoutProgress = NO_PROGRESS;
   /** How many keys and bytes the peer's store has received in the current change of the layout. */
-  copied: Size = NOTHING;
+  copied: Size = ZERO_SIZE;
 
   constructor({ name, region, store, http }: LayoutNode, isFar: boolean) {
     this.link = new LinkMonitor(isFar);

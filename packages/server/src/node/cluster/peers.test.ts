@@ -131,7 +131,7 @@ describe('a peer', () => {
     meet('eu-1', STORE, 3);
     expect(eu).toMatchObject({ storeId: STORE, sequence: 3, isBootstrapped: true });
     const claims: VersionVector = new Map([[OTHER, 4 as Sequence]]);
-    peers.pinged(eu, [PING, 1, STORE, 8 as Sequence, false, [...claims], 0, true]);
+    peers.recordPing(eu, [PING, 1, STORE, 8 as Sequence, false, [...claims], 0, true]);
     expect(eu).toMatchObject({ storeId: STORE, sequence: 8, isBootstrapped: false, applied: claims });
   });
 });
@@ -146,9 +146,9 @@ describe('a store that several nodes serve', () => {
     meet('eu-2');
     expect(peers.ofStore(store)?.node).toBe('eu-2');
     // Its database does not answer it, but the other one.
-    peers.pinged(peer('eu-2'), [PING, 1, peer('eu-2').storeId as StoreId, 5 as Sequence, true, [], 0, false]);
+    peers.recordPing(peer('eu-2'), [PING, 1, peer('eu-2').storeId as StoreId, 5 as Sequence, true, [], 0, false]);
     expect(peers.ofStore(store)?.node).toBe('eu-3');
-    peers.pinged(peer('eu-3'), [PING, 1, peer('eu-3').storeId as StoreId, 5 as Sequence, true, [], 0, false]);
+    peers.recordPing(peer('eu-3'), [PING, 1, peer('eu-3').storeId as StoreId, 5 as Sequence, true, [], 0, false]);
     expect([peers.ofStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-2', true]);
     peer('eu-2').isUp = false;
     expect([peers.ofStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-3', true]);
@@ -163,20 +163,20 @@ describe('the distance to a region', () => {
     const { peers, peer } = peersOfUs();
     const eu = 'eu' as RegionName;
     expect(peers.rttMs(eu)).toBe(10_000);
-    peers.measured(peer('eu-1'), 90);
-    peers.measured(peer('eu-2'), 80);
-    peers.measured(peer('eu-3'), 95);
+    peers.recordRoundTrip(peer('eu-1'), 90);
+    peers.recordRoundTrip(peer('eu-2'), 80);
+    peers.recordRoundTrip(peer('eu-3'), 95);
     expect(peers.rttMs(eu)).toBe(80);
   });
 
   it('follows a changed route within a few pings, and changes little after one slow ping', () => {
     const { peers, peer } = peersOfUs();
     const eu = peer('eu-1');
-    peers.measured(eu, 100);
+    peers.recordRoundTrip(eu, 100);
     expect(eu.rttMs).toBe(100);
-    peers.measured(eu, 200);
+    peers.recordRoundTrip(eu, 200);
     expect(eu.rttMs).toBe(130);
-    for (let pings = 0; pings < 10; pings++) peers.measured(eu, 200);
+    for (let pings = 0; pings < 10; pings++) peers.recordRoundTrip(eu, 200);
     expect(eu.rttMs).toBeGreaterThan(195);
     expect(eu.rttMs).toBeLessThan(200);
   });
@@ -191,16 +191,16 @@ describe('the age of what this store has of a peer', () => {
     peers.refresh(eu, appliedUpTo(5));
     expect(eu.freshAtMs).toBeUndefined();
     await passMs(1_000);
-    peers.measured(eu, 100);
+    peers.recordRoundTrip(eu, 100);
     await passMs(300);
-    peers.pinged(eu, [PING, 1, STORE, 5 as Sequence, true, [], 0, true]);
+    peers.recordPing(eu, [PING, 1, STORE, 5 as Sequence, true, [], 0, true]);
     peers.refresh(eu, appliedUpTo(4));
     expect(eu.freshAtMs).toBeUndefined();
     await passMs(500);
     peers.refresh(eu, appliedUpTo(5));
     expect(eu.freshAtMs).toBe(900);
     // Behind again: it stays as fresh as it was.
-    peers.pinged(eu, [PING, 1, STORE, 6 as Sequence, true, [], 0, true]);
+    peers.recordPing(eu, [PING, 1, STORE, 6 as Sequence, true, [], 0, true]);
     peers.refresh(eu, appliedUpTo(5));
     expect(eu.freshAtMs).toBe(900);
   });
@@ -210,9 +210,9 @@ describe('the age of what this store has of a peer', () => {
     const eu = peer('eu-1');
     meet('eu-1', STORE, 5);
     await passMs(1_000);
-    peers.measured(eu, 100);
+    peers.recordRoundTrip(eu, 100);
     await passMs(60_000);
-    peers.pinged(eu, [PING, 2, STORE, 5 as Sequence, true, [], 0, true]);
+    peers.recordPing(eu, [PING, 2, STORE, 5 as Sequence, true, [], 0, true]);
     peers.refresh(eu, () => 5 as Sequence);
     expect(eu.freshAtMs).toBe(900);
   });
@@ -220,7 +220,7 @@ describe('the age of what this store has of a peer', () => {
   it("counts what any node of the peer's store has reported", async () => {
     const { peers, peer, meet, passMs } = peersOfUs();
     const shared = 'eu-2.dddd' as StoreId;
-    for (const name of ['eu-2', 'eu-3']) peers.measured(peer(name), 0);
+    for (const name of ['eu-2', 'eu-3']) peers.recordRoundTrip(peer(name), 0);
     meet('eu-2', shared, 10);
     meet('eu-3', shared, 8);
     const applied = () => 9 as Sequence;
@@ -234,7 +234,7 @@ describe('the age of what this store has of a peer', () => {
   it('is unknown once the peer has another store', () => {
     const { peers, peer, meet } = peersOfUs();
     const eu = peer('eu-1');
-    peers.measured(eu, 0);
+    peers.recordRoundTrip(eu, 0);
     meet('eu-1', STORE, 5);
     peers.refresh(eu, () => 5 as Sequence);
     expect(eu.freshAtMs).toBeDefined();

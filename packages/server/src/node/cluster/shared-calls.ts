@@ -2,6 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
 import type { Shape } from '@meridian/core/base/shape';
 import {
+  BATCHED_CALLS_MAX,
   type Call,
   type EditedWriteResult,
   editedWriteResult,
@@ -10,7 +11,6 @@ import {
   type ReadResult,
   readManyResult,
   readResult,
-  SHARED_MAX,
   WRITE_MANY,
   type WriteCall,
   writeManyResult,
@@ -25,16 +25,16 @@ import type { Peer } from './peer.ts';
 const DEADLINE_SHARE_LOST_MAX = 0.05;
 
 /** What a call needs to know of the request that it serves. */
-interface Asker {
+interface Requester {
   readonly requestId: string;
   readonly deadline: { readonly atMs: number; readonly timeoutMs: number; readonly leftMs: number };
 }
 
 /** A kind of call that has a form for one question, and a form for many. */
-interface Sharable<Question, Result> {
-  readonly alone: (question: Question) => readonly [Call, Extras];
+interface Sharable<Operation, Result> {
+  readonly alone: (operation: Operation) => readonly [Call, Extras];
   readonly result: Shape<Result>;
-  readonly together: (questions: readonly Question[]) => Call;
+  readonly together: (operations: readonly Operation[]) => Call;
   readonly results: Shape<readonly (Result | null)[]>;
 }
 
@@ -52,16 +52,16 @@ const WRITES: Sharable<readonly [WriteCall, Extras], EditedWriteResult> = {
   results: writeManyResult,
 };
 
-interface Member<Question, Result> {
-  readonly question: Question;
-  readonly asker: Asker;
+interface Member<Operation, Result> {
+  readonly question: Operation;
+  readonly requester: Requester;
   readonly resolve: (result: Result | Promise<Result>) => void;
   readonly reject: (error: unknown) => void;
 }
 
-interface Group<Question, Result> {
+interface Group<Operation, Result> {
   readonly peer: Peer;
-  readonly members: Member<Question, Result>[];
+  readonly members: Member<Operation, Result>[];
   /** The deadline of the call, which is the earliest of its members. It must not be before `notBeforeMs`. */
   atMs: number;
   notBeforeMs: number;
@@ -72,11 +72,11 @@ interface Group<Question, Result> {
  * timer and its checks. A call is as slow as its slowest question, so the peer answers only those that need not wait for other nodes. It
  * hands the others back, and they are sent again alone. So is the only question for a peer.
  */
-class SharedCalls<Question, Result> {
-  readonly #kind: Sharable<Question, Result>;
+class SharedCalls<Operation, Result> {
+  readonly #kind: Sharable<Operation, Result>;
   readonly #calls: Calls;
   readonly #clock: Clock;
-  readonly #groups = new PendingBatch<Group<Question, Result>[]>({
+  readonly #groups = new PendingBatch<Group<Operation, Result>[]>({
     create: () => [],
     schedule: (send) => this.#clock.soon(send),
     send: (groups) => {
@@ -86,23 +86,23 @@ class SharedCalls<Question, Result> {
   /** How many questions in shared calls wait for each peer. `Calls` counts such a call as one. */
   readonly #waiting = new WeakMap<Peer, number>();
 
-  constructor(kind: Sharable<Question, Result>, calls: Calls, clock: Clock) {
+  constructor(kind: Sharable<Operation, Result>, calls: Calls, clock: Clock) {
     this.#kind = kind;
     this.#calls = calls;
     this.#clock = clock;
   }
 
   /** @throws like `Calls.call` */
-  ask(peer: Peer, question: Question, asker: Asker): Promise<Result> {
-    const { members } = this.#groupFor(peer, asker);
-    return new Promise((resolve, reject) => void members.push({ question, asker, resolve, reject }));
+  ask(peer: Peer, operation: Operation, requester: Requester): Promise<Result> {
+    const { members } = this.#groupFor(peer, requester);
+    return new Promise((resolve, reject) => void members.push({ question: operation, requester, resolve, reject }));
   }
 
-  #groupFor(peer: Peer, { deadline: { atMs, timeoutMs } }: Asker): Group<Question, Result> {
+  #groupFor(peer: Peer, { deadline: { atMs, timeoutMs } }: Requester): Group<Operation, Result> {
     const notBeforeMs = atMs - DEADLINE_SHARE_LOST_MAX * timeoutMs;
     const groups = this.#groups.open();
     for (const group of groups) {
-      if (group.peer !== peer || group.members.length === SHARED_MAX) continue;
+      if (group.peer !== peer || group.members.length === BATCHED_CALLS_MAX) continue;
       if (atMs < group.notBeforeMs || group.atMs < notBeforeMs) continue;
       group.atMs = Math.min(group.atMs, atMs);
       group.notBeforeMs = Math.max(group.notBeforeMs, notBeforeMs);
@@ -113,10 +113,10 @@ class SharedCalls<Question, Result> {
     return group;
   }
 
-  #send({ peer, members, atMs }: Group<Question, Result>): void {
-    const first = members[0] as Member<Question, Result>;
+  #send({ peer, members, atMs }: Group<Operation, Result>): void {
+    const first = members[0] as Member<Operation, Result>;
     if (members.length === 1) {
-      first.resolve(this.#askAlone(peer, first.question, first.asker));
+      first.resolve(this.#askAlone(peer, first.question, first.requester));
       return;
     }
     const waiting = this.#waiting.get(peer) ?? 0;
@@ -127,13 +127,13 @@ class SharedCalls<Question, Result> {
     }
     this.#waiting.set(peer, waiting + members.length);
     const end = (): void => void this.#waiting.set(peer, (this.#waiting.get(peer) ?? 0) - members.length);
-    const call = this.#kind.together(members.map(({ question }) => question));
+    const call = this.#kind.together(members.map(({ question: operation }) => operation));
     const leftMs = Math.max(0, atMs - this.#clock.monotonicMs());
-    this.#calls.call(peer.node, first.asker.requestId, leftMs, call, this.#kind.results).then(
+    this.#calls.call(peer.node, first.requester.requestId, leftMs, call, this.#kind.results).then(
       (results) => {
         end();
-        for (const [at, { question, asker, resolve }] of members.entries())
-          resolve(results[at] ?? this.#askAlone(peer, question, asker));
+        for (const [at, { question: operation, requester, resolve }] of members.entries())
+          resolve(results[at] ?? this.#askAlone(peer, operation, requester));
       },
       (error: unknown) => {
         end();
@@ -142,8 +142,8 @@ class SharedCalls<Question, Result> {
     );
   }
 
-  #askAlone({ node }: Peer, question: Question, { requestId, deadline }: Asker): Promise<Result> {
-    const [call, extras] = this.#kind.alone(question);
+  #askAlone({ node }: Peer, operation: Operation, { requestId, deadline }: Requester): Promise<Result> {
+    const [call, extras] = this.#kind.alone(operation);
     return this.#calls.call(node, requestId, deadline.leftMs, call, this.#kind.result, extras);
   }
 }

@@ -6,7 +6,7 @@ import type { Peer } from './peer.ts';
 import { Standing } from './standing.ts';
 
 const peerIn = (region: string, link: Grade, links: Grade = WELL) =>
-  ({ node: `${region}-1`, region, isUp: true, link: new LinkMonitor(true), told: { link, links } }) as Peer;
+  ({ node: `${region}-1`, region, isUp: true, link: new LinkMonitor(true), reportedGrades: { link, links } }) as Peer;
 
 it.each([
   [69, [1, 900, 10], WELL],

@@ -9,8 +9,8 @@ const LATE_COMMIT_MS = 40;
 const USUAL_TIMES = 3;
 
 /** The grade of the link to a peer. It is the worse of what its two ends find, so they agree on it. */
-export function linkGradeOf({ link, told, isUp }: Peer): Grade {
-  return worse(link.grading.grade, isUp ? told.link : WELL);
+export function linkGradeOf({ link, reportedGrades, isUp }: Peer): Grade {
+  return worse(link.grading.grade, isUp ? reportedGrades.link : WELL);
 }
 
 /**
@@ -54,7 +54,7 @@ export class Standing {
     };
     // Its links regain trust one by one. It keeps the blame until the last has, or it would blame that peer and disagree with all others.
     const isRecovering =
-      this.links !== WELL && peers.some((peer) => linkGradeOf(peer) !== WELL && peer.told.links === WELL);
+      this.links !== WELL && peers.some((peer) => linkGradeOf(peer) !== WELL && peer.reportedGrades.links === WELL);
     if (isOfMost(VERY_SLOW)) this.links = VERY_SLOW;
     else this.links = isOfMost(SLOW) || isRecovering ? SLOW : WELL;
     this.links = worse(this.links, processor);

@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { optionsOf } from '../cluster.testing.ts';
 import { SILENT_LOG, stub } from '../store/context.testing.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
-import { Upgrade, type UpgradeParts } from './upgrade.ts';
+import { Upgrade, type UpgradeDependencies } from './upgrade.ts';
 
 const [TOO_OLD, FORMER, NEWEST] = [PROTOCOL_VERSION_MIN - 1, PROTOCOL_VERSION_MIN, PROTOCOL_VERSION_MIN + 1];
 const USUAL: { madeBy: number; oldest: number; protocol: number; isLive: boolean; isRetired: boolean } = {
@@ -20,7 +20,7 @@ async function upgrading({ store, clock }: StoreAlone, situation: Partial<typeof
   const peer = { node: 'eu-1', protocol, versions: { madeBy, needed: madeBy } };
   const [ofStore, ofPeers] = [vi.spyOn(store, 'requireVersion').mockResolvedValue(), vi.fn()];
   await store.setNote('protocol', JSON.stringify({ madeBy }));
-  const parts = stub<UpgradeParts>({
+  const parts = stub<UpgradeDependencies>({
     log: SILENT_LOG,
     isRetired: () => isRetired,
     peers: { all: () => [peer], isLive: () => isLive },

@@ -31,7 +31,7 @@ interface StoredVersions {
   readonly neededByAll: number;
 }
 
-export interface UpgradeParts {
+export interface UpgradeDependencies {
   readonly store: Store;
   readonly transport: Transport;
   readonly peers: Peers;
@@ -58,7 +58,7 @@ export interface UpgradeParts {
  * not waited for: the others refuse them if they come back with the previous release.
  */
 export class Upgrade implements UpgradeService {
-  readonly #parts: UpgradeParts;
+  readonly #dependencies: UpgradeDependencies;
   /** The newest version of the protocol that this program speaks. */
   readonly #newest: number;
   /**
@@ -67,14 +67,14 @@ export class Upgrade implements UpgradeService {
   #note: { readonly text: string | undefined; readonly noted: StoredVersions };
   #changing: Promise<void> | undefined;
 
-  constructor(parts: UpgradeParts) {
-    this.#parts = parts;
-    this.#newest = parts.transport.newestVersion;
-    this.#note = { text: parts.store.note(PROTOCOL_NOTE), noted: notedIn(parts.store, this.#newest) };
+  constructor(dependencies: UpgradeDependencies) {
+    this.#dependencies = dependencies;
+    this.#newest = dependencies.transport.newestVersion;
+    this.#note = { text: dependencies.store.note(PROTOCOL_NOTE), noted: notedIn(dependencies.store, this.#newest) };
   }
 
   get #noted(): StoredVersions {
-    const { store } = this.#parts;
+    const { store } = this.#dependencies;
     const text = store.note(PROTOCOL_NOTE);
     if (text !== this.#note.text) this.#note = { text, noted: notedIn(store, this.#newest) };
     return this.#note.noted;
@@ -86,7 +86,7 @@ export class Upgrade implements UpgradeService {
    * @throws if the store is of such a release, and other nodes still run one or may go back to one. The store is then left as it was
    */
   async start(): Promise<void> {
-    const { store, transport, log } = this.#parts;
+    const { store, transport, log } = this.#dependencies;
     const isOld = Math.max(this.#noted.madeBy, this.#noted.needed) < PROTOCOL_VERSION_MIN;
     if (isOld) await this.#refuseOldCluster();
     while (!this.isOn(PROTOCOL_VERSION_MIN)) {
@@ -110,8 +110,8 @@ export class Upgrade implements UpgradeService {
 
   /** This node could not talk to such nodes, and could not go back to their release once it has begun to serve. */
   async #refuseOldCluster(): Promise<void> {
-    const told = await this.#parts.transport.askVersions();
-    const old = this.#others().filter(({ node }) => (told.get(node)?.oldest ?? Infinity) < PROTOCOL_VERSION_MIN);
+    const reported = await this.#dependencies.transport.askVersions();
+    const old = this.#others().filter(({ node }) => (reported.get(node)?.oldest ?? Infinity) < PROTOCOL_VERSION_MIN);
     if (old.length === 0) return;
     throw new Error(
       `the upgrade to 0.6.0 is not finished at ${old.map(({ node }) => node).join(', ')}. Start the former release on this node again, upgrade all nodes to 0.6.0, and run "meridian upgrade finish". Or stop all nodes, and then start them with this version`,
@@ -125,7 +125,7 @@ export class Upgrade implements UpgradeService {
 
   /** The other nodes, without those of retired stores. */
   #others(): readonly Peer[] {
-    const { peers, isRetired } = this.#parts;
+    const { peers, isRetired } = this.#dependencies;
     return [...peers.all()].filter(({ storeName }) => !isRetired(storeName));
   }
 
@@ -140,7 +140,7 @@ export class Upgrade implements UpgradeService {
    * @throws UPGRADE_NOT_READY. Its message begins with `possible`, a phrase that says what can be done once the features are enabled
    */
   async ensureOn(version: number, possible: string, options: RequestOptions): Promise<RunningRequest> {
-    const { clock } = this.#parts;
+    const { clock } = this.#dependencies;
     const request = begin(clock, options);
     const isDecided = (): boolean => this.isOn(version) || !this.#isEnabling(version);
     if (!isDecided()) await isDoneWithin(clock, Math.min(NEW_CLUSTER_MS_MAX, request.deadline.leftMs), isDecided);
@@ -156,7 +156,8 @@ export class Upgrade implements UpgradeService {
   /** Whether the features of `version` will be enabled without further action: it made the cluster, or an operator finished its upgrade. */
   #isEnabling(version: number): boolean {
     return (
-      this.#madeBy(this.#met()) >= version || [...this.#parts.peers.all()].some((peer) => neededBy(peer) >= version)
+      this.#madeBy(this.#met()) >= version ||
+      [...this.#dependencies.peers.all()].some((peer) => neededBy(peer) >= version)
     );
   }
 
@@ -167,14 +168,14 @@ export class Upgrade implements UpgradeService {
 
   /** The peers whose versions are known. They tell them with their first ping, a moment after they have connected. */
   #met(): readonly Peer[] {
-    return [...this.#parts.peers.all()].filter(
+    return [...this.#dependencies.peers.all()].filter(
       ({ protocol, versions }) => protocol !== undefined && versions !== undefined,
     );
   }
 
   /** The versions of this program and its store, which every ping reports to the peers. */
   announced(): AnnouncedVersions {
-    return [this.#parts.program, this.#noted.madeBy, this.#noted.needed];
+    return [this.#dependencies.program, this.#noted.madeBy, this.#noted.needed];
   }
 
   /** Enables the features that the peer reports as enabled in the whole cluster, as far as this program knows them. */
@@ -196,7 +197,7 @@ export class Upgrade implements UpgradeService {
     if (!this.isOn(neededByAll)) this.#change(() => this.#enable(neededByAll));
     else if (wanted > needed) this.#change(() => this.#require(wanted));
     // Otherwise an upgrade that replaces all disks, one after the other, would look like a new cluster and finish by itself.
-    else if (oldest < madeBy) this.#change(() => this.#keep({ madeBy: oldest }));
+    else if (oldest < madeBy) this.#change(() => this.#persist({ madeBy: oldest }));
   }
 
   /**
@@ -209,12 +210,16 @@ export class Upgrade implements UpgradeService {
 
   status(): UpgradeStatus {
     const isFinished = this.isOn(this.#newest) || this.#madeBy(this.#met()) >= this.#newest;
-    return { version: this.#parts.program, isFinished, waitingFor: isFinished ? [] : this.#behind(this.#newest) };
+    return {
+      version: this.#dependencies.program,
+      isFinished,
+      waitingFor: isFinished ? [] : this.#behind(this.#newest),
+    };
   }
 
   /** The nodes that cannot be reached or speak a version before this one. */
   #behind(version: number): readonly NodeName[] {
-    const { peers } = this.#parts;
+    const { peers } = this.#dependencies;
     const isBehind = (peer: Peer) => !peers.isLive(peer) || (peer.protocol ?? 0) < version;
     return this.#others()
       .filter(isBehind)
@@ -227,7 +232,7 @@ export class Upgrade implements UpgradeService {
    * @throws OUTCOME_UNKNOWN if the time runs out first; the nodes go on by themselves
    */
   async finish(options: RequestOptions): Promise<UpgradeStatus> {
-    const { clock } = this.#parts;
+    const { clock } = this.#dependencies;
     const { waitingFor, isFinished } = this.status();
     if (isFinished) {
       await this.ensureOn(this.#newest, 'This cluster has no upgrade to finish. It enables all features', options);
@@ -269,31 +274,31 @@ export class Upgrade implements UpgradeService {
     this.#changing = change().finally(() => {
       this.#changing = undefined;
     });
-    inBackground(this.#parts.log, 'changing the version that the store needs', this.#changing);
+    inBackground(this.#dependencies.log, 'changing the version that the store needs', this.#changing);
   }
 
   async #require(version: number): Promise<void> {
-    const { store, transport } = this.#parts;
+    const { store, transport } = this.#dependencies;
     if (this.#noted.needed >= version) return;
     // Make the store require the protocol version first, and only then record that in its metadata. If the second write is lost, both steps
     // are repeated later, which is harmless.
     await store.requireVersion(version);
     // A node of 0.6.0 and one of this release may finish an upgrade at once, each to its own version. The lower must not undo the higher.
-    await this.#keep({ needed: Math.max(this.#noted.needed, version) });
+    await this.#persist({ needed: Math.max(this.#noted.needed, version) });
     transport.requireVersion(version);
   }
 
   async #enable(version: number): Promise<void> {
     await this.#require(version);
-    await this.#keep({ neededByAll: Math.max(this.#noted.neededByAll, version) });
-    this.#parts.log.info(
+    await this.#persist({ neededByAll: Math.max(this.#noted.neededByAll, version) });
+    this.#dependencies.log.info(
       { event: 'upgrade.protocol_required', protocol: version },
       'all nodes must now support this protocol version',
     );
   }
 
-  #keep(change: Partial<StoredVersions>): Promise<void> {
-    return this.#parts.store.setNote(PROTOCOL_NOTE, JSON.stringify({ ...this.#noted, ...change }));
+  #persist(change: Partial<StoredVersions>): Promise<void> {
+    return this.#dependencies.store.setNote(PROTOCOL_NOTE, JSON.stringify({ ...this.#noted, ...change }));
   }
 }
 

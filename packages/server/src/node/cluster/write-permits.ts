@@ -1,4 +1,5 @@
 import {
+  announcedMonotonic,
   EXTRA,
   type Extras,
   extraOf,
@@ -6,7 +7,6 @@ import {
   permitRenewal,
   type SentPermit,
   sentPermit,
-  toldMonotonic,
 } from '@meridian/core/protocol/extra-fields';
 import type { Ping, Pong, Request } from '@meridian/core/protocol/messages';
 import type { Clock } from '../../ports/clock.ts';
@@ -50,11 +50,11 @@ export class WritePermits {
 
   /** Returns the fields for the pong. */
   onPing(ping: Ping): Extras {
-    const toldMs = extraOf(ping, EXTRA.monotonic, toldMonotonic);
-    if (toldMs === undefined) return [];
-    this.#samplesMs = [toldMs - this.#clock.monotonicMs(), ...this.#samplesMs].slice(0, PINGS_KEPT);
+    const peerClockMs = extraOf(ping, EXTRA.monotonic, announcedMonotonic);
+    if (peerClockMs === undefined) return [];
+    this.#samplesMs = [peerClockMs - this.#clock.monotonicMs(), ...this.#samplesMs].slice(0, PINGS_KEPT);
     this.#aheadMs = Math.max(...this.#samplesMs);
-    return [[EXTRA.permit, [toldMs, this.#givenUpHere] satisfies PermitRenewal]];
+    return [[EXTRA.permit, [peerClockMs, this.#givenUpHere] satisfies PermitRenewal]];
   }
 
   onPong(pong: Pong): void {
@@ -92,9 +92,9 @@ export class WritePermits {
         isOver = true;
       },
       leftMs: () => {
-        const heardUntilMs = sent ? Math.max(sentAtMs, this.#renewedAtMs) + USED_SHARE * SUSPECT_MS : endMs;
+        const renewedUntilMs = sent ? Math.max(sentAtMs, this.#renewedAtMs) + USED_SHARE * SUSPECT_MS : endMs;
         const atMs = this.#clock.monotonicMs();
-        const leftMs = Math.min(endMs, heardUntilMs) - atMs;
+        const leftMs = Math.min(endMs, renewedUntilMs) - atMs;
         // After a sleep, only a write that follows the answer to a new ping is known to be fresh.
         if (sent && this.#sleeps.sleptSinceMs(renewedAtMs, atMs) >= SLEEP_MS_MIN) isOver = true;
         isOver ||= leftMs <= 0 || this.#isClosed || id <= this.#givenUpThere;

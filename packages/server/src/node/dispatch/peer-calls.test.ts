@@ -17,7 +17,7 @@ import {
 import { expect, it } from 'vitest';
 import { holdBack, isolate, until } from '../../../../../test/simulation/scenarios/staging.testing.ts';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { givenUp } from '../runtime/errors.ts';
+import { permitExpired } from '../runtime/errors.ts';
 import { storedKey } from '../store/context.testing.ts';
 
 const KEY = storedKey('key');
@@ -143,7 +143,7 @@ it.each(['was paused', 'slept'])('refuses a write without a permit that has wait
       await time.sleep(3_000);
       simulated.resume(member);
     }
-    expect([await outcome, await cluster.get('us-1', 'key')]).toEqual([givenUp().code, []]);
+    expect([await outcome, await cluster.get('us-1', 'key')]).toEqual([permitExpired().code, []]);
     await cluster.settle();
     expect([await outcomeOf(cluster, WRITE), await cluster.get('us-1', 'key')]).toEqual([ANSWERED, ['late']]);
   }),

@@ -11,13 +11,13 @@ import type { CallHandler, CallHandlers } from '../cluster/handlers.ts';
 import type { LayoutManager } from '../layout/layout.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { Deadline, type WritePermit } from '../runtime/deadline.ts';
-import { givenUp } from '../runtime/errors.ts';
+import { permitExpired } from '../runtime/errors.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'peers' | 'self' | 'sleeps'>;
 
-interface Parts {
+interface Collaborators {
   readonly layoutNews: LayoutManager['news'];
   readonly namespaces: Pick<Namespaces, 'learnOf'>;
 }
@@ -51,12 +51,12 @@ function dependsOnLayout(call: asked.Call): boolean {
  */
 export class PeerCalls {
   readonly #context: Dependencies;
-  readonly #parts: Parts;
+  readonly #collaborators: Collaborators;
   readonly #handlers: CallHandlers;
 
-  constructor(context: Dependencies, parts: Parts, handlers: CallHandlers) {
+  constructor(context: Dependencies, collaborators: Collaborators, handlers: CallHandlers) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
     this.#handlers = handlers;
   }
 
@@ -74,11 +74,11 @@ export class PeerCalls {
           `The store of ${from} was retired. It must bootstrap again before it can count towards a quorum.`,
         ),
       );
-    if (permit?.leftMs() === 0 || this.#isLate(from, request)) return Promise.reject(givenUp());
+    if (permit?.leftMs() === 0 || this.#isLate(from, request)) return Promise.reject(permitExpired());
     const epoch = extraOf(request, EXTRA.epoch, requestEpoch) ?? 0;
     if (epoch !== this.#context.catalog.layout.epoch && dependsOnLayout(call))
       return this.#onOtherEpoch(from, request, epoch, permit);
-    if (epoch === 0 && this.#context.peers.get(from)?.placesOtherwise && dependsOnLayout(call))
+    if (epoch === 0 && this.#context.peers.get(from)?.hasDifferentPlacement && dependsOnLayout(call))
       return Promise.reject(
         new MeridianError(
           'REPLICA_UNAVAILABLE',
@@ -99,8 +99,8 @@ export class PeerCalls {
     const { clock, peers, sleeps } = this.#context;
     const [peer, ms] = [peers.get(from), Math.min(request[REQUEST_FIELD.timeoutMs], SUSPECT_MS)];
     if (!peer) return false;
-    const heardAtMs = Math.max(peer.answeredAtMs, peer.upAtMs);
-    return peers.mayBeOld(peer, ms) || sleeps.sleptSinceMs(heardAtMs, clock.monotonicMs()) >= ms;
+    const lastContactMs = Math.max(peer.answeredAtMs, peer.upAtMs);
+    return peers.mayBeOld(peer, ms) || sleeps.sleptSinceMs(lastContactMs, clock.monotonicMs()) >= ms;
   }
 
   /**
@@ -108,14 +108,14 @@ export class PeerCalls {
    * refused, because it may take the wrong replicas for a majority.
    */
   async #onOtherEpoch(from: NodeName, request: Request, epoch: number, permit?: WritePermit): Promise<unknown> {
-    const { layoutNews } = this.#parts;
+    const { layoutNews } = this.#collaborators;
     // If the caller is in a later phase of the layout change, learn that phase first, because this store must know a phase before it makes
     // Paxos promises or reports anything in that phase.
     if (layoutNews.fitOf(from, epoch) === 'ahead')
       await layoutNews.learnFrom(from, request[REQUEST_FIELD.timeoutMs]).catch(() => undefined);
     const fit = layoutNews.fitOf(from, epoch);
     if (fit === 'fits') return this.#onKnownLayout(from, request, permit);
-    if (fit === 'behind') layoutNews.tell(from);
+    if (fit === 'behind') layoutNews.sendLayoutTo(from);
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
       `${from} and ${this.#context.self.node} follow different layouts at the moment. Try again.`,
@@ -132,7 +132,7 @@ export class PeerCalls {
     // nothing.
     const isMany = call[KIND] === asked.REGISTER;
     const learned = unknown.map((key) => {
-      const learning = this.#parts.namespaces.learnOf(key, requestId, timeoutMs);
+      const learning = this.#collaborators.namespaces.learnOf(key, requestId, timeoutMs);
       // In a batch of Paxos messages, a failed lookup of one namespace must not fail the keys of the others.
       return isMany ? learning.catch(() => undefined) : learning;
     });

@@ -15,7 +15,7 @@ import type { Strong } from '../strong/strong.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'lifecycle' | 'log' | 'peers' | 'refusals'>;
 
-interface Parts {
+interface Collaborators {
   readonly heartbeat: Pick<Heartbeat, 'onUp' | 'onDown'>;
   readonly layoutNews: LayoutManager['news'];
   readonly notices: Strong['notices'];
@@ -27,14 +27,14 @@ const LEARN_MS = 2_000;
 /** Passes each message of a peer to the subsystem that handles it. An error there is logged, and never reaches the transport. */
 export class PeerMessages implements TransportHandler {
   readonly #context: Dependencies;
-  readonly #parts: Parts;
+  readonly #collaborators: Collaborators;
   readonly #handlers: Partial<Readonly<Record<wire.MessageKind, MessageHandler>>>;
   /** Connected nodes that are in no layout that this node knows, with the versions of their protocols. */
   readonly #strangers = new Map<NodeName, number>();
 
-  constructor(context: Dependencies, parts: Parts, handlers: MessageHandlers) {
+  constructor(context: Dependencies, collaborators: Collaborators, handlers: MessageHandlers) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
     this.#handlers = handlers as Readonly<Record<keyof MessageHandlers, MessageHandler>>;
   }
 
@@ -50,8 +50,8 @@ export class PeerMessages implements TransportHandler {
       return;
     }
     this.#context.refusals.forget(peer);
-    this.#parts.notices.onReturn();
-    this.#parts.heartbeat.onUp(peer, protocol);
+    this.#collaborators.notices.onPeerReconnected();
+    this.#collaborators.heartbeat.onUp(peer, protocol);
   }
 
   /**
@@ -62,7 +62,7 @@ export class PeerMessages implements TransportHandler {
     for (const peer of gone) this.#context.refusals.forget(peer);
     for (const { node, isUp, protocol } of gone)
       if (isUp && protocol !== undefined) this.#strangers.set(node, protocol);
-      else this.#parts.sender.onLeft(node);
+      else this.#collaborators.sender.onLeft(node);
     for (const [node, protocol] of this.#strangers) {
       if (!this.#context.peers.get(node)) continue;
       this.#strangers.delete(node);
@@ -74,8 +74,8 @@ export class PeerMessages implements TransportHandler {
     const peer = this.#context.peers.get(node);
     this.#context.calls.onDown(node);
     this.#strangers.delete(node);
-    if (peer) this.#parts.heartbeat.onDown(peer, reason, this.#context.lifecycle.isStopping);
-    else this.#parts.sender.onLeft(node);
+    if (peer) this.#collaborators.heartbeat.onDown(peer, reason, this.#context.lifecycle.isStopping);
+    else this.#collaborators.sender.onLeft(node);
   }
 
   onRefused(node: NodeName, refusal: ConnectionRefusal | undefined): void {
@@ -108,9 +108,9 @@ export class PeerMessages implements TransportHandler {
    * leave out keys that the peer holds, and the peer would still count their writes as received. A peer that is refused asks again.
    */
   #mayFollow(from: NodeName, message: wire.Follow): boolean {
-    const { layoutNews } = this.#parts;
+    const { layoutNews } = this.#collaborators;
     const fit = layoutNews.fitOf(from, extraOf(message, EXTRA.epoch, requestEpoch) ?? 0);
-    if (fit === 'behind') layoutNews.tell(from);
+    if (fit === 'behind') layoutNews.sendLayoutTo(from);
     if (fit === 'ahead') inBackground(this.#context.log, 'learning the layout', layoutNews.learnFrom(from, LEARN_MS));
     return fit === 'fits';
   }
@@ -127,11 +127,11 @@ export class PeerMessages implements TransportHandler {
     if (peer.isShutOut && !isHeartbeat(message[KIND])) return;
     if (isReply(message[KIND])) peers.replied(peer);
     if (message[KIND] === wire.FOLLOW) {
-      this.#parts.notices.onReturn();
-      if (!this.#mayFollow(from, message) || peer.placesOtherwise) return;
+      this.#collaborators.notices.onPeerReconnected();
+      if (!this.#mayFollow(from, message) || peer.hasDifferentPlacement) return;
     }
     // The sender may not know yet that the cluster files differ.
-    if (message[KIND] === wire.REPLICATION_BATCH && peer.placesOtherwise) return;
+    if (message[KIND] === wire.REPLICATION_BATCH && peer.hasDifferentPlacement) return;
     this.#handlers[message[KIND]]?.(message, peer);
   }
 }

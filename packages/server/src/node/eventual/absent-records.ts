@@ -144,7 +144,7 @@ export class AbsentRecords {
    * and have no record of the key. `claims` names the writes that it had merged: it once had their values, so it must have deleted them.
    * Without `claims`, nothing is dropped.
    */
-  leftOf(
+  withoutDeleted(
     key: RecordKey,
     record: Parameters<typeof withoutRemoved>[0] | undefined,
     claims: VersionVector = EMPTY_VECTOR,

@@ -73,7 +73,7 @@ export class DecidedReads {
     count: NonNullable<Count>,
   ): Outcomes | Promise<Outcomes> {
     const { catalog } = this.#context;
-    const isHere = !keys[0] || catalog.isAloneWithKeysLike(keys[0]);
+    const isHere = !keys[0] || catalog.isSoleRegionalReplicaOfKey(keys[0]);
     return isHere ? this.#here(keys, request, count) : this.#atDecider(keys, request, count);
   }
 

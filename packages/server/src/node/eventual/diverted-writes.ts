@@ -1,7 +1,7 @@
 import { type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import type { WriteOutcome } from '../routing/outcomes.ts';
 import type { Deadline } from '../runtime/deadline.ts';
-import { storeAway } from '../runtime/errors.ts';
+import { storeUnreachable } from '../runtime/errors.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { isDatabaseStalled } from './stalled-database.ts';
@@ -12,7 +12,7 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'clock' | 'peers' | '
 const WAIT_MS = 1_000;
 /** On a link that stays behind, the node goes back to its own database after this time. */
 const DIVERT_MS_MAX = 10_000;
-const LOOK_MS = 10;
+const POLL_MS = 10;
 
 /**
  * The writes that this node has sent to other regions while its database was unavailable, stalled or full. When the database is back, this node
@@ -60,7 +60,7 @@ export class DivertedWrites {
   /** Waits a moment for them, once the database is back. Those who wait go on in the order in which they came. Never rejects. */
   wait(deadline: Deadline): Promise<void> {
     this.#givesUpAtMs ??= this.#context.clock.monotonicMs() + DIVERT_MS_MAX;
-    this.#arriving ??= this.#look().finally(() => {
+    this.#arriving ??= this.#poll().finally(() => {
       this.#arriving = undefined;
     });
     return deadline
@@ -77,14 +77,14 @@ export class DivertedWrites {
     const { appliedSequences, clock } = this.#context;
     const awaited = [...this.#last];
     while (this.areMissing && awaited.some(([store, last]) => appliedSequences.appliedOf(store) < last)) {
-      if (deadline.isOver) throw storeAway();
-      await sleep(clock, LOOK_MS);
+      if (deadline.isOver) throw storeUnreachable();
+      await sleep(clock, POLL_MS);
     }
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { clock } = this.#context;
     const untilMs = clock.monotonicMs() + WAIT_MS;
-    while (this.areMissing && clock.monotonicMs() < untilMs) await sleep(clock, LOOK_MS);
+    while (this.areMissing && clock.monotonicMs() < untilMs) await sleep(clock, POLL_MS);
   }
 }

@@ -23,7 +23,7 @@ type Dependencies = Pick<
   | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'hashes' | 'log' | 'metrics')
 >;
 
-interface Needs {
+interface Collaborators {
   readonly awaitedClaims: AwaitedClaims;
   /** What a row shows to a peer that reads it. That of a strong key may show a value that is chosen only in memory. */
   readonly view: { ofBytes(key: RecordKey, bytes: Uint8Array): Uint8Array };
@@ -40,7 +40,7 @@ export interface Eventual {
 }
 
 /** Builds the parts that read and write the records of eventual namespaces. */
-export function buildEventual(context: Dependencies, { awaitedClaims, view }: Needs): Eventual {
+export function buildEventual(context: Dependencies, { awaitedClaims, view }: Collaborators): Eventual {
   const absentRecords = new AbsentRecords(context);
   const diverted = new DivertedWrites(context);
   const recordReads = new RecordReads(context, absentRecords, diverted, (key, bytes) => view.ofBytes(key, bytes));

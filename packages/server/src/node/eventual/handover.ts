@@ -5,7 +5,7 @@ import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import { NOTHING_SEEN } from '@meridian/core/record/causality/context';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
-import { isOvertakenAt } from '@meridian/core/record/merge/update';
+import { hasNewerWriteAt } from '@meridian/core/record/merge/update';
 import { hasUnseenFieldOf } from '@meridian/core/record/write/unseen-writes';
 import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
 import { CallFailed } from '../cluster/calls.ts';
@@ -126,13 +126,13 @@ export class Handover {
   /** Returns whether every neighbour that may be deciding has answered. If one is gone, the next attempt no longer asks it. */
   async #announce(keys: readonly RecordKey[], request: RunningRequest): Promise<boolean> {
     const { calls, clock } = this.#context;
-    let isHeard = true;
+    let haveAllResponded = true;
     const ask = ({ node }: Peer, isAwaited: boolean): Promise<RowEntries> => {
       const timeoutMs = Math.ceil(Math.min(isAwaited ? FETCH_MS : NOT_AWAITED_MS, request.deadline.leftMs / 4));
       return calls
         .call(node, request.requestId, timeoutMs, [FETCH, keys], fetchResult, [[EXTRA.isDeciding, true]])
         .catch((error: unknown) => {
-          if (isAwaited && error instanceof CallFailed) isHeard = false;
+          if (isAwaited && error instanceof CallFailed) haveAllResponded = false;
           return [];
         });
     };
@@ -146,7 +146,7 @@ export class Handover {
       return clock.monotonicMs() - upAtMs <= SUSPECT_MS ? ask(peer, false) : [];
     });
     await mergeFetched(this.#context, await Promise.all(answers), request);
-    return isHeard;
+    return haveAllResponded;
   }
 
   /** The store's own check heeds only its own writes. Here those of its whole region count. */
@@ -161,7 +161,7 @@ export class Handover {
         peers.ofStore(storeNameOf(store))?.region === self.region &&
         (update
           ? hasWrittenSince(record, context, store)
-          : isOvertakenAt(store, record as VersionedRecord, context, clusterClock.wallMs()) ||
+          : hasNewerWriteAt(store, record as VersionedRecord, context, clusterClock.wallMs()) ||
             (refusesOverlap === 'region' && hasUnseenFieldOf(store, record as VersionedRecord, context)));
       if ([...(record?.vector.keys() ?? [])].some(hasOvertaken)) throw changedSinceRead(key);
     }

@@ -13,7 +13,7 @@ function turnsAt({ clock }: StoreAlone, isVerified = true) {
     take: () => turns.takeHere('mine', [key], request()),
     /** Resolves with the time of the write, unless it has an error. */
     write: (more = {}, error?: Error) =>
-      turns.between([{ key }], request(more), async () => [error ?? clock.monotonicMs()]),
+      turns.whenUnreserved([{ key }], request(more), async () => [error ?? clock.monotonicMs()]),
   };
 }
 

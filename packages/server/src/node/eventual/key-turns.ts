@@ -93,7 +93,7 @@ export class KeyTurns {
   }
 
   /** Runs `store` when it is nobody else's turn on these keys. If it is the request's own, a success ends it. */
-  between<Result>(
+  whenUnreserved<Result>(
     writes: readonly { readonly key: RecordKey }[],
     { turn, deadline }: RunningRequest,
     store: () => Promise<readonly Result[]>,

@@ -3,7 +3,7 @@ import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { storeTooSlow } from '../runtime/errors.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { sourcesOf, untilMet } from '../store/freshness/missed-sources.ts';
+import { sourcesOf, untilConnected } from '../store/freshness/missed-sources.ts';
 import { fetchFrom, mergeFetched } from './neighbours.ts';
 
 type Dependencies = ClusterView &
@@ -40,7 +40,7 @@ async function fetchGroup(
 ) {
   const { peers } = context;
   const { stores, needed } = sourcesOf(context, replicas);
-  await untilMet(context, stores, needed);
+  await untilConnected(context, stores, needed);
   return fetchFrom(
     context,
     stores.flatMap((store) => peers.ofStore(store) ?? []),

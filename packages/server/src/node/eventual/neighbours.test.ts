@@ -16,7 +16,9 @@ it.each([
   ['is asked if the other one does not serve', { isServing: false }, 2],
 ])('a neighbour that answers late %s', (_title, changes, asked) => {
   const { lateUntilMs, isChanging, ...facts } = { ...USUAL, ...changes };
-  const all = [WELL, SLOW].map((links, at) => stub<Peer>({ ...facts, storeName: `us-${at}`, told: { links } }));
+  const all = [WELL, SLOW].map((links, at) =>
+    stub<Peer>({ ...facts, storeName: `us-${at}`, reportedGrades: { links } }),
+  );
   const context = stub<Parameters<typeof withoutLate>[0]>({
     self: { store: 'own', region: 'us' },
     clock: manualClock(SUSPECT_MS + 1),

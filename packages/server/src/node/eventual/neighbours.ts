@@ -51,7 +51,8 @@ export function withoutLate(
 ): readonly Peer[] {
   const { catalog, clock, peers } = context;
   const nowMs = clock.monotonicMs();
-  const isIdle = ({ told, decidingAtMs }: Peer): boolean => told.links !== WELL && nowMs - decidingAtMs > SUSPECT_MS;
+  const isIdle = ({ reportedGrades, decidingAtMs }: Peer): boolean =>
+    reportedGrades.links !== WELL && nowMs - decidingAtMs > SUSPECT_MS;
   const rest = neighbours.filter(({ storeName }) => !peers.nodesOf(storeName).every(isIdle));
   if (rest.length === neighbours.length || nowMs < peers.own.lateUntilMs || catalog.layout.isChanging)
     return neighbours;

@@ -1,5 +1,5 @@
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
-import { BY_DOT, type Context, vectorBeyond } from '@meridian/core/record/causality/context';
+import { BY_DOT, type Context, coveringVector } from '@meridian/core/record/causality/context';
 import { covers, descends, EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dependsOnPresence } from '@meridian/core/record/mutation';
@@ -130,7 +130,7 @@ export class ReadBeforeWrite {
     if (!(context.own || needsAll || isLastWriterWins)) return undefined;
     const held = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));
     const known = held?.vector ?? EMPTY_VECTOR;
-    const needed = vectorBeyond(context);
+    const needed = coveringVector(context);
     const lacksValues = isLastWriterWins ? !descends(known, needed) : !!context.own && !covers(known, context.own);
     if (!lacksValues && (!needsAll || descends(known, needed))) return undefined;
     // Without the missing versions a delete must fail, because it cannot remove them. A put goes ahead, and becomes their sibling.
@@ -146,7 +146,7 @@ export class ReadBeforeWrite {
 
   async #fetch(key: RecordKey, context: Context, request: RunningRequest, waitMs?: number): Promise<ReadOutcome> {
     const deadline = request.deadline.share(1 / 2, waitMs);
-    const read = await this.#reads.read(key, vectorBeyond(context), { ...request, level: 'session', deadline });
+    const read = await this.#reads.read(key, coveringVector(context), { ...request, level: 'session', deadline });
     await this.#merge(key, read, request);
     return read;
   }

@@ -49,7 +49,7 @@ it.each([
   const ap = { ...eu, storeName: 'ap', storeId: 'ap.a', applied: vector({}) };
   const reports = new ClaimReports(
     stub({
-      catalog: { layout: { isWithout: () => isRetired } },
+      catalog: { layout: { isRetiredAndAway: () => isRetired } },
       peers: {
         otherStores: () => [['eu'], ['ap']],
         ofStore: (name) => (name === 'eu' ? eu : ap),

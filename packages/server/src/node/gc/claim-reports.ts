@@ -64,7 +64,7 @@ export class ClaimReports {
   /** A retired store is left out, because it may have missed the layout change that took a key from it. */
   #downStores(): VersionVector {
     const { catalog, peers } = this.#context;
-    const isDown = (name: StoreName): boolean => !peers.isStoreLive(name) && !catalog.layout.isWithout(name);
+    const isDown = (name: StoreName): boolean => !peers.isStoreLive(name) && !catalog.layout.isRetiredAndAway(name);
     const ids = peers.otherStores().flatMap(([name]) => (isDown(name) && peers.ofStore(name)?.storeId) || []);
     return new Map(ids.map((id) => [id, ALL_WRITES]));
   }

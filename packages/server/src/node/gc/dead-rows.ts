@@ -54,7 +54,7 @@ export function sortDeadRows(
     // This list includes a replica that was retired a moment ago, and whose writes the reports still leave out.
     const replicas = catalog.replicas(row.key);
     const waitsFor = catalog
-      .mustHaveSeen(row.key)
+      .replicasRequiredForGc(row.key)
       .map(({ store: name }) => name)
       .filter((name) => !allowsRemoval(name === self.store ? own : reports.of(name, replicas), vector, endMs));
     if (waitsFor.length === 0) removable.push({ ...row, vector });

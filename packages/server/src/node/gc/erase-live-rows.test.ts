@@ -26,7 +26,7 @@ it('names the keys that may keep an old value, and the unfinished restores', () 
           catalog: stub(catalog),
           clusterClock: stub({ wallMs: () => 0 }),
           lifecycle: stub({ isStopping }),
-          valueCompressor: stub({ atOnce: {} }),
+          valueCompressor: stub({ synchronous: {} }),
         },
         beganAt,
       );

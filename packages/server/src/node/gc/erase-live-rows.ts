@@ -3,7 +3,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { ShownKey } from '@meridian/core/record/view/shown-key';
-import { hasUnshown, withoutReplaced } from '@meridian/core/record/write/erase-replaced';
+import { mayHaveHiddenData, withoutReplaced } from '@meridian/core/record/write/erase-replaced';
 import { deadFromMs, isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Unerased } from '../service/erasure.ts';
@@ -33,26 +33,26 @@ export async function eraseLiveRows(context: Dependencies, upTo: Sequence): Prom
 
 /** Returns the rows in which something stays. */
 async function erasePage(
-  { clusterClock, store, valueCompressor: { atOnce } }: Dependencies,
+  { clusterClock, store, valueCompressor: { synchronous } }: Dependencies,
   { conflict }: Namespace,
   rows: readonly StoredRow[],
   upTo: Sequence,
 ): Promise<readonly StoredRow[]> {
-  const showing = { nowMs: clusterClock.wallMs(), isLww: conflict === 'lww', decompress: atOnce.decompress };
+  const showing = { nowMs: clusterClock.wallMs(), isLww: conflict === 'lww', decompress: synchronous.decompress };
   const shown = (bytes: Uint8Array) => new ShownKey(decodeRecord(bytes), showing);
-  const keepsSome = ({ record, sequence }: StoredRow): boolean => {
+  const hasHiddenData = ({ record, sequence }: StoredRow): boolean => {
     if (!isReadable(record)) return true;
     if (isRegisterBytes(record)) return sequence <= upTo && hasTwoValues(record);
-    return (deadFromMs(record) ?? Number.POSITIVE_INFINITY) > showing.nowMs && hasUnshown(shown(record));
+    return (deadFromMs(record) ?? Number.POSITIVE_INFINITY) > showing.nowMs && mayHaveHiddenData(shown(record));
   };
-  const found = rows.filter(keepsSome);
+  const found = rows.filter(hasHiddenData);
   if (found.length === 0) return [];
   const keys = found.map(({ key }) => key);
   const after = await store.update(keys, (view) => {
     const present = found.flatMap((row, at) => {
       const bytes = view.record(at);
       if (!bytes) return [];
-      const erased = !isRegisterBytes(bytes) && isReadable(bytes) && withoutReplaced(shown(bytes), atOnce);
+      const erased = !isRegisterBytes(bytes) && isReadable(bytes) && withoutReplaced(shown(bytes), synchronous);
       return { ...row, record: erased ? encodeRecord(erased) : bytes, isChanged: Boolean(erased) };
     });
     return {
@@ -60,7 +60,7 @@ async function erasePage(
       result: present,
     };
   });
-  return after.filter(keepsSome);
+  return after.filter(hasHiddenData);
 }
 
 /** A register keeps its former value until it learns that the next one is chosen, or that a transaction is committed. */

@@ -21,7 +21,7 @@ type Dependencies = Pick<
   'catalog' | 'clock' | 'clusterClock' | 'lifecycle' | 'log' | 'peers' | 'store' | 'valueCompressor'
 >;
 
-interface Parts {
+interface Collaborators {
   readonly keptRows: KeptRows;
   readonly removal: GarbageCollector;
   readonly markerSweep: { watchPresent(): () => boolean };
@@ -31,7 +31,7 @@ interface Parts {
 }
 
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
-const LOOK_EVERY_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 /** It stops waiting for rows of which none has gone for so long. That is more than the longest pause of garbage collection. */
 const STUCK_MS = 70_000;
 /** The same while some rows wait for a store that is down. That is one usual pause. */
@@ -48,30 +48,30 @@ const SETTLE_MS = 30_000;
 export class Erasure implements ErasureService {
   readonly job: Job;
   readonly #context: Dependencies;
-  readonly #parts: Parts;
+  readonly #collaborators: Collaborators;
   #state: Pick<ErasureStatus, 'phase' | 'keysLeft' | 'problem' | 'unerased'> = {
     phase: 'none',
     keysLeft: 0,
     problem: null,
   };
   /** The steps that were asked for and have not ended. They run one after the other. */
-  #open = 0;
+  #pendingSteps = 0;
   #answersUntilMs: number | null = null;
   #last: Promise<void> = Promise.resolve();
 
-  constructor(context: Dependencies, parts: Parts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
     this.job = new Job(context, {
       name: 'erasure',
-      isDue: () => this.#open > 0,
-      backlog: () => (this.#open > 0 ? this.#state.keysLeft : 0),
+      isDue: () => this.#pendingSteps > 0,
+      backlog: () => (this.#pendingSteps > 0 ? this.#state.keysLeft : 0),
       behindAfterMs: WHOLE_STORE_MS,
     });
   }
 
   status(): ErasureStatus {
-    const waitingFor = this.#state.keysLeft === 0 ? [] : this.#parts.removal.metrics().waitingFor;
+    const waitingFor = this.#state.keysLeft === 0 ? [] : this.#collaborators.removal.metrics().waitingFor;
     const hasOwnFiles = this.#context.store.eraseRemoved !== undefined;
     return {
       ...this.#state,
@@ -82,15 +82,15 @@ export class Erasure implements ErasureService {
   }
 
   async begin(step: ErasureStep): Promise<ErasureStatus> {
-    if (this.#open++ === 0) this.#state = { phase: 'removing', keysLeft: 0, problem: null };
-    this.#last = this.#last.then(() => this.job.track(() => this.#take(step)));
+    if (this.#pendingSteps++ === 0) this.#state = { phase: 'removing', keysLeft: 0, problem: null };
+    this.#last = this.#last.then(() => this.job.track(() => this.#runStep(step)));
     // Only `status` checks who may see the names of keys.
     return { ...this.status(), unerased: undefined };
   }
 
-  async #take(step: ErasureStep): Promise<PassEnd> {
+  async #runStep(step: ErasureStep): Promise<PassEnd> {
     const problem = await this.#run(step).catch((error: unknown) => (error as Error).message);
-    this.#state = { ...this.#state, problem, phase: --this.#open === 0 ? 'ended' : 'removing' };
+    this.#state = { ...this.#state, problem, phase: --this.#pendingSteps === 0 ? 'ended' : 'removing' };
     if (problem !== null) return { problem: 'it is incomplete, and "meridian erase" says why' };
     return { isUnfinished: this.#state.keysLeft > 0 };
   }
@@ -98,7 +98,7 @@ export class Erasure implements ErasureService {
   /** Does all that it can, and then returns why that is not enough, or `null`. */
   async #run(step: ErasureStep): Promise<string | null> {
     const { catalog, store } = this.#context;
-    const { keptRows, leftoverBytes, purge } = this.#parts;
+    const { keptRows, leftoverBytes, purge } = this.#collaborators;
     await store.shared?.refresh();
     const upTo = store.sequence;
     const problems = catalog.layout.isChanging ? ['the layout is changing'] : [];
@@ -128,9 +128,9 @@ export class Erasure implements ErasureService {
   /** The row of a strong key has its former value until the markers of a transaction are gone, and the next value is marked as chosen. */
   async #untilSettled(): Promise<void> {
     const { clock } = this.#context;
-    for (const part of [this.#parts.markerSweep, this.#parts.chosenFlags]) {
+    for (const part of [this.#collaborators.markerSweep, this.#collaborators.chosenFlags]) {
       const [isSettled, endMs] = [part.watchPresent(), clock.monotonicMs() + SETTLE_MS];
-      while (!isSettled() && clock.monotonicMs() < endMs) await sleep(clock, LOOK_EVERY_MS);
+      while (!isSettled() && clock.monotonicMs() < endMs) await sleep(clock, POLL_INTERVAL_MS);
     }
   }
 
@@ -142,10 +142,10 @@ export class Erasure implements ErasureService {
     for (;;) {
       const behind = peers
         .otherStores()
-        .flatMap(([name, nodes]) => (catalog.layout.isWithout(name) || nodes.some(hasAll) ? [] : name));
+        .flatMap(([name, nodes]) => (catalog.layout.isRetiredAndAway(name) || nodes.some(hasAll) ? [] : name));
       const waitMs = behind.every((name) => peers.isStoreLive(name)) ? STUCK_MS : ABSENT_MS;
       if (behind.length === 0 || lifecycle.isStopping || clock.monotonicMs() - startedAtMs > waitMs) return behind;
-      await sleep(clock, LOOK_EVERY_MS);
+      await sleep(clock, POLL_INTERVAL_MS);
     }
   }
 
@@ -174,7 +174,7 @@ export class Erasure implements ErasureService {
       if (keysLeft < fewest) [fewest, fellAtMs] = [keysLeft, clock.monotonicMs()];
       const isHeldUp = this.status().waitingFor.some((name) => !peers.isStoreLive(name));
       if (keysLeft === 0 || clock.monotonicMs() - fellAtMs > (isHeldUp ? ABSENT_MS : STUCK_MS)) return;
-      await sleep(clock, LOOK_EVERY_MS);
+      await sleep(clock, POLL_INTERVAL_MS);
     }
   }
 

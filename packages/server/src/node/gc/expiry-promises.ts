@@ -23,7 +23,7 @@ export class ExpiryPromises {
     this.job = new Job(context, {
       name: 'expiry-promise',
       isDue: () => this.#isDue(),
-      pass: () => this.#level(),
+      pass: () => this.#alignWithPeers(),
     });
   }
 
@@ -46,7 +46,7 @@ export class ExpiryPromises {
    * to the highest of any peer, but not beyond `dueMs`. If the promised time is in the future because the clock was set back, it lowers
    * that time instead.
    */
-  #level(): Promise<void> {
+  #alignWithPeers(): Promise<void> {
     return this.#isAhead ? this.#lowerTo(this.dueMs) : this.raiseTo(this.#wantedMs);
   }
 
@@ -78,7 +78,7 @@ export class ExpiryPromises {
    * strength of that promise. Each such peer has itself given a promise that covers those records. So this store adopts the highest promise
    * of any peer, whatever this node's clock says.
    */
-  takeOver(): Promise<void> {
+  adoptHighestPromise(): Promise<void> {
     return this.raiseTo(this.#highestOfPeers());
   }
 

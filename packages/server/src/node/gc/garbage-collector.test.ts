@@ -276,7 +276,12 @@ describe('a pass over the only replica', () => {
         clusterClock: clock,
         log: SILENT_LOG,
         self: { store: 'us-1' },
-        catalog: { layout: facts, byId: () => ({}), replicas: () => [], mustHaveSeen: () => [{ store: 'us-1' }] },
+        catalog: {
+          layout: facts,
+          byId: () => ({}),
+          replicas: () => [],
+          replicasRequiredForGc: () => [{ store: 'us-1' }],
+        },
         status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped, isVerified: facts.isUpToDate })),
         appliedSequences: { allClaims: () => vector({ [store.id]: store.sequence }) },
         localStore: { removedNotes: new RemovedNotes() },

@@ -34,7 +34,7 @@ type Dependencies = ClusterView &
 const REMOVE_EVERY_MS_MAX = 50_000;
 const PASS_SHARE = 0.1;
 /** Passes skip the pages whose rows all wait. After this time they read them again, because a row may have arrived there late. */
-const LOOK_AGAIN_MS = 600_000;
+const RESCAN_AFTER_MS = 600_000;
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 /**
  * A pass that has fallen behind makes no pauses, and each of its pages has twice as many rows as the store has written during the one
@@ -42,7 +42,7 @@ const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
  */
 const ROWS_WHEN_BEHIND = { min: 1_024, max: 2 * WRITES_PENDING_MAX };
 /** The rows of one update. */
-const REMOVED_AT_ONCE = 1_024;
+const REMOVAL_BATCH_ROWS = 1_024;
 /** A pass counts as behind once it has run for this long. */
 const BEHIND_MS = 2_000;
 const REGISTERS_AT_ONCE = 4_096;
@@ -66,7 +66,7 @@ interface Pass {
   failed: number;
 }
 
-interface GcParts {
+interface Collaborators {
   readonly throttle: WriteThrottle;
   readonly reports: ClaimReports;
   readonly promises: ExpiryPromises;
@@ -94,7 +94,7 @@ interface GcParts {
 export class GarbageCollector {
   readonly job: Job;
   readonly #context: Dependencies;
-  readonly #parts: GcParts;
+  readonly #collaborators: Collaborators;
   readonly #deleted = new WaitingPages();
   readonly #expired = new WaitingPages();
   #waiting = new WaitingRows();
@@ -102,14 +102,14 @@ export class GarbageCollector {
   /** When the last pass began that could do its work. Whatever was due before has been dealt with. */
   #doneUpToMs: number;
 
-  constructor(context: Dependencies, parts: GcParts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
     this.#doneUpToMs = context.clock.monotonicMs();
     this.job = new Job(context, {
       name: 'removal',
-      everyMs: () => parts.everyMs,
-      retryMs: { min: parts.everyMs, max: 2 * parts.everyMs },
+      everyMs: () => collaborators.everyMs,
+      retryMs: { min: collaborators.everyMs, max: 2 * collaborators.everyMs },
       pass: () => this.#pacedPass(),
       backlog: () => this.#waiting.keys,
     });
@@ -120,7 +120,7 @@ export class GarbageCollector {
     const { keys, bytes } = this.#waiting;
     return {
       removed: this.#removed,
-      lagMs: Math.max(0, clock.monotonicMs() - this.#doneUpToMs - this.#parts.everyMs),
+      lagMs: Math.max(0, clock.monotonicMs() - this.#doneUpToMs - this.#collaborators.everyMs),
       waitingKeys: keys,
       waitingBytes: bytes,
       waitingFor: this.#waiting.byStore(Math.floor(clusterClock.wallMs())),
@@ -135,11 +135,11 @@ export class GarbageCollector {
       await this.#pass(pass);
       const isUnfinished = this.#doneUpToMs < pass.startedAtMs;
       if (!isWorthwhile(pass)) return { isUnfinished, pace: { share: PASS_SHARE, pauseMsMax: REMOVE_EVERY_MS_MAX } };
-      pauseMs = Math.max(0, this.#parts.everyMs - (clock.monotonicMs() - pass.startedAtMs));
+      pauseMs = Math.max(0, this.#collaborators.everyMs - (clock.monotonicMs() - pass.startedAtMs));
       return { isUnfinished, pauseMs };
     } finally {
       // Writers are held back only while one pass follows the other.
-      if (pauseMs !== 0) this.#parts.throttle.release();
+      if (pauseMs !== 0) this.#collaborators.throttle.release();
     }
   }
 
@@ -151,12 +151,12 @@ export class GarbageCollector {
   }
 
   async #pass(pass: Pass): Promise<void> {
-    const isDoneHere = this.#parts.linkOwner.isDoneHere(TASK);
+    const isDoneHere = this.#collaborators.linkOwner.isDoneHere(TASK);
     if (isDoneHere && this.#mayRemove()) {
-      this.#parts.keptRows.sample();
-      const end = await this.#passSection(this.#deleted, 0, undefined, pass);
-      const { dueMs } = this.#parts.promises;
-      if (dueMs > 0) await this.#passSection(this.#expired, dueMs, end, pass);
+      this.#collaborators.keptRows.sample();
+      const end = await this.#scanSection(this.#deleted, 0, undefined, pass);
+      const { dueMs } = this.#collaborators.promises;
+      if (dueMs > 0) await this.#scanSection(this.#expired, dueMs, end, pass);
     } else if (isDoneHere && (await this.#hasDeadRows())) return;
     this.#waiting = pass.waiting;
     // The lag grows only if most rows have failed. A few always do, because clients write their keys again.
@@ -172,14 +172,14 @@ export class GarbageCollector {
   /** Whether `store` is another store that is down and not retired. Removal has to wait for it, and it cannot report any progress. */
   #isAbsent(store: StoreName): boolean {
     const { peers, catalog, self } = this.#context;
-    return store !== self.store && !catalog.layout.isWithout(store) && !peers.isStoreLive(store);
+    return store !== self.store && !catalog.layout.isRetiredAndAway(store) && !peers.isStoreLive(store);
   }
 
   /**
    * Scans one kind of rows, and removes those that may be removed. If `atMs` is 0 it scans the deleted rows, otherwise the rows that had
    * expired by `atMs`. Returns the place at which the last page began.
    */
-  async #passSection(
+  async #scanSection(
     skipped: WaitingPages,
     atMs: number,
     from: DeadPlace | undefined,
@@ -217,8 +217,8 @@ export class GarbageCollector {
     atMs: number,
     pass: Pass,
   ): Promise<{ readonly waiting: WaitingRows; readonly mayBeDue?: () => boolean }> {
-    const { keptRows, promises } = this.#parts;
-    const upTo = this.#parts.mayRemoveUpTo();
+    const { keptRows, promises } = this.#collaborators;
+    const upTo = this.#collaborators.mayRemoveUpTo();
     const byAge = Map.groupBy(rows, (row) => keptRows.has(row));
     const [kept, old] = [byAge.get(true) ?? [], byAge.get(false) ?? []];
     const copied = old.filter(({ sequence }) => sequence <= upTo);
@@ -246,13 +246,13 @@ export class GarbageCollector {
   #endOfWait(kept: KeptWait, absent: readonly StoreName[], firstUncopied: number): () => boolean {
     const { catalog, clock } = this.#context;
     const { fingerprint } = catalog;
-    const againAtMs = clock.monotonicMs() + Math.max(LOOK_AGAIN_MS, kept.slackMs);
+    const againAtMs = clock.monotonicMs() + Math.max(RESCAN_AFTER_MS, kept.slackMs);
     return () =>
       clock.monotonicMs() >= againAtMs ||
       catalog.fingerprint !== fingerprint ||
       kept.isOver() ||
       absent.some((store) => !this.#isAbsent(store)) ||
-      firstUncopied <= this.#parts.mayRemoveUpTo();
+      firstUncopied <= this.#collaborators.mayRemoveUpTo();
   }
 
   /**
@@ -270,7 +270,7 @@ export class GarbageCollector {
       rows.push(...page.rows);
       for (const { record } of page.rows) bytes += record.length;
       next = page.next;
-      if (page.rows.some((row) => isRegisterBytes(row.record) && !this.#parts.keptRows.has(row)))
+      if (page.rows.some((row) => isRegisterBytes(row.record) && !this.#collaborators.keptRows.has(row)))
         wanted = Math.max(wanted, REGISTERS_AT_ONCE);
     } while (next !== undefined && rows.length < wanted && bytes < PAGE.bytesMax);
     return { rows, next };
@@ -283,18 +283,18 @@ export class GarbageCollector {
     pass: Pass,
   ): Promise<{ readonly left: readonly WaitingRow[]; readonly isDone: boolean }> {
     const registers = rows.filter(({ record }) => isRegisterBytes(record));
-    const ofRegisters = await this.#parts.registerGc.removeFrom(registers, () => this.#mayRemove());
+    const ofRegisters = await this.#collaborators.registerGc.removeFrom(registers, () => this.#mayRemove());
     this.#removed += ofRegisters.removed;
     pass.failed += ofRegisters.failed;
-    const sorted = sortDeadRows(this.#context, this.#parts.reports, rows);
-    const confirmed = await confirmOverdue(this.#context, this.#parts.reports, sorted.waiting, atMs);
+    const sorted = sortDeadRows(this.#context, this.#collaborators.reports, rows);
+    const confirmed = await confirmOverdue(this.#context, this.#collaborators.reports, sorted.waiting, atMs);
     const removable = [...sorted.removable, ...confirmed];
     const confirmedKeys = new Set(confirmed.map(({ key }) => key));
     const left = [...sorted.waiting.filter(({ key }) => !confirmedKeys.has(key)), ...ofRegisters.left];
     pass.useful += ofRegisters.removed + ofRegisters.onTheirWay + removable.length;
     const removals: Promise<boolean>[] = [];
-    for (let at = 0; at < removable.length; at += REMOVED_AT_ONCE)
-      removals.push(this.#removeRecords(removable.slice(at, at + REMOVED_AT_ONCE), atMs));
+    for (let at = 0; at < removable.length; at += REMOVAL_BATCH_ROWS)
+      removals.push(this.#removeRecords(removable.slice(at, at + REMOVAL_BATCH_ROWS), atMs));
     return { left, isDone: (await Promise.all(removals)).every(Boolean) };
   }
 
@@ -304,7 +304,7 @@ export class GarbageCollector {
     const removed = await this.#context.store.update(keys, (view) => this.#decide(view, removable, atMs));
     this.#removed += removed.length;
     this.#context.storeChunks.onRemoved(removed.map(({ key }) => key));
-    this.#parts.removedKeys.add(
+    this.#collaborators.removedKeys.add(
       removed.map(({ key, sequence, vector }) => ({
         key,
         sequence,

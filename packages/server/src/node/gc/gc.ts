@@ -24,7 +24,7 @@ import { RemovedKeys } from './removed-keys.ts';
 import { TombstoneQuestions } from './tombstone-questions.ts';
 import { WriteThrottle } from './write-throttle.ts';
 
-export { takeOverFloors } from './removed-elsewhere.ts';
+export { adoptPeerFloors } from './removed-elsewhere.ts';
 export type { KeyEffect } from './throttle-period.ts';
 
 type Dependencies = Pick<
@@ -47,7 +47,7 @@ export interface GcOptions {
   readonly keepDeletedMs?: number;
 }
 
-interface Needs {
+interface Collaborators {
   readonly strong: Pick<Strong, 'proposer' | 'chosenFlags' | 'markerSweep' | 'knownStores'>;
   readonly repair: Pick<Repair, 'pending' | 'lostClaims' | 'compareInBootstrap'>;
   readonly linkOwner: LinkOwner;
@@ -61,7 +61,10 @@ export interface Gc {
   readonly erasure: Pick<Erasure, 'begin' | 'status'>;
   readonly removal: Pick<GarbageCollector, 'metrics'>;
   /** Slows the writers of new keys while removal is behind. Heartbeats carry its reports. */
-  readonly throttle: Pick<WriteThrottle, 'holds' | 'placesToLimit' | 'take' | 'giveBack' | 'report' | 'onReport'>;
+  readonly throttle: Pick<
+    WriteThrottle,
+    'isThrottling' | 'indexesToThrottle' | 'take' | 'refund' | 'report' | 'onReport'
+  >;
   /** The keys that were removed lately, for the change feed. */
   readonly removedKeys: Pick<RemovedKeys, 'now' | 'after' | 'noticed'>;
   /** In a bootstrap: removes what the other replicas have removed. */
@@ -71,10 +74,10 @@ export interface Gc {
   readonly tasks: Readonly<Record<'claimReports' | 'expiryPromises' | 'removal' | 'erasure', BackgroundTask>>;
 }
 
-export function buildGc(context: Dependencies, needs: Needs, options: GcOptions): Gc {
+export function buildGc(context: Dependencies, collaborators: Collaborators, options: GcOptions): Gc {
   const { catalog, clock, peers } = context;
-  const { repair, linkOwner, purge, leftoverBytes } = needs;
-  const { proposer, chosenFlags, markerSweep, knownStores } = needs.strong;
+  const { repair, linkOwner, purge, leftoverBytes } = collaborators;
+  const { proposer, chosenFlags, markerSweep, knownStores } = collaborators.strong;
   const { removeEveryMs: everyMs = REMOVE_EVERY_MS, tombstonesKeptMs: keptMs = TOMBSTONES_KEPT_MS } = options;
   const throttle = new WriteThrottle(clock);
   const promises = new ExpiryPromises(context);
@@ -94,7 +97,7 @@ export function buildGc(context: Dependencies, needs: Needs, options: GcOptions)
     keptRows,
     registerGc,
     linkOwner,
-    mayRemoveUpTo: needs.backedUpTo,
+    mayRemoveUpTo: collaborators.backedUpTo,
     everyMs,
   });
   const erasure = new Erasure(context, { keptRows, removal, markerSweep, chosenFlags, purge, leftoverBytes });
@@ -110,7 +113,7 @@ export function buildGc(context: Dependencies, needs: Needs, options: GcOptions)
         hasReadRenewedStore(context.store);
       if (heldData || mayHaveCopiedDeleted) await repair.compareInBootstrap();
       await learnRemovals(context, mayLack);
-      await promises.takeOver();
+      await promises.adoptHighestPromise();
     },
     calls: {
       [TOMBSTONES]: (call) => questions.onTombstones(call),

@@ -194,7 +194,7 @@ describe('a tombstone of a strong key', () => {
           self: {},
           peers: { isStoreLive: () => true },
           links: { isArrivingFromAny: () => false },
-          catalog: { byId: () => ({ mode: 'strong' }), mustHaveSeen: () => [{ store: 'eu' }] },
+          catalog: { byId: () => ({ mode: 'strong' }), replicasRequiredForGc: () => [{ store: 'eu' }] },
           storeChunks: { onRemoved: () => {} },
           localStore: {
             update: store.update.bind(store),

@@ -37,9 +37,9 @@ type Dependencies = ClusterView & Pick<NodeContext, 'clock' | 'clusterClock' | '
 
 const READ_TIMEOUT_MS = 5_000;
 /** How many expired values are being replaced at any moment. Each takes round trips to other regions, so fewer would fall behind the writes. */
-const EXPIRING_AT_ONCE = 1_024;
+const EXPIRY_CONCURRENCY = 1_024;
 /** How many registers are removed in one batch. It is small enough that client requests do not wait long behind a batch. */
-const AT_ONCE = 256;
+const REMOVAL_BATCH_SIZE = 256;
 /** While large requests arrive, a row with only a promise stays for this long. The accept may take minutes on a thin link. */
 const PROMISES_KEPT_MS_MAX = 15 * 60_000;
 
@@ -83,7 +83,7 @@ interface Outcome {
   readonly removed: number;
 }
 
-interface RegisterGcParts {
+interface Collaborators {
   readonly throttle: WriteThrottle;
   readonly proposer: Strong['proposer'];
   readonly chosenFlags: Strong['chosenFlags'];
@@ -99,14 +99,14 @@ interface RegisterGcParts {
  */
 export class RegisterGc {
   readonly #context: Dependencies;
-  readonly #parts: RegisterGcParts;
+  readonly #collaborators: Collaborators;
   readonly #old: OldRows;
   readonly #veryOld = new OldRows(PROMISES_KEPT_MS_MAX);
 
-  constructor(context: Dependencies, parts: RegisterGcParts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
-    this.#old = new OldRows(parts.keptMs);
+    this.#collaborators = collaborators;
+    this.#old = new OldRows(collaborators.keptMs);
   }
 
   /**
@@ -141,7 +141,7 @@ export class RegisterGc {
       else addTo(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
     }
     const removable = [...groups.values()].filter(({ stores }) => this.#absentOf(stores).length === 0);
-    this.#parts.throttle.onPage([
+    this.#collaborators.throttle.onPage([
       ...expired,
       ...removable.flatMap(({ tombstones }) => tombstones.map(({ row }) => row.key)),
     ]);
@@ -163,7 +163,7 @@ export class RegisterGc {
   }
 
   #storesOf(key: RecordKey): readonly StoreName[] {
-    return this.#context.catalog.mustHaveSeen(key).map(({ store }) => store);
+    return this.#context.catalog.replicasRequiredForGc(key).map(({ store }) => store);
   }
 
   /**
@@ -176,8 +176,10 @@ export class RegisterGc {
       (key) => this.#storesOf(key).find((store) => store === self.store || peers.isStoreLive(store)) === self.store,
     );
     let failed = 0;
-    await inParallel(own, EXPIRING_AT_ONCE, async (key) => {
-      await this.#parts.proposer.read(key, 'removal', new Deadline(clock, READ_TIMEOUT_MS)).catch(() => failed++);
+    await inParallel(own, EXPIRY_CONCURRENCY, async (key) => {
+      await this.#collaborators.proposer
+        .read(key, 'removal', new Deadline(clock, READ_TIMEOUT_MS))
+        .catch(() => failed++);
     });
     return { replaced: own.length - failed, failed };
   }
@@ -189,7 +191,7 @@ export class RegisterGc {
 
   async #removeGroup({ id, stores, tombstones }: Group, mayRemove: () => boolean): Promise<Outcome> {
     const absent = this.#absentOf(stores);
-    const members = this.#parts.questions.membersOf(stores);
+    const members = this.#collaborators.questions.membersOf(stores);
     // A row that has only promised a Paxos ballot, and accepted nothing, can be removed without asking the other replicas. Its promise is
     // preserved by raising the namespace's floor, the ballot that the store treats as promised for every key without a row.
     const asked = tombstones.filter(({ ballot }) => ballot !== undefined);
@@ -197,14 +199,15 @@ export class RegisterGc {
     const removable = tombstones.filter((tombstone) => tombstone.ballot === undefined || agreed.has(tombstone));
     const isCurrent = (): boolean => mayRemove() && this.#isCurrent(members, stores);
     const removed = new Set<Tombstone>();
-    for (let at = 0; at < removable.length; at += AT_ONCE)
-      for (const one of await this.#remove(id, removable.slice(at, at + AT_ONCE), agreed, isCurrent)) removed.add(one);
+    for (let at = 0; at < removable.length; at += REMOVAL_BATCH_SIZE)
+      for (const one of await this.#remove(id, removable.slice(at, at + REMOVAL_BATCH_SIZE), agreed, isCurrent))
+        removed.add(one);
     const left = tombstones.filter((tombstone) => !removed.has(tombstone));
     return { left: left.map(({ row }) => ({ ...row, waitsFor: absent })), removed: removed.size };
   }
 
   #isCurrent(members: Members | undefined, stores: readonly StoreName[]): boolean {
-    const now = this.#parts.questions.membersOf(stores);
+    const now = this.#collaborators.questions.membersOf(stores);
     return members?.every(({ id }, at) => id === now?.[at]?.id) ?? false;
   }
 
@@ -215,7 +218,7 @@ export class RegisterGc {
     const own = floorOfNamespace(this.#context.store, id);
     const floor = highestFloor([own, ...tombstones.map(({ state }) => floorFor(state))]);
     const asked = tombstones.map(({ row, state }) => ({ key: row.key, ...(state.committed as Proposal) }));
-    const answers = await this.#parts.questions.ask(members, floor, asked);
+    const answers = await this.#collaborators.questions.ask(members, floor, asked);
     return new Map(answers.flatMap((round, at) => (round === undefined ? [] : [[tombstones[at] as Tombstone, round]])));
   }
 
@@ -231,8 +234,8 @@ export class RegisterGc {
     storeChunks.onRemoved(removed.map(({ row }) => row.key));
     // This store remembers in memory that the tombstone was chosen by Paxos. Forget that now. With the row gone, it would look as if this
     // store had missed a chosen value.
-    for (const { row, ballot } of removed) this.#parts.chosenFlags.onRow(row.key, ballot, ballot);
-    this.#parts.removedKeys.add(
+    for (const { row, ballot } of removed) this.#collaborators.chosenFlags.onRow(row.key, ballot, ballot);
+    this.#collaborators.removedKeys.add(
       removed.flatMap(({ row, state }) => {
         const record = registerRecord(state.committed);
         return record ? [{ ...row, record: encodeRecord({ ...record, siblings: [] }) }] : [];

@@ -83,13 +83,13 @@ export async function learnRemovals(
 ): Promise<void> {
   const { catalog, store } = context;
   const held = catalog.held();
-  await takeOverFloors(
+  await adoptPeerFloors(
     context,
     held.map(({ id }) => id),
     mayLack,
   );
   for (const { id, mode } of held)
-    if (mode === 'strong' && floorOfNamespace(store, id).round > 0) await removeFormer(context, id);
+    if (mode === 'strong' && floorOfNamespace(store, id).round > 0) await removeStaleRegisters(context, id);
 }
 
 /**
@@ -99,7 +99,7 @@ export async function learnRemovals(
  * Peers that are still bootstrapping are asked too, because after a change of the cluster file all stores bootstrap at once. `mayLack` says
  * whether it is safe to go on without the peers that cannot be reached.
  */
-export async function takeOverFloors(
+export async function adoptPeerFloors(
   context: Dependencies,
   ids: readonly NamespaceId[],
   mayLack: (stores: readonly StoreName[]) => boolean,
@@ -107,12 +107,12 @@ export async function takeOverFloors(
   if (ids.length === 0) return;
   const { peers, store, calls, localStore } = context;
   const others = peers.otherStores().map(([name]) => name);
-  const away = others.filter((name) => !sourceOf(context, name));
-  if (!mayLack(away))
+  const unreachable = others.filter((name) => !sourceOf(context, name));
+  if (!mayLack(unreachable))
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
-      `This store must ask the other stores which keys were deleted, but cannot reach ${away.join(', ')}.`,
-      { stores: away },
+      `This store must ask the other stores which keys were deleted, but cannot reach ${unreachable.join(', ')}.`,
+      { stores: unreachable },
     );
   // Ask only peers that have writes, because no others can have removed something. So a new cluster sends no messages here.
   const serving = others.flatMap((name) => sourceOf(context, name) ?? []);
@@ -155,7 +155,7 @@ function sourceOf(context: Dependencies, name: StoreName): Peer | undefined {
   return areAllEmpty || live.some(({ isBootstrapped }) => isBootstrapped) ? returning : undefined;
 }
 
-async function removeFormer(context: Dependencies, id: NamespaceId): Promise<void> {
+async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Promise<void> {
   const { store, lostKeys } = context;
   // Skip a namespace that has no replica on another store, because then no other store can have removed any of its keys.
   if (lostKeys.isWithoutReplica(recordKey(id, ''), endOfNamespace(id))) return;
@@ -176,7 +176,7 @@ async function removeFormer(context: Dependencies, id: NamespaceId): Promise<voi
       (row) => mayHaveMissedRemoval(context, row.key, lacking.get(row.key)) && !removable.includes(row),
     );
     const doubtful = await belowFloors(context, id, suspects, lacking);
-    if (doubtful.length > 0) await giveUp(context, id, doubtful, lacking);
+    if (doubtful.length > 0) await removeAndRecordLoss(context, id, doubtful, lacking);
   }
 }
 
@@ -212,7 +212,7 @@ async function belowFloors(
 }
 
 /** Removes registers that were most likely deleted. Nobody can prove that any more, so it first records a loss if any has a value. */
-async function giveUp(
+async function removeAndRecordLoss(
   context: Dependencies,
   id: NamespaceId,
   rows: readonly StoredRow[],
@@ -290,11 +290,11 @@ function isRemoved(context: Dependencies, key: RecordKey, lacking: ReadonlySet<S
   const replicas = catalog.replicas(key);
   const others = replicas.filter(({ store }) => !lacking.has(store)).map(({ store }) => store);
   if (!isEnough(catalog.quorum(replicas), new Set(others))) return true;
-  const away = replicas.filter(({ store }) => store !== self.store && !sourceOf(context, store));
+  const unreachable = replicas.filter(({ store }) => store !== self.store && !sourceOf(context, store));
   // The replicas that have not answered are up, but are bootstrapping too. Waiting for them could deadlock, because they may be waiting for
   // this store. So keep the register.
-  if (away.length === 0) return false;
-  const stores = away.map(({ store }) => store);
+  if (unreachable.length === 0) return false;
+  const stores = unreachable.map(({ store }) => store);
   throw new MeridianError(
     'REPLICA_UNAVAILABLE',
     `This store cannot find out whether some of its keys were deleted, until it reaches ${stores.join(', ')}.`,

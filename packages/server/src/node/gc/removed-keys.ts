@@ -31,8 +31,8 @@ export class RemovedKeys {
   /** A logical clock that ticks with each removal and each read, to tell which of two came first. */
   #moment = 0;
   #noticedUpTo = NO_SEQUENCE;
-  #forgottenUpTo = NO_SEQUENCE;
-  #forgottenAt = 0;
+  #evictedUpTo = NO_SEQUENCE;
+  #evictedAt = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -46,7 +46,7 @@ export class RemovedKeys {
       this.#bytes += bytesOf(entry);
       this.#noticedUpTo = Math.max(this.#noticedUpTo, entry.sequence) as Sequence;
     }
-    this.#forgetOld();
+    this.#evictOld();
   }
 
   /**
@@ -57,21 +57,21 @@ export class RemovedKeys {
   noticed(upTo: Sequence): void {
     if (upTo <= this.#noticedUpTo) return;
     this.#noticedUpTo = upTo;
-    this.#forget(upTo, ++this.#moment);
+    this.#markEvicted(upTo, ++this.#moment);
   }
 
-  #forget(upTo: Sequence, moment: number): void {
-    this.#forgottenUpTo = Math.max(this.#forgottenUpTo, upTo) as Sequence;
-    this.#forgottenAt = Math.max(this.#forgottenAt, moment);
+  #markEvicted(upTo: Sequence, moment: number): void {
+    this.#evictedUpTo = Math.max(this.#evictedUpTo, upTo) as Sequence;
+    this.#evictedAt = Math.max(this.#evictedAt, moment);
   }
 
-  #forgetOld(): void {
+  #evictOld(): void {
     const nowMs = this.#clock.monotonicMs();
     let count = 0;
     for (const entry of this.#entries) {
       if (nowMs - entry.atMs < REMOVED_LISTED_MS && this.#bytes <= REMOVED_BYTES_MAX) break;
       this.#bytes -= bytesOf(entry);
-      this.#forget(entry.sequence, entry.moment);
+      this.#markEvicted(entry.sequence, entry.moment);
       count += 1;
     }
     if (count > 0) this.#entries = this.#entries.slice(count);
@@ -92,8 +92,8 @@ export class RemovedKeys {
    * removed after the reader began. `readSince` is the value of `now` from when the reader began at the start of the feed.
    */
   after(after: Sequence, readSince: number): readonly RemovedKey[] | undefined {
-    this.#forgetOld();
-    if (after < this.#forgottenUpTo && readSince < this.#forgottenAt) return undefined;
+    this.#evictOld();
+    if (after < this.#evictedUpTo && readSince < this.#evictedAt) return undefined;
     const above = this.#entries.filter(({ sequence }) => sequence > after);
     return above.sort((left, right) => left.sequence - right.sequence);
   }

@@ -41,7 +41,7 @@ it.each<[string, string, Partial<typeof WELL>]>([
         catalog: {
           layout: { isChanging },
           isHeldHere: () => isHeld,
-          mustHaveSeen: () => replicas.split('').map((name) => ({ store: name })),
+          replicasRequiredForGc: () => replicas.split('').map((name) => ({ store: name })),
         },
         status: statusWith(() => ({ isBootstrapped })),
       }),

@@ -120,7 +120,7 @@ export class TombstoneQuestions {
         const writes: RecordWrite[] = [];
         let promisedRound = 0;
         const agreed = tombstones.map(([key, of, proposer], at) => {
-          if (!catalog.isHeldHere(key) || !this.#areAll(ids, key)) return false;
+          if (!catalog.isHeldHere(key) || !this.#includesAllReplicas(ids, key)) return false;
           if (!this.#agrees(key, view.record(at), { round: of, proposer })) return false;
           namespaces.add(namespaceIdOf(key));
           localStore.removedRegisters.add(view, namespaceIdOf(key), [[key, of]]);
@@ -150,8 +150,8 @@ export class TombstoneQuestions {
    * Otherwise this store may have sent an older value to a new disk that the peer has not heard of. This store knows every such disk,
    * because it records a disk's id before it sends it any rows.
    */
-  #areAll(ids: ReadonlyMap<StoreName, string>, key: RecordKey): boolean {
-    const replicas = this.#context.catalog.mustHaveSeen(key);
+  #includesAllReplicas(ids: ReadonlyMap<StoreName, string>, key: RecordKey): boolean {
+    const replicas = this.#context.catalog.replicasRequiredForGc(key);
     return (
       replicas.length === ids.size && replicas.every(({ store }) => this.#knownStores.idOf(store) === ids.get(store))
     );

@@ -70,13 +70,17 @@ describe('the write throttle', () => {
     const throttle = new WriteThrottle(clock);
     throttle.onPage([...Array(256).fill(storedKey('a', 'busy')), ...Array(255).fill(storedKey('a', 'quiet'))]);
     clock.nowMs = 9_999;
-    expect([throttle.holds(BUSY), throttle.report()]).toEqual([false, undefined]);
+    expect([throttle.isThrottling(BUSY), throttle.report()]).toEqual([false, undefined]);
     clock.nowMs = 10_000;
-    expect([throttle.holds(BUSY), throttle.holds(QUIET), throttle.report()]).toEqual([true, false, [[BUSY], 32]]);
+    expect([throttle.isThrottling(BUSY), throttle.isThrottling(QUIET), throttle.report()]).toEqual([
+      true,
+      false,
+      [[BUSY], 32],
+    ]);
     clock.nowMs = 11_000;
     expect(throttle.report()).toEqual([[BUSY], 100]);
     throttle.release();
-    expect([throttle.holds(BUSY), throttle.report()]).toEqual([false, undefined]);
+    expect([throttle.isThrottling(BUSY), throttle.report()]).toEqual([false, undefined]);
   });
 
   it('limits only the keys that keep removal behind, and begins anew once that has caught up', () => {
@@ -85,7 +89,7 @@ describe('the write throttle', () => {
     const fallBehind = () => throttle.onPage(Array(256).fill(storedKey('a', 'busy')));
     const limitedAt = (nowMs: number, effects: readonly KeyEffect[]) => {
       clock.nowMs = nowMs;
-      return throttle.holds(BUSY) && throttle.placesToLimit(BUSY, effects);
+      return throttle.isThrottling(BUSY) && throttle.indexesToThrottle(BUSY, effects);
     };
     const effects = [1_000, 60_000, Number.POSITIVE_INFINITY, undefined];
     fallBehind();
@@ -104,13 +108,13 @@ describe('the write throttle', () => {
     const throttle = new WriteThrottle(clock);
     const take = (keys: number) => codeOf(throttle.take(BUSY, keys, new Deadline(clock, 0)));
     throttle.onReport('eu-1' as NodeName, [[BUSY], 2]);
-    expect([await take(2), await take(1), await take(0), throttle.holds(QUIET)]).toEqual([
+    expect([await take(2), await take(1), await take(0), throttle.isThrottling(QUIET)]).toEqual([
       'no error',
       'RATE_LIMITED',
       'no error',
       false,
     ]);
-    throttle.giveBack(1);
+    throttle.refund(1);
     expect(await take(1)).toBe('no error');
     clock.nowMs = 2_001;
     expect(await take(1)).toBe('no error');

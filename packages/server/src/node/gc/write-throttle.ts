@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
-import type { ToldThrottle } from '@meridian/core/protocol/extra-fields';
+import type { AnnouncedThrottle } from '@meridian/core/protocol/extra-fields';
 import type { Clock } from '../../ports/clock.ts';
 import type { Deadline } from '../runtime/deadline.ts';
 import { sleep } from '../runtime/timing.ts';
@@ -58,7 +58,7 @@ export class WriteThrottle {
   }
 
   /** Returns what the next heartbeat tells the peers, if removal is behind at this node. */
-  report(): ToldThrottle | undefined {
+  report(): AnnouncedThrottle | undefined {
     this.#update();
     if (!this.#isBehind) return undefined;
     const keys = Math.floor(this.#keysToReport);
@@ -67,19 +67,19 @@ export class WriteThrottle {
   }
 
   /** Takes the report of a peer that is behind. If this node keeps up, its writers get the average allowance of all such peers. */
-  onReport(node: NodeName, [namespaces, keys]: ToldThrottle): void {
+  onReport(node: NodeName, [namespaces, keys]: AnnouncedThrottle): void {
     this.#peersBehind.set(node, { namespaces, atMs: this.#clock.monotonicMs() });
     if (!this.#isBehind) this.#keysLeft += keys / this.#peersBehind.size;
   }
 
-  holds(id: NamespaceId): boolean {
+  isThrottling(id: NamespaceId): boolean {
     if (!this.#namespaces.has(id) && this.#peersBehind.size === 0) return false;
     this.#update();
     return (this.#isBehind && this.#namespaces.has(id)) || this.#isBehindAtPeer(id);
   }
 
   /** Says which operations of a commit must `take` a key, in a namespace that the throttle `holds`. */
-  placesToLimit(id: NamespaceId, effects: readonly KeyEffect[]): readonly number[] {
+  indexesToThrottle(id: NamespaceId, effects: readonly KeyEffect[]): readonly number[] {
     const nowMs = this.#clock.monotonicMs();
     const period = this.#periods.get(id) ?? new ThrottlePeriod(nowMs - BEHIND_MS);
     this.#periods.set(id, period);
@@ -93,7 +93,7 @@ export class WriteThrottle {
   /** Waits until so many keys may be created. @throws RATE_LIMITED */
   async take(id: NamespaceId, keys: number, deadline: Deadline): Promise<void> {
     const wait = deadline.share(1 / 2, WAIT_MS_MAX);
-    for (; keys > 0 && this.holds(id) && this.#keysLeft <= 0; await sleep(this.#clock, POLL_MS))
+    for (; keys > 0 && this.isThrottling(id) && this.#keysLeft <= 0; await sleep(this.#clock, POLL_MS))
       if (wait.isOver)
         throw new MeridianError(
           'RATE_LIMITED',
@@ -103,7 +103,7 @@ export class WriteThrottle {
   }
 
   /** Takes back the keys that turned out to exist already. */
-  giveBack(keys: number): void {
+  refund(keys: number): void {
     this.#keysLeft += keys;
   }
 

@@ -14,7 +14,7 @@ const PEER = { applied: EMPTY_VECTOR } as Peer;
 const claimsUpTo = (sequence: number): VersionVector => new Map([[STORE, sequence as Sequence]]);
 
 function pingOf(sender: ClaimExchange, claimed: number): Ping {
-  sender.take(claimsUpTo(claimed));
+  sender.snapshot(claimsUpTo(claimed));
   const { number, since, all, changes } = sender.updateFor(PEER);
   const ping: Ping = [PING, 0, STORE, 0 as Sequence, true, all, 0, true];
   return withExtras(ping, [[EXTRA.claims, [number, since, changes]]]);

@@ -1,5 +1,5 @@
 import { afterUpdate, type ClaimUpdate, type ReceivedClaims, SentClaims } from '@meridian/core/protocol/claim-updates';
-import { confirmedClaims, EXTRA, type Extras, extraOf, toldClaims } from '@meridian/core/protocol/extra-fields';
+import { announcedClaims, confirmedClaims, EXTRA, type Extras, extraOf } from '@meridian/core/protocol/extra-fields';
 import { PING_FIELD, type Ping, type Pong } from '@meridian/core/protocol/messages';
 import { vectorSince } from '@meridian/core/protocol/vector-entries';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
@@ -10,18 +10,18 @@ import type { Peer } from '../cluster/peer.ts';
  * update, it gets only the claims that have changed since.
  */
 export class ClaimExchange {
-  readonly #told = new SentClaims();
+  readonly #sent = new SentClaims();
   /** For each peer, the number of the latest update of this store's claims that the peer has confirmed. Updates are sent in pings. */
   readonly #confirmed = new WeakMap<Peer, number>();
-  readonly #heard = new WeakMap<Peer, ReceivedClaims>();
+  readonly #received = new WeakMap<Peer, ReceivedClaims>();
 
   /** Takes a snapshot of this store's current claims. Call it before `updateFor`, which builds the update for a ping from it. */
-  take(claims: VersionVector): void {
-    this.#told.take(claims);
+  snapshot(claims: VersionVector): void {
+    this.#sent.recordClaims(claims);
   }
 
   updateFor(peer: Peer): ClaimUpdate {
-    return this.#told.updateSince(this.#confirmed.get(peer) ?? 0);
+    return this.#sent.updateSince(this.#confirmed.get(peer) ?? 0);
   }
 
   /**
@@ -30,7 +30,7 @@ export class ClaimExchange {
    */
   onUp(peer: Peer): void {
     this.#confirmed.delete(peer);
-    this.#heard.delete(peer);
+    this.#received.delete(peer);
   }
 
   /**
@@ -38,17 +38,17 @@ export class ClaimExchange {
    * node lacks that earlier state, the result is `undefined`, and the ping must be ignored.
    */
   onPing(peer: Peer, ping: Ping): VersionVector | undefined {
-    const told = extraOf(ping, EXTRA.claims, toldClaims);
-    if (!told) return vectorSince(peer.applied, ping[PING_FIELD.claims]);
-    const [number, since, changes] = told;
-    const heard = afterUpdate(this.#heard.get(peer), { number, since, all: ping[PING_FIELD.claims], changes });
-    if (heard) this.#heard.set(peer, heard);
-    return heard?.claims;
+    const update = extraOf(ping, EXTRA.claims, announcedClaims);
+    if (!update) return vectorSince(peer.applied, ping[PING_FIELD.claims]);
+    const [number, since, changes] = update;
+    const received = afterUpdate(this.#received.get(peer), { number, since, all: ping[PING_FIELD.claims], changes });
+    if (received) this.#received.set(peer, received);
+    return received?.claims;
   }
 
   /** Builds the field of a pong that acknowledges the peer's claims. It holds the number of the latest update that this node applied. */
   confirmation(peer: Peer): Extras {
-    return [[EXTRA.claims, this.#heard.get(peer)?.number ?? 0]];
+    return [[EXTRA.claims, this.#received.get(peer)?.number ?? 0]];
   }
 
   onPong(peer: Peer, pong: Pong): void {

@@ -15,17 +15,17 @@ export interface GreetingParts {
 /** Acts on the greeting of a peer, which names its store: subscribes to that store's changes, and notices if it is on another disk. */
 export class Greetings {
   readonly #context: Dependencies;
-  readonly #parts: GreetingParts;
+  readonly #collaborators: GreetingParts;
   readonly #misplaced = new Set<NodeName>();
 
-  constructor(context: Dependencies, parts: GreetingParts) {
+  constructor(context: Dependencies, collaborators: GreetingParts) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
   }
 
   onGreeting(peer: Peer, greeting: Greeting): void {
     const { peers } = this.#context;
-    const { identity, receiver } = this.#parts.replication;
+    const { identity, receiver } = this.#collaborators.replication;
     const [, storeName] = greeting;
     if (storeName !== peer.storeName) {
       this.#reportMisplaced(peer, storeName);
@@ -38,7 +38,7 @@ export class Greetings {
     if (!peers.sharesStore(peer)) {
       receiver.follow(peer);
       // The peer's disk was lost, or was older than its peers remembered.
-      if (formerId !== undefined) this.#parts.repair.pending.onStoreReplaced(peer, formerId);
+      if (formerId !== undefined) this.#collaborators.repair.pending.onStoreReplaced(peer, formerId);
     }
     identity.onMet(isFirst);
   }

@@ -24,7 +24,7 @@ import { UnansweredPings } from './unanswered-pings.ts';
 
 type Dependencies = StateSources & Reporters & Pick<NodeContext, 'appliedSequences' | 'calls' | 'catchUp' | 'log'>;
 
-interface Parts extends GreetingParts {
+interface Collaborators extends GreetingParts {
   readonly replication: Pick<Replication, 'identity' | 'receiver' | 'sender'>;
   readonly layout: Pick<LayoutManager, 'copiedHere'>;
   readonly catalogMonitor: Pick<CatalogMonitor, 'onPing'>;
@@ -39,7 +39,7 @@ export class Heartbeat {
   readonly messages: MessageHandlers<typeof GREETING | typeof PING | typeof PONG> = {
     [GREETING]: (greeting, peer) => this.#greetings.onGreeting(peer, greeting),
     [PING]: (ping, peer) => {
-      const { replication, catalogMonitor } = this.#parts;
+      const { replication, catalogMonitor } = this.#collaborators;
       this.#onPing(peer, ping);
       replication.sender.onClaim(peer.node, ping[PING_FIELD.storeId], sequenceIn(peer.applied, this.#context.store.id));
       catalogMonitor.onPing(peer, ping[PING_FIELD.catalogHash]);
@@ -47,19 +47,19 @@ export class Heartbeat {
     [PONG]: (pong, peer) => this.#onPong(peer, pong),
   };
   readonly #context: Dependencies;
-  readonly #parts: Parts;
+  readonly #collaborators: Collaborators;
   readonly #greetings: Greetings;
   readonly #unanswered: UnansweredPings;
   readonly #claims = new ClaimExchange();
   /** Set when this node begins to shut down. Its pings then ask peers to send their requests to other nodes. */
   #isLeaving = false;
   /** For each peer, the wall time in the ping that announced this node's shutdown. It identifies the pong to wait for. */
-  readonly #farewells = new Map<Peer, number>();
+  readonly #shutdownPings = new Map<Peer, number>();
 
-  constructor(context: Dependencies, parts: Parts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
-    this.#greetings = new Greetings(context, parts);
+    this.#collaborators = collaborators;
+    this.#greetings = new Greetings(context, collaborators);
     this.#unanswered = new UnansweredPings(context.clock);
   }
 
@@ -74,7 +74,7 @@ export class Heartbeat {
   onDown(peer: Peer, reason: string, isStopping: boolean): void {
     peer.isUp = false;
     peer.link.onDown();
-    this.#parts.replication.receiver.onDown(peer);
+    this.#collaborators.replication.receiver.onDown(peer);
     if (!isStopping)
       this.#context.log.warn(
         { event: 'peer.disconnected', peer: peer.node, peerRegion: peer.region, reason },
@@ -86,12 +86,12 @@ export class Heartbeat {
    * Whether this node may greet and ping the peer. Nodes that share this node's database get neither until this node has verified that the
    * database lost no writes. Before that, its report would prove nothing: it would only repeat what the database says, even after a loss.
    */
-  #mayTell(peer: Peer): boolean {
+  #maySendTo(peer: Peer): boolean {
     return this.#context.status.mayReplicate || !this.#context.peers.sharesStore(peer);
   }
 
   greet(peer: Peer): void {
-    if (!this.#mayTell(peer)) return;
+    if (!this.#maySendTo(peer)) return;
     const { self, store, bootstrap, appliedSequences } = this.#context;
     const claims = vectorEntries(appliedSequences.claims());
     this.#context.links.send(peer.node, [
@@ -114,7 +114,7 @@ export class Heartbeat {
   leave(): void {
     this.#isLeaving = true;
     for (const peer of this.#context.peers.all())
-      if (peer.isUp && this.#mayTell(peer)) this.#farewells.set(peer, this.#ping(peer));
+      if (peer.isUp && this.#maySendTo(peer)) this.#shutdownPings.set(peer, this.#ping(peer));
   }
 
   /**
@@ -122,18 +122,18 @@ export class Heartbeat {
    * then received every small request that the peers sent before they knew of the shutdown.
    */
   get hasLeft(): boolean {
-    return [...this.#farewells].every(([{ node, isUp }, wallMs]) => !isUp || !this.#unanswered.has(node, wallMs));
+    return [...this.#shutdownPings].every(([{ node, isUp }, wallMs]) => !isUp || !this.#unanswered.has(node, wallMs));
   }
 
   onTick(): void {
     const { peers, calls, self } = this.#context;
     reportOthersProgress(this.#context);
     abandonUnusedTimeline(this.#context);
-    const { toAll, toRegion } = collectReports(this.#context, this.#parts.throttle);
-    const state = this.#state(this.#context.losses.news());
+    const { toAll, toRegion } = collectReports(this.#context, this.#collaborators.throttle);
+    const state = this.#state(this.#context.losses.lossesToSend());
     for (const peer of peers.all()) {
       if (peer.isUp && peers.isSilent(peer)) calls.giveUp(peer.node);
-      if (!peer.isUp || !this.#mayTell(peer)) continue;
+      if (!peer.isUp || !this.#maySendTo(peer)) continue;
       this.#ping(peer, state, peer.region === self.region ? toRegion : toAll);
     }
   }
@@ -170,15 +170,15 @@ export class Heartbeat {
 
   /** Builds the fields of a ping that are the same for every peer, so that one tick computes them only once. */
   #state(losses = this.#context.losses.open): Extras {
-    this.#claims.take(this.#context.appliedSequences.claims());
-    const state = ownState(this.#context, this.#parts.layout, losses, this.#isLeaving);
+    this.#claims.snapshot(this.#context.appliedSequences.claims());
+    const state = ownState(this.#context, this.#collaborators.layout, losses, this.#isLeaving);
     if (!this.#context.catalog.hasRegionOfSeveralStores) return state;
-    return [...state, [EXTRA.delivered, this.#parts.replication.sender.deliveredTo()]];
+    return [...state, [EXTRA.delivered, this.#collaborators.replication.sender.deliveredTo()]];
   }
 
   #onPing(peer: Peer, ping: Ping): void {
     const { peers, appliedSequences, clusterClock } = this.#context;
-    const { identity } = this.#parts.replication;
+    const { identity } = this.#collaborators.replication;
     const [, wallMs, storeId, sequence, isBootstrapped] = ping;
     const claims = this.#claims.onPing(peer, ping);
     const renewal = this.#context.calls.permitsOf(peer.node)?.onPing(ping) ?? [];
@@ -189,7 +189,7 @@ export class Heartbeat {
     learnLosses(this.#context, ping);
     learnIncomplete(this.#context, ping);
     if (!claims) return;
-    deliverReports(this.#context, this.#parts.throttle, peer, ping);
+    deliverReports(this.#context, this.#collaborators.throttle, peer, ping);
     const isFirst = peer.clockAheadMs === undefined;
     clusterClock.onPing(peer, wallMs);
     if (peer.storeId !== storeId) {
@@ -205,8 +205,8 @@ export class Heartbeat {
       ]);
       return;
     }
-    peers.pinged(peer, ping, claims);
-    peer.placesOtherwise = this.#placesOtherwise(peer);
+    peers.recordPing(peer, ping, claims);
+    peer.hasDifferentPlacement = this.#hasDifferentPlacement(peer);
     if (this.#greetings.shutOutIfLost(peer)) return;
     this.#context.upgrade.onPing(peer);
     if (peers.sharesStore(peer)) followTimelineIn(this.#context, peer.node, ping);
@@ -218,7 +218,7 @@ export class Heartbeat {
     if (isFirst) identity.onMet(false);
   }
 
-  #placesOtherwise({ layout, progress }: Peer): boolean {
+  #hasDifferentPlacement({ layout, progress }: Peer): boolean {
     const { catalog, layoutFingerprint } = this.#context;
     const areFilesInUse = catalog.layout.epoch === 0 && progress.epoch === 0;
     return areFilesInUse && layout !== undefined && layout.file !== layoutFingerprint;
@@ -229,6 +229,6 @@ export class Heartbeat {
     this.#context.calls.permitsOf(peer.node)?.onPong(pong);
     const [, wallMs] = pong;
     const rttMs = this.#unanswered.onPong(peer.node, wallMs);
-    if (rttMs !== undefined) this.#context.peers.measured(peer, rttMs);
+    if (rttMs !== undefined) this.#context.peers.recordRoundTrip(peer, rttMs);
   }
 }

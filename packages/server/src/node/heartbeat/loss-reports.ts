@@ -3,12 +3,12 @@
 import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { type Loss, rollbackMarks } from '@meridian/core/cluster/definitions/loss';
 import {
+  announcedIncomplete,
+  announcedLosses,
+  announcedMarks,
   EXTRA,
   type Extras,
   extraOf,
-  toldIncomplete,
-  toldLosses,
-  toldMarks,
 } from '@meridian/core/protocol/extra-fields';
 import type { Ping } from '@meridian/core/protocol/messages';
 import { inBackground } from '../runtime/timing.ts';
@@ -48,15 +48,15 @@ export function learnIncomplete(
   { incompleteStores, log }: Pick<NodeContext, 'incompleteStores' | 'log'>,
   ping: Ping,
 ): void {
-  const ids = extraOf(ping, EXTRA.incomplete, toldIncomplete);
+  const ids = extraOf(ping, EXTRA.incomplete, announcedIncomplete);
   if (ids) inBackground(log, 'recording an incomplete store', incompleteStores.add(ids));
 }
 
 export function learnLosses({ losses, log }: Pick<NodeContext, 'losses' | 'log'>, ping: Ping): void {
-  const told = extraOf(ping, EXTRA.losses, toldLosses);
-  if (!told) return;
-  const marks = extraOf(ping, EXTRA.rollbackMarks, toldMarks) ?? [];
-  const lost = told.map(([stores, namespaces, mark, placedBy, shutOut]) => ({
+  const reported = extraOf(ping, EXTRA.losses, announcedLosses);
+  if (!reported) return;
+  const marks = extraOf(ping, EXTRA.rollbackMarks, announcedMarks) ?? [];
+  const lost = reported.map(([stores, namespaces, mark, placedBy, shutOut]) => ({
     stores,
     namespaces,
     mark,

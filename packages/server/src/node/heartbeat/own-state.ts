@@ -31,7 +31,7 @@ export function ownState(
   isLeaving: boolean,
 ): Extras {
   const { upgrade, peers, layoutFingerprint, catalog, store, self, bootstrap, status } = context;
-  const isBackWithNewDisk = catalog.layout.isWithout(self.store) && bootstrap.isNeverBootstrapped;
+  const isBackWithNewDisk = catalog.layout.isRetiredAndAway(self.store) && bootstrap.isNeverBootstrapped;
   const layout: AnnouncedLayout = [layoutFingerprint, peers.unreachableStores()];
   const { state } = status;
   const problems = problemsOf(context)
@@ -51,7 +51,7 @@ export function ownState(
     ...(problems.length === 0 ? [] : [[EXTRA.problems, problems] as const]),
     ...(warnings.length === 0 ? [] : [[EXTRA.warnings, warnings] as const]),
     ...(troubled.length === 0 ? [] : [[EXTRA.troubledLinks, troubled] as const]),
-    ...(peers.hasUntold ? [[EXTRA.untold, true] as const] : []),
+    ...(peers.hasUnannounced ? [[EXTRA.untold, true] as const] : []),
     ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
     ...(isLeaving && status.isStoreOffered ? [[EXTRA.isLeaving, true] as const] : []),
     ...(lacksFormerData(context) ? [[EXTRA.lacksFormerData, true] as const] : []),

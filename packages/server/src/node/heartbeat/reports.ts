@@ -2,12 +2,12 @@
 
 import {
   announcedAlerts,
+  announcedThrottle,
   EXTRA,
   type Extras,
   extraOf,
   reportedNamespaces,
   reportedUsage,
-  toldThrottle,
 } from '@meridian/core/protocol/extra-fields';
 import type { Ping } from '@meridian/core/protocol/messages';
 import type { Peer } from '../cluster/peer.ts';
@@ -23,7 +23,7 @@ export function collectReports(
 ): { readonly toAll: Extras; readonly toRegion: Extras } {
   const usage = requestLimits?.report();
   const namespaces = quotas.report();
-  const alerts = alertNews?.tell();
+  const alerts = alertNews?.announce();
   const throttled = throttle.report();
   const toAll: Extras = [
     ...(throttled ? [[EXTRA.throttle, throttled] as const] : []),
@@ -44,7 +44,7 @@ export function deliverReports(
   const namespaces = extraOf(ping, EXTRA.namespaceBytes, reportedNamespaces);
   if (namespaces) quotas.onReport(node, namespaces);
   const alerts = alertNews && extraOf(ping, EXTRA.alerts, announcedAlerts);
-  if (alerts) alertNews.onTold(node, alerts);
-  const throttled = extraOf(ping, EXTRA.throttle, toldThrottle);
+  if (alerts) alertNews.onAnnounced(node, alerts);
+  const throttled = extraOf(ping, EXTRA.throttle, announcedThrottle);
   if (throttled) throttle.onReport(node, throttled);
 }

@@ -89,14 +89,14 @@ export class SeenByWrite implements Seen {
 
 /** Builds the metadata (*head*) of an answer about a key: its context, ETag, session token, and the receipt that says how it was served. */
 export function headOf(tokens: Tokens, seen: Seen, served: Served, level: Level, deadline: Deadline): AnswerHead {
-  return new MadeWhenRead(tokens, seen, served, level, deadline.spentMs);
+  return new LazyHead(tokens, seen, served, level, deadline.spentMs);
 }
 
 /**
  * The metadata of an answer, with tokens that are signed only when they are read. That saves work, because a batch needs only one session
  * token for all its answers, and a Redis client needs none.
  */
-class MadeWhenRead implements AnswerHead {
+class LazyHead implements AnswerHead {
   readonly version: number | undefined;
   readonly #tokens: Tokens;
   readonly #seen: Seen;

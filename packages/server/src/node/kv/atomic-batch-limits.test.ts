@@ -13,7 +13,7 @@ it.each([
   ['keys in an eventual namespace', 'eventual', keysOf(STEP_KEYS_MAX), false],
   ['keys in a large step', 'eventual', keysOf(LARGE_STEP_KEYS_MAX), true],
 ])('allows the most %s, and not one more', (_what, mode, most, isLargeStep) => {
-  const context = { catalog: { isAloneWith: () => true } };
+  const context = { catalog: { isSoleRegionalReplicaOf: () => true } };
   const using = (keys: string[]) => () =>
     ensureAtomic(context as never, { mode } as Namespace, keys, optionsOf({ isLargeStep }));
   expect(using(most)).not.toThrow();

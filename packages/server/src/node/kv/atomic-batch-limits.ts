@@ -32,7 +32,7 @@ export function ensureAtomic(
   if (keys.length > keysMax)
     throw new NotAtomic('size', `One atomic operation may use at most ${keysMax} keys. Nothing was done.`);
   const { catalog } = context;
-  if (catalog.isAloneWith(namespace)) return;
+  if (catalog.isSoleRegionalReplicaOf(namespace)) return;
   const stored = keys.map((key) => recordKey(namespace.id, key));
   if (haveOneDecider(context, stored)) return;
   const remedy =

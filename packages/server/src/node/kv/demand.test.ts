@@ -8,7 +8,7 @@ function newDemand() {
   const use = (key: string, times: number) => {
     for (let count = 0; count < times; count++) demand.onUse('shop', key);
   };
-  return { demand, now, catalog, use, busiest: () => demand.busiestKeys().map(({ key }) => key) };
+  return { demand, now, catalog, use, busiest: () => demand.hottestKeys().map(({ key }) => key) };
 }
 
 it('keeps figures only for namespaces that exist', () => {
@@ -28,7 +28,7 @@ it('finds the busy keys and their rates among many rare ones', () => {
   use('hot', 4_000);
   now.ms = 20_000;
   expect(busiest()).toEqual(['hot', 'warm']);
-  expect(demand.busiestKeys()[0]?.perSecond).toBeCloseTo(200, -2);
+  expect(demand.hottestKeys()[0]?.perSecond).toBeCloseTo(200, -2);
 });
 
 it.each([[[30_000, 59_999]], [[]]])(

@@ -72,7 +72,7 @@ export class Demand implements DemandService {
     this.#sinceMs = [nowMs, isRecent ? sinceMs : nowMs];
   }
 
-  busiestKeys(): readonly BusyKey[] {
+  hottestKeys(): readonly BusyKey[] {
     this.#age();
     const { catalog, clock } = this.#context;
     const [current, previous] = this.#periods;

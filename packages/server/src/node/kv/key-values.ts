@@ -21,7 +21,7 @@ import type { RecentWrites } from './recent-writes.ts';
 import type { Updates } from './update.ts';
 import type { Writes } from './write.ts';
 
-interface Parts {
+interface Dependencies {
   readonly reads: Reads;
   readonly writes: Writes;
   readonly updates: Updates;
@@ -31,14 +31,14 @@ interface Parts {
 
 /** The service for keys that are read and written one by one. `read.ts`, `write.ts` and `update.ts` do the work. */
 export class KeyValues implements KeyValueService {
-  readonly #parts: Parts;
+  readonly #dependencies: Dependencies;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
   }
 
   get(namespace: string, key: string, options: RequestOptions): ReadAnswer | Promise<ReadAnswer> {
-    return this.#parts.reads.read(namespace, key, options);
+    return this.#dependencies.reads.read(namespace, key, options);
   }
 
   put(
@@ -82,7 +82,7 @@ export class KeyValues implements KeyValueService {
     mutations: readonly KeyMutation[],
     options: RequestOptions,
   ): Promise<readonly Outcome<WriteAnswer>[]> {
-    return allForClient(mutations, await this.#parts.recent.resultOf(namespace, mutations, options), options);
+    return allForClient(mutations, await this.#dependencies.recent.resultOf(namespace, mutations, options), options);
   }
 
   update<Result>(namespace: string, key: string, updater: Updater<Result>, options: RequestOptions): Promise<Result> {
@@ -90,7 +90,7 @@ export class KeyValues implements KeyValueService {
       const { result, mutation, edits } = await updater.decide(found as ReadAnswer, settings);
       return { result, writes: [{ key, mutation, edits }] };
     };
-    return this.#parts.updates.run(namespace, { read: [key] }, { decide, schedule: updater.schedule }, options);
+    return this.#dependencies.updates.run(namespace, { read: [key] }, { decide, schedule: updater.schedule }, options);
   }
 
   #writeOne(namespace: string, mutation: KeyMutation, options: RequestOptions): Promise<WriteAnswer> {
@@ -100,7 +100,7 @@ export class KeyValues implements KeyValueService {
   }
 
   #commit(namespace: string, all: readonly KeyMutation[], options: RequestOptions): Promise<CommitResult> {
-    const { writes, recent, locks } = this.#parts;
+    const { writes, recent, locks } = this.#dependencies;
     const commit = (operations = all): Promise<CommitResult> => {
       const committing = writes.commit(namespace, { kind: 'each', operations }, options);
       return operations.some(countsFields)

@@ -40,7 +40,7 @@ type Dependencies = Pick<
   | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'cacheLimits' | 'shedding' | 'seal' | 'hashes' | 'metrics')
 >;
 
-interface Needs {
+interface Collaborators {
   readonly eventual: Pick<Eventual, 'recordReads' | 'decidedReads' | 'recordWrites'>;
   readonly strong: Pick<
     Strong,
@@ -68,16 +68,16 @@ export interface Kv {
 }
 
 /** Builds the stages of a client's read, write, update and listing. */
-export function buildKv(context: Dependencies, needs: Needs): Kv {
-  const { namespaces, catalogMonitor, throttle, random } = needs;
-  const { recordReads, decidedReads, recordWrites } = needs.eventual;
-  const { requests: registerRequests, transactions, relaxedReads, guesses, hotKeys, view } = needs.strong;
+export function buildKv(context: Dependencies, collaborators: Collaborators): Kv {
+  const { namespaces, catalogMonitor, throttle, random } = collaborators;
+  const { recordReads, decidedReads, recordWrites } = collaborators.eventual;
+  const { requests: registerRequests, transactions, relaxedReads, guesses, hotKeys, view } = collaborators.strong;
   const tokens = new Tokens(context.seal, new ShortStoreIds(context), context.cacheLimits);
-  const strong = new StrongKeyValues(context, needs.strong, tokens);
+  const strong = new StrongKeyValues(context, collaborators.strong, tokens);
   const quotaCheck = new QuotaCheck(context, recordReads, relaxedReads);
   const slowRequests = new SlowRequests(context.clock);
   const demand = new Demand(context);
-  const operations = new OperationRecords(context, needs.meter, slowRequests, demand);
+  const operations = new OperationRecords(context, collaborators.meter, slowRequests, demand);
   const reads = new Reads(context, { namespaces, recordReads, decidedReads, strong, tokens, operations });
   const writes = new Writes(context, {
     throttle,
@@ -86,7 +86,7 @@ export function buildKv(context: Dependencies, needs: Needs): Kv {
     preparer: new Preparer(context, tokens, quotaCheck),
     reads,
     recordWrites,
-    settled: new SettledWrites(context, needs.deliveredTo),
+    settled: new SettledWrites(context, collaborators.deliveredTo),
     strong,
     strongTransactions: new StrongTransactions(context, strong, transactions, guesses),
     tokens,

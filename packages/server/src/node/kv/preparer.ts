@@ -19,7 +19,7 @@ type Dependencies = Pick<NodeContext, 'clusterClock' | 'valueCompressor'>;
 type Prepared = readonly Outcome<PreparedOperation>[];
 
 /** What all operations of one commit share. */
-interface Run {
+interface CommitScope {
   readonly namespace: Namespace;
   readonly checks: ClientCommit['checks'];
   /** The session token that is stored with the values. */
@@ -53,12 +53,13 @@ export class Preparer {
     if (commit.kind === 'transaction' && namespace.mode !== 'strong') throw needsStrongNamespace(namespace);
     const run = { namespace, checks: commit.checks, session, request };
     const prepared = mapAll(withChecks(commit), (operation) => this.#prepareOrFail(run, operation));
-    if (prepared instanceof Promise || namespace.quotaBytes !== undefined) return this.#withRoom(run, commit, prepared);
+    if (prepared instanceof Promise || namespace.quotaBytes !== undefined)
+      return this.#withQuotaCheck(run, commit, prepared);
     return admitted(prepared, commit, request);
   }
 
   #prepareOrFail(
-    run: Run,
+    run: CommitScope,
     operation: CommitOperation,
   ): Outcome<PreparedOperation> | Promise<Outcome<PreparedOperation>> {
     try {
@@ -69,7 +70,7 @@ export class Preparer {
     }
   }
 
-  #prepare(run: Run, given: CommitOperation): PreparedOperation | Promise<PreparedOperation> {
+  #prepare(run: CommitScope, given: CommitOperation): PreparedOperation | Promise<PreparedOperation> {
     const { namespace, checks, request } = run;
     const found = checks?.get(given.key);
     const asked = found && namespace.mode === 'strong' ? this.#asWholeChange(namespace, given, found) : given;
@@ -90,7 +91,7 @@ export class Preparer {
   }
 
   #prepared(
-    { namespace, session, request }: Run,
+    { namespace, session, request }: CommitScope,
     asked: CommitOperation,
     found: ReadAnswer | undefined,
     mutation: Mutation | undefined,
@@ -125,8 +126,8 @@ export class Preparer {
   }
 
   /** The operations of an atomic commit need room together, and can use that of its deletes. */
-  async #withRoom(
-    { namespace, request }: Run,
+  async #withQuotaCheck(
+    { namespace, request }: CommitScope,
     commit: ClientCommit,
     preparing: Prepared | Promise<Prepared>,
   ): Promise<Prepared> {

@@ -16,7 +16,7 @@ import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import type { PreparedOperation } from './commit.ts';
-import { showingOf, type ValueReader } from './seen-values.ts';
+import { type ValueReader, viewOptionsOf } from './seen-values.ts';
 
 type Dependencies = ValueReader & Pick<NodeContext, 'clock' | 'quotas'>;
 
@@ -101,7 +101,7 @@ export class QuotaCheck {
     const replacedBytes = live.reduce((sum, value) => sum + plainBytesOf(value), 0);
     if (write.isDelete) return -bytesOf({ ...write, valueBytes: replacedBytes });
     if (!write.edits) return Math.max(0, write.valueBytes - replacedBytes);
-    const decompressing = { ...this.#context.valueCompressor.atOnce, compress: (value: TypedBytes) => value };
+    const decompressing = { ...this.#context.valueCompressor.synchronous, compress: (value: TypedBytes) => value };
     const edited = editValueInTurn(live[0] as PlainValue, write.edits, wallMs, decompressing);
     // An edit that is going to be refused anyway needs no room.
     return typeof edited === 'string' || !edited.value ? 0 : Math.max(0, plainBytesOf(edited.value) - replacedBytes);
@@ -120,9 +120,9 @@ export class QuotaCheck {
   ): Promise<readonly HeldValue[]> {
     const { record } = await this.#reads.read(key, NO_TOKEN, request);
     if (!record) return [];
-    const showing = showingOf(this.#context, namespace, record);
-    if (edits) return shownValues(record, showing).slice(0, 1);
-    const values = new ShownKey(record, { ...showing, isLww: false }).values;
+    const viewOptions = viewOptionsOf(this.#context, namespace, record);
+    if (edits) return shownValues(record, viewOptions).slice(0, 1);
+    const values = new ShownKey(record, { ...viewOptions, isLww: false }).values;
     return values.filter(({ dot }) => !context || hasSeen(context, dot)).map((value) => winnerOf(value));
   }
 }

@@ -20,7 +20,7 @@ import { damagedRecord } from '../store/store-errors.ts';
 import { headOf, SeenByRead } from './answer-heads.ts';
 import { countingReads } from './atomic-batch-limits.ts';
 import { codeOf, type OperationRecords } from './operation-records.ts';
-import { seenValues, seenWithFields, showingOf } from './seen-values.ts';
+import { seenValues, seenWithFields, viewOptionsOf } from './seen-values.ts';
 import { levelIn, type StrongKeyValues } from './strong-key-values.ts';
 import type { Tokens } from './tokens.ts';
 
@@ -32,7 +32,7 @@ type Dependencies = Pick<
 /** A record of up to this size is decoded in a few microseconds. */
 const QUICK_BYTES_MAX = 1024;
 
-export interface ReadParts {
+export interface ReadCollaborators {
   readonly namespaces: Namespaces;
   readonly recordReads: RecordReads;
   readonly decidedReads: DecidedReads;
@@ -54,21 +54,21 @@ export interface ReadParts {
  */
 export class Reads {
   readonly #context: Dependencies;
-  readonly #parts: ReadParts;
+  readonly #collaborators: ReadCollaborators;
 
-  constructor(context: Dependencies, parts: ReadParts) {
+  constructor(context: Dependencies, collaborators: ReadCollaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
   }
 
   read(name: string, plainKey: string, options: RequestOptions): ReadAnswer | Promise<ReadAnswer> {
     const request = begin(this.#context.clock, options);
     const namespace = this.#context.catalog.get(name);
-    this.#parts.operations.demand.onUse(name, plainKey);
+    this.#collaborators.operations.demand.onUse(name, plainKey);
     return this.#measured(name, 1, request, () =>
       namespace
         ? this.#readIn(namespace, plainKey, request)
-        : this.#parts.namespaces.find(name, request).then((found) => {
+        : this.#collaborators.namespaces.find(name, request).then((found) => {
             ensureMayRead(this.#context);
             return this.#readIn(found, plainKey, request);
           }),
@@ -86,7 +86,7 @@ export class Reads {
     reads = plainKeys.length,
   ): readonly ReadAnswer[] | Promise<readonly ReadAnswer[]> {
     const keys = plainKeys.map((key) => recordKey(namespace.id, key));
-    for (const key of plainKeys) this.#parts.operations.demand.onUse(namespace.name, key);
+    for (const key of plainKeys) this.#collaborators.operations.demand.onUse(namespace.name, key);
     const count = countingReads(options);
     let decompressedBytes = 0;
     const onDecompress = (bytes: number): void => {
@@ -95,14 +95,14 @@ export class Reads {
     };
     const request = begin(this.#context.clock, { ...options, level: 'eventual', onDecompress });
     return this.#measured(namespace.name, reads, request, () => {
-      const token = this.#parts.tokens.openSession(request.session);
-      const show = (outcome: ReadOutcome, at: number): ReadAnswer | Promise<ReadAnswer> =>
-        this.#decompress(this.#show(namespace, keys[at] as RecordKey, token, outcome, request), request);
+      const token = this.#collaborators.tokens.openSession(request.session);
+      const build = (outcome: ReadOutcome, at: number): ReadAnswer | Promise<ReadAnswer> =>
+        this.#decompress(this.#buildResult(namespace, keys[at] as RecordKey, token, outcome, request), request);
       const showInTurn = (outcome: ReadOutcome, at: number) =>
-        request.inTurn?.(() => show(outcome, at)) ?? show(outcome, at);
+        request.inTurn?.(() => build(outcome, at)) ?? build(outcome, at);
       const answerOf = (outcome: ReadOutcome, at: number): ReadAnswer | Promise<ReadAnswer> =>
-        mayTakeLong(outcome.record) ? showInTurn(outcome, at) : show(outcome, at);
-      const fetched = this.#parts.decidedReads.readTogether(keys, request, count);
+        mayTakeLong(outcome.record) ? showInTurn(outcome, at) : build(outcome, at);
+      const fetched = this.#collaborators.decidedReads.readTogether(keys, request, count);
       if (!(fetched instanceof Promise)) return mapAll(fetched, answerOf);
       return fetched.then((later) => {
         ensureMayRead(this.#context);
@@ -119,11 +119,11 @@ export class Reads {
     { takesFields, inTurn }: RequestOptions,
   ): readonly SeenValue[] | Promise<readonly SeenValue[]> {
     if (!record) return NO_VALUES;
-    const show = (): readonly SeenValue[] | Promise<readonly SeenValue[]> => {
+    const build = (): readonly SeenValue[] | Promise<readonly SeenValue[]> => {
       const values = this.#valuesOf(namespace, key, record, { takesFields });
       return values.some(isCompressed) ? this.#context.valueCompressor.decompress(values) : values;
     };
-    return inTurn && mayTakeLong(record) ? inTurn(show) : show();
+    return inTurn && mayTakeLong(record) ? inTurn(build) : build();
   }
 
   #measured<Answer extends ReadAnswer | readonly ReadAnswer[]>(
@@ -150,19 +150,19 @@ export class Reads {
   #record(namespace: string, count: number, request: RunningRequest, outcome: string, head?: AnswerHead): void {
     // Look the namespace up only now, because this node may have learned of it during the request.
     const level = levelIn(this.#context.catalog.get(namespace), request);
-    this.#parts.operations.add(request, { operation: 'get', namespace, level, outcome, head, count });
+    this.#collaborators.operations.add(request, { operation: 'get', namespace, level, outcome, head, count });
   }
 
   #readIn(namespace: Namespace, plainKey: string, request: RunningRequest): ReadAnswer | Promise<ReadAnswer> {
     const key = recordKey(namespace.id, plainKey);
-    const token = this.#parts.tokens.openSession(request.session);
+    const token = this.#collaborators.tokens.openSession(request.session);
     const answer =
       namespace.mode === 'strong'
-        ? this.#parts.strong.read(namespace, key, token, request)
-        : this.#fetchAndShow(namespace, key, token, request);
+        ? this.#collaborators.strong.read(namespace, key, token, request)
+        : this.#fetchAndBuildResult(namespace, key, token, request);
     if (!(answer instanceof Promise)) return this.#decompress(answer, request);
     if (request.onSmallRead && countsAllRegions(levelIn(namespace, request)))
-      void this.#tellIfSmall(key, request.onSmallRead);
+      void this.#notifyIfSmall(key, request.onSmallRead);
     return answer.then((later) => {
       ensureMayRead(this.#context);
       return this.#decompress(later, request);
@@ -170,22 +170,22 @@ export class Reads {
   }
 
   /** Goes by this store's row. Another replica may have a larger one, but that takes memory only once it has crossed the link. */
-  async #tellIfSmall(key: RecordKey, tell: () => void): Promise<void> {
+  async #notifyIfSmall(key: RecordKey, notify: () => void): Promise<void> {
     const { catalog, store } = this.#context;
     try {
-      if (catalog.isReplicaHere(key) && ((await store.get(key))?.length ?? 0) <= SMALL_BYTES) tell();
+      if (catalog.isReplicaHere(key) && ((await store.get(key))?.length ?? 0) <= SMALL_BYTES) notify();
     } catch {
       // The read itself reports the failure.
     }
   }
 
-  #fetchAndShow(
+  #fetchAndBuildResult(
     namespace: Namespace,
     key: RecordKey,
     token: SessionToken,
     request: RunningRequest,
   ): ReadAnswer | Promise<ReadAnswer> {
-    const { recordReads, decidedReads } = this.#parts;
+    const { recordReads, decidedReads } = this.#collaborators;
     const fetched =
       request.maxStalenessMs === undefined
         ? (request.isOrderedWithUpdates || request.turn !== undefined ? decidedReads : recordReads).read(
@@ -195,18 +195,18 @@ export class Reads {
           )
         : recordReads.readFresh(key, token, request);
     return fetched instanceof Promise
-      ? fetched.then((later) => this.#show(namespace, key, token, later, request))
-      : this.#show(namespace, key, token, fetched, request);
+      ? fetched.then((later) => this.#buildResult(namespace, key, token, later, request))
+      : this.#buildResult(namespace, key, token, fetched, request);
   }
 
-  #show(
+  #buildResult(
     namespace: Namespace,
     key: RecordKey,
     token: SessionToken,
     outcome: ReadOutcome,
     request: RunningRequest,
   ): ReadAnswer {
-    const { tokens } = this.#parts;
+    const { tokens } = this.#collaborators;
     const { record } = outcome;
     const values = record ? this.#valuesOf(namespace, key, record, request) : NO_VALUES;
     const seen = new SeenByRead(key, token, outcome, values.length);
@@ -219,11 +219,11 @@ export class Reads {
     record: VersionedRecord,
     request: Pick<RequestOptions, 'takesFields' | 'onDecompress'>,
   ): readonly SeenValue[] {
-    const showing = showingOf(this.#context, namespace, record);
+    const viewOptions = viewOptionsOf(this.#context, namespace, record);
     try {
       return request.takesFields
-        ? seenWithFields(this.#context, record, showing, request.onDecompress)
-        : seenValues(this.#context, this.#parts.tokens, key, record, showing);
+        ? seenWithFields(this.#context, record, viewOptions, request.onDecompress)
+        : seenValues(this.#context, this.#collaborators.tokens, key, record, viewOptions);
     } catch (error) {
       // The changes of fields are decoded only now.
       if (!(error instanceof MalformedBytes)) throw error;

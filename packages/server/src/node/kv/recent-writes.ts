@@ -117,9 +117,9 @@ export class RecentWrites {
   #onceEach(entry: Entry, operations: readonly KeyMutation[], commit: Commit): Promise<CommitResult> {
     entry.parts ??= [];
     const { parts } = entry;
-    const fresh = operations.filter((operation) => !parts[placeOf(operation)]?.result);
+    const fresh = operations.filter((operation) => !parts[batchIndexOf(operation)]?.result);
     if (fresh.length === 0) return gathered(parts, operations);
-    const part: Part = { places: fresh.map(placeOf), result: undefined };
+    const part: Part = { places: fresh.map(batchIndexOf), result: undefined };
     // The entry has counted as the batch's first write.
     this.#newerCount += fresh.length - (parts.length === 0 ? 1 : 0);
     for (const place of part.places) parts[place] = part;
@@ -138,7 +138,7 @@ export class RecentWrites {
   /** `isStored`: the key's register stores any success of this write, so memory need not. */
   #onResult(slot: Slot, result: CommitResult, isStored: boolean): CommitResult {
     const { outcomes } = result;
-    if (outcomes.every(invitesRetry) || (isStored && !(outcomes[0] instanceof Error))) slot.result = undefined;
+    if (outcomes.every(isRetryable) || (isStored && !(outcomes[0] instanceof Error))) slot.result = undefined;
     for (const outcome of outcomes) {
       // Until its stack is read, an error keeps the closures of its request alive, and with them the value.
       const text = outcome instanceof Error ? outcome.stack : outcome.counter;
@@ -165,7 +165,7 @@ function checkOf(
   return hashOfKey(key ?? '', hashOfKey(namespace, nonce));
 }
 
-function placeOf({ at }: KeyMutation): number {
+function batchIndexOf({ at }: KeyMutation): number {
   invariant(at !== undefined, 'a write of a batch has its place');
   return at;
 }
@@ -175,7 +175,7 @@ async function gathered(
   parts: readonly (Part | undefined)[],
   operations: readonly KeyMutation[],
 ): Promise<CommitResult> {
-  const outcomes = operations.map(placeOf).map(async (place) => {
+  const outcomes = operations.map(batchIndexOf).map(async (place) => {
     const part = parts[place];
     if (!part?.result) throw new UnknownWrite();
     return (await part.result).outcomes[part.places.indexOf(place)] as CommitResult['outcomes'][number];
@@ -184,7 +184,7 @@ async function gathered(
 }
 
 /** Such a write had no effect, and its client sends it again under the same id. */
-function invitesRetry(outcome: unknown): boolean {
+function isRetryable(outcome: unknown): boolean {
   if (!(outcome instanceof MeridianError)) return false;
   return outcome.figures.parameter === WRITE_ID || ['retry', 'later'].includes(ERRORS[outcome.code].retry);
 }

@@ -10,7 +10,7 @@ import { keyedSeal } from '../../adapters/system/keyed-seal.ts';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { codeOf } from '../cluster.testing.ts';
 import type { PutValue } from '../service/key-values.ts';
-import { type Asked, conditionOf, registerTag, requestIdOf } from './register-conditions.ts';
+import { conditionOf, registerTag, requestIdOf, type WriteContent } from './register-conditions.ts';
 
 const { isDropped: _isDropped, ...settings } = DEFAULT_DEFINITION;
 const namespaceOf = (generation: number, name = 'shop'): Namespace => ({
@@ -143,7 +143,7 @@ describe('the id of a request', () => {
     contentType: 'text/plain',
     ...more,
   });
-  const asking = (more: Partial<Asked> = {}): Asked => ({
+  const asking = (more: Partial<WriteContent> = {}): WriteContent => ({
     mutation: { kind: 'put', value: putOf('value') },
     condition: { kind: 'always' },
     ...more,
@@ -187,7 +187,7 @@ describe('the id of a request', () => {
   ];
 
   it('ends in the same way for the same request alone', () => {
-    const requests: readonly Asked[] = [
+    const requests: readonly WriteContent[] = [
       asking(),
       asking({ mutation: { kind: 'create', value: putOf('value') }, condition: { kind: 'absent' } }),
       asking({ condition: { kind: 'absent' } }),

@@ -8,7 +8,7 @@ import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions
 import type { IdempotencyRecordPlace } from '@meridian/core/consensus/transactions/transaction';
 import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import { type Edit, isReleasedEdit } from '@meridian/core/record/edits/edit';
+import { type Edit, isLegacyEdit } from '@meridian/core/record/edits/edit';
 import type { Mutation } from '@meridian/core/record/mutation';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Seal } from '../../ports/seal.ts';
@@ -107,7 +107,7 @@ function versionsOf(namespace: Namespace, header: string, seen: number | undefin
  * The content of a client's write request. Its hash shows whether a request with a known idempotency key is a retry or a different
  * request.
  */
-export interface Asked {
+export interface WriteContent {
   readonly mutation: Mutation<PutValue>;
   readonly condition: Condition;
 }
@@ -127,21 +127,21 @@ export function requestIdsOf(
   { id, formerIds = [] }: Pick<Namespace, 'id' | 'formerIds'>,
   key: string,
   idempotencyKey: string,
-  asked: Asked,
+  asked: WriteContent,
 ): Pick<ChangeRequest, 'idempotencyId' | 'otherIds'> {
   const keyed = [id, ...formerIds.toReversed()].flatMap((namespace) =>
     [seal, ...(seal.others ?? [])].map(
       (one) => requestIdOf({ seal: one, hashes }, recordKey(namespace, key), idempotencyKey, asked) as string,
     ),
   );
-  return { idempotencyId: lastingIdOf(hashes, idempotencyKey, asked), otherIds: keyed.slice(0, OTHER_IDS_MAX) };
+  return { idempotencyId: stableIdOf(hashes, idempotencyKey, asked), otherIds: keyed.slice(0, OTHER_IDS_MAX) };
 }
 
 /**
  * The id of a request that stays the same in a restored namespace, and in a cluster with another secret. It needs no secret: a register
  * compares it only with its own few requests, and whoever could make two of them alike may write the key anyway.
  */
-function lastingIdOf(hashes: Hashes, idempotencyKey: string, asked: Asked): string {
+function stableIdOf(hashes: Hashes, idempotencyKey: string, asked: WriteContent): string {
   const digits = (text: string, length: number): string =>
     hashes.text(text).toString(36).padStart(length, '0').slice(-length);
   const keyText = ['a', 'b'].map((half) => digits(half + idempotencyKey, IDEMPOTENCY_KEY_LENGTH / 2)).join('');
@@ -171,7 +171,7 @@ export function requestIdOf(
   { seal, hashes }: Hashing,
   key: RecordKey,
   idempotencyKey: string | undefined,
-  asked: Asked,
+  asked: WriteContent,
 ): string | null {
   if (idempotencyKey === undefined) return null;
   const bytes = bytesOfIdempotencyKey(idempotencyKey);
@@ -224,7 +224,7 @@ function macOf(seal: Seal, purpose: string, payload: Uint8Array): string {
  * Serializes a request for hashing. Registers store the hash, so the text must be the same for every retry, on every node and in every
  * release.
  */
-function textOf(hashes: Hashes, { mutation, condition }: Asked): string {
+function textOf(hashes: Hashes, { mutation, condition }: WriteContent): string {
   const asked = [mutation.kind === 'edit' ? mutation.edit.kind : mutation.kind, condition.kind, versionsIn(condition)];
   if (mutation.kind === 'delete') return JSON.stringify(asked);
   if (mutation.kind === 'edit') return JSON.stringify([...asked, ...fieldsOf(hashes, mutation.edit)]);
@@ -236,11 +236,11 @@ function fieldsOf(hashes: Hashes, edit: Edit): readonly (number | string | null 
   const ttl = edit.ttlMs === null ? 'for ever' : edit.ttlMs;
   if (edit.kind === 'touch') return [ttl];
   if (edit.kind === 'increment')
-    return [isReleasedEdit(edit) ? Number(edit.by) : String(edit.by), edit.min, edit.max, ttl];
+    return [isLegacyEdit(edit) ? Number(edit.by) : String(edit.by), edit.min, edit.max, ttl];
   if (edit.kind === 'increment-fields') return [hashes.bytes(edit.steps).toString(16), ttl];
   const patch = hashes.bytes(edit.patch).toString(16);
   const marker = edit.removeWith === undefined ? [] : [edit.removeWith];
-  return isReleasedEdit(edit) ? [patch] : [patch, ttl, Number(edit.create === true), ...marker];
+  return isLegacyEdit(edit) ? [patch] : [patch, ttl, Number(edit.create === true), ...marker];
 }
 
 /** The TTL that a put asks for, in the form that goes into the request's hash. `null` if the request names none. */

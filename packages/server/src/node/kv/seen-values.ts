@@ -20,7 +20,7 @@ const EMPTY_BODY = new Uint8Array(0);
 export type ValueReader = Pick<NodeContext, 'clusterClock' | 'placement' | 'valueCompressor'>;
 
 /** How a node shows the records of a namespace right now. */
-export function showingOf(
+export function viewOptionsOf(
   { clusterClock, valueCompressor }: ValueReader,
   { conflict }: Namespace,
   record: VersionedRecord,
@@ -30,7 +30,7 @@ export function showingOf(
   return {
     nowMs: canExpire ? clusterClock.wallMs() : 0,
     isLww: conflict === 'lww',
-    decompress: valueCompressor.atOnce.decompress,
+    decompress: valueCompressor.synchronous.decompress,
   };
 }
 
@@ -40,18 +40,18 @@ export function seenValues(
   tokens: Tokens,
   key: RecordKey,
   record: VersionedRecord,
-  showing: ViewOptions,
+  viewOptions: ViewOptions,
 ): readonly SeenValue[] {
-  const live = shownValues(record, showing);
+  const live = shownValues(record, viewOptions);
   const values: readonly SeenValue[] =
     live.length < 2
       ? live.map((value) => seenValue(reader, value, value.writer ?? value.dot.store))
       : live.map((value) => ({
           ...seenValue(reader, value, value.writer ?? value.dot.store),
-          context: tokens.context(key, contextOfValue(record, value, showing.decompress)),
+          context: tokens.context(key, contextOfValue(record, value, viewOptions.decompress)),
           conflicts: value.conflicts,
         }));
-  const lost = live[0] && overruledIn(record, live[0], showing);
+  const lost = live[0] && overruledIn(record, live[0], viewOptions);
   if (!lost?.length) return values;
   const overruled = lost.map(({ path, dot, timeMs }) => ({
     path: namesIn(path),
@@ -68,16 +68,16 @@ export function seenValues(
 export function seenWithFields(
   reader: ValueReader,
   record: VersionedRecord,
-  showing: ViewOptions,
+  viewOptions: ViewOptions,
   onDecompress: ((bytes: number) => void) | undefined,
 ): readonly SeenValue[] {
   if (isPlainRecord(record) && !record.siblings.some(isCollection)) {
-    const winner = liveSiblings(record, showing)[0];
+    const winner = liveSiblings(record, viewOptions)[0];
     return winner ? [seenValue(reader, winner, winner.dot.store)] : [];
   }
   const collections = record.siblings.filter(isCollection);
   if (collections.length > 0) onDecompress?.(collections.reduce((sum, sibling) => sum + plainBytesOf(sibling), 0));
-  const key = new ShownKey(record, showing);
+  const key = new ShownKey(record, viewOptions);
   const [winner] = key.values;
   if (!winner) return [];
   const type = collectionOf(typeOfValue(winner));
@@ -95,9 +95,9 @@ function isCollection(sibling: Sibling): boolean {
 export function winnerWithoutBody(
   reader: ValueReader,
   record: VersionedRecord,
-  showing: ViewOptions,
+  viewOptions: ViewOptions,
 ): readonly SeenValue[] {
-  const [winner] = isPlainRecord(record) ? liveSiblings(record, showing) : new ShownKey(record, showing).values;
+  const [winner] = isPlainRecord(record) ? liveSiblings(record, viewOptions) : new ShownKey(record, viewOptions).values;
   if (!winner) return [];
   const type = collectionOf(typeOfValue(winner));
   const { timeMs, expiresAtMs, dot } = winner;

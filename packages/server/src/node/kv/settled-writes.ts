@@ -63,10 +63,10 @@ export class SettledWrites {
   /** Each store says that of its own writes. The claims tell it later, but also for stores that are down or were replaced. */
   #onAllDisks(): VersionVector {
     const { peers, store } = this.#context;
-    const told = [...peers.all()].flatMap(({ storeId, deliveredTo }) =>
+    const reported = [...peers.all()].flatMap(({ storeId, deliveredTo }) =>
       storeId ? [[storeId, deliveredTo] as const] : [],
     );
-    return join(this.#claimsOfAll(), new Map([...told, [store.id, this.#deliveredTo()]]));
+    return join(this.#claimsOfAll(), new Map([...reported, [store.id, this.#deliveredTo()]]));
   }
 
   /** The lowest claims of all stores. One that is down counts with its last report. So does a retired one, which may still serve reads. */

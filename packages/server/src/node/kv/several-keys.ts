@@ -11,7 +11,7 @@ import type { Reads } from './read.ts';
 import type { Updates } from './update.ts';
 import type { Writes } from './write.ts';
 
-interface Parts {
+interface Dependencies {
   readonly namespaces: Namespaces;
   readonly reads: Reads;
   readonly writes: Writes;
@@ -24,15 +24,15 @@ type Answers = readonly ReadAnswer[];
 /** The service for atomic steps on several keys. `read.ts`, `write.ts` and `update.ts` do the work. */
 export class SeveralKeys implements SeveralKeysService {
   readonly #context: DeciderContext;
-  readonly #parts: Parts;
+  readonly #dependencies: Dependencies;
 
-  constructor(context: DeciderContext, parts: Parts) {
+  constructor(context: DeciderContext, dependencies: Dependencies) {
     this.#context = context;
-    this.#parts = parts;
+    this.#dependencies = dependencies;
   }
 
   get(name: string, keys: readonly string[], options: RequestOptions): Answers | Promise<Answers> {
-    const { reads, writes } = this.#parts;
+    const { reads, writes } = this.#dependencies;
     if (keys.length <= 1) return mapAll(keys, (key) => reads.read(name, key, options));
     return this.#inAtomicBatch(name, keys, options, (namespace) => {
       if (namespace.mode !== 'strong') return reads.readTogether(namespace, keys, options);
@@ -46,7 +46,7 @@ export class SeveralKeys implements SeveralKeysService {
     operations: readonly StepOperation[],
     options: RequestOptions,
   ): Promise<readonly Outcome<OperationAnswer>[]> {
-    const { writes, locks } = this.#parts;
+    const { writes, locks } = this.#dependencies;
     const written = operations.filter(({ action }) => action !== 'get').map(({ key }) => key);
     const wanted = { namespace: name, isExclusive: false, timeoutMs: options.timeoutMs };
     const commitAs = (kind: 'each' | 'step') =>
@@ -63,7 +63,7 @@ export class SeveralKeys implements SeveralKeysService {
     updater: KeysUpdater<Result>,
     options: RequestOptions,
   ): Promise<Result> {
-    return this.#parts.updates.run(name, keys, updater, options);
+    return this.#dependencies.updates.run(name, keys, updater, options);
   }
 
   /** It begins at once if the namespace is known, so that the work is charged to the caller's time slice. */
@@ -79,6 +79,6 @@ export class SeveralKeys implements SeveralKeysService {
       return work(namespace);
     };
     const known = catalog.get(name);
-    return known ? begin(known) : this.#parts.namespaces.find(name, options).then(begin);
+    return known ? begin(known) : this.#dependencies.namespaces.find(name, options).then(begin);
   }
 }

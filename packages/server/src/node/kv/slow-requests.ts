@@ -24,15 +24,15 @@ export class SlowRequests implements SlowRequestService {
   add(request: Operation, count = 1): void {
     this.#forgetOld();
     const kept = this.#kept;
-    const like = kept.find((other) => isLike(other.request, request));
-    if (like) {
-      like.count += count;
-      if (like.request.tookMs >= request.tookMs) return;
-      kept.splice(kept.indexOf(like), 1);
+    const similar = kept.find((other) => isSimilar(other.request, request));
+    if (similar) {
+      similar.count += count;
+      if (similar.request.tookMs >= request.tookMs) return;
+      kept.splice(kept.indexOf(similar), 1);
     }
     const place = kept.findLastIndex((other) => other.request.tookMs >= request.tookMs) + 1;
     if (place === KEPT_MAX) return;
-    kept.splice(place, 0, { request, untilMs: this.#clock.monotonicMs() + KEPT_MS, count: like?.count ?? count });
+    kept.splice(place, 0, { request, untilMs: this.#clock.monotonicMs() + KEPT_MS, count: similar?.count ?? count });
     if (kept.length > KEPT_MAX) kept.pop();
   }
 
@@ -48,7 +48,7 @@ export class SlowRequests implements SlowRequestService {
   }
 }
 
-function isLike(one: Operation, other: Operation): boolean {
+function isSimilar(one: Operation, other: Operation): boolean {
   return (
     one.requestId === other.requestId &&
     one.operation === other.operation &&

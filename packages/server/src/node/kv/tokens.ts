@@ -22,7 +22,7 @@ const SESSION_NAME_LENGTH = 8;
 /** An ETag has so many characters from the end of the key's context token, where the signature is. */
 const ETAG_LENGTH = 20;
 /** Only one miss in this many is kept, so that keys which are read once cost little. */
-const MISSES_FOR_ONE = 8;
+const MISSES_PER_INSERT = 8;
 
 /** Stands for `BY_DOT` if no field is counted, because an empty list of totals says that too many are. */
 const BY_DOT_WITHOUT_COUNTS = 2;
@@ -84,7 +84,7 @@ export class Tokens implements SessionService {
     const { vector } = context;
     const known = this.#reads.get(key);
     if (known && sameVector(known.vector, vector)) return known;
-    if (++this.#misses % MISSES_FOR_ONE !== 0) return undefined;
+    if (++this.#misses % MISSES_PER_INSERT !== 0) return undefined;
     if (this.#reads.size === this.#limits.signedReadsMax) this.#reads = new KeyMap();
     const text = this.context(key, context);
     const signed = {

@@ -1,6 +1,6 @@
 import type { OperationAnswer } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { AskedTransaction, TransactionAnswer, TransactionService } from '../service/transactions.ts';
+import type { RequestedTransaction, TransactionAnswer, TransactionService } from '../service/transactions.ts';
 import { checkLimits } from './strong-transactions.ts';
 import type { Writes } from './write.ts';
 
@@ -14,7 +14,7 @@ export class Transactions implements TransactionService {
 
   async run(
     name: string,
-    { operations, forUpdate }: AskedTransaction,
+    { operations, forUpdate }: RequestedTransaction,
     options: RequestOptions,
   ): Promise<TransactionAnswer> {
     checkLimits(operations);

@@ -33,7 +33,10 @@ export function wholeMutationOf(
       : undefined
     : found && plainValueOf(found);
   const prepared = edits.map((edit) => withDefaultTtl(edit, namespace));
-  const edited = editValueInTurn(start, prepared, wallMs, { ...valueCompressor.atOnce, compress: (value) => value });
+  const edited = editValueInTurn(start, prepared, wallMs, {
+    ...valueCompressor.synchronous,
+    compress: (value) => value,
+  });
   if (typeof edited === 'string') throw refusedEdit(edited, key);
   if (!edited.value) return { kind: 'delete' };
   const { body, contentType, expiresAtMs } = edited.value;

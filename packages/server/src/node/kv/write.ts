@@ -34,7 +34,7 @@ type Dependencies = Pick<
   'bootstrap' | 'catalog' | 'clock' | 'clusterClock' | 'peers' | 'upgrade' | 'sleeps'
 >;
 
-export interface WriteParts {
+export interface WriteCollaborators {
   readonly throttle: Gc['throttle'];
   readonly catalogMonitor: CatalogMonitor;
   readonly namespaces: Namespaces;
@@ -49,7 +49,7 @@ export interface WriteParts {
 }
 
 /** What all operations of one commit share. */
-interface Run {
+interface CommitScope {
   readonly namespace: Namespace;
   readonly session: SessionToken;
   readonly request: RunningRequest;
@@ -74,11 +74,11 @@ type Mutations = readonly Outcome<PreparedWrite>[];
  */
 export class Writes {
   readonly #context: Dependencies;
-  readonly #parts: WriteParts;
+  readonly #collaborators: WriteCollaborators;
 
-  constructor(context: Dependencies, parts: WriteParts) {
+  constructor(context: Dependencies, collaborators: WriteCollaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
   }
 
   /**
@@ -87,7 +87,7 @@ export class Writes {
    */
   async commit(name: string, commit: ClientCommit, options: RequestOptions): Promise<CommitResult> {
     const { catalog, clock, upgrade } = this.#context;
-    const { throttle, catalogMonitor, namespaces, tokens, preparer, recordWrites, operations } = this.#parts;
+    const { throttle, catalogMonitor, namespaces, tokens, preparer, recordWrites, operations } = this.#collaborators;
     // A step is atomic only in the store that decides it, or is a transaction, so it has no level to choose.
     const hasOtherLevel = commit.kind === 'step' && options.level !== 'eventual';
     const request = begin(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
@@ -98,14 +98,14 @@ export class Writes {
       if (request.writeId?.ticket) checkTicket(this.#context, namespace, request.writeId.ticket);
       if (!upgrade.isOn(NULL_FIELDS_SINCE) && commit.operations.some(maySetNull))
         await upgrade.ensureOn(NULL_FIELDS_SINCE, 'A merge can have "removeWith"', request);
-      const throttled = throttle.holds(namespace.id)
-        ? throttle.placesToLimit(namespace.id, keyEffectsOf(commit, request, namespace, clock))
+      const throttled = throttle.isThrottling(namespace.id)
+        ? throttle.indexesToThrottle(namespace.id, keyEffectsOf(commit, request, namespace, clock))
         : undefined;
       if (throttled) await throttle.take(namespace.id, throttled.length, request.deadline);
       const run = { namespace, session: tokens.openSession(request.session), request };
 
       const storesSession = namespace.mode === 'strong' || request.level === 'session';
-      const sessionToStore = storesSession ? this.#parts.settled.toStore(run.session) : EMPTY_VECTOR;
+      const sessionToStore = storesSession ? this.#collaborators.settled.toStore(run.session) : EMPTY_VECTOR;
       const preparing = preparer.prepareAll(namespace, commit, sessionToStore, request);
       const prepared = preparing instanceof Promise ? await preparing : preparing;
 
@@ -119,7 +119,7 @@ export class Writes {
       }
       for (const at of throttled ?? []) {
         const outcome = committed.outcomes[at];
-        if (outcome instanceof Error || outcome?.existed) throttle.giveBack(1);
+        if (outcome instanceof Error || outcome?.existed) throttle.refund(1);
       }
     } catch (thrown) {
       const failure = asFailure(thrown);
@@ -131,20 +131,20 @@ export class Writes {
   }
 
   #applyEachStrong(
-    { namespace, session, request }: Run,
+    { namespace, session, request }: CommitScope,
     prepared: Mutations,
   ): CommitResult['outcomes'] | Promise<CommitResult['outcomes']> {
     return mapAll<Outcome<PreparedWrite>, Outcome<OperationAnswer>>(prepared, (write) => {
       if (write instanceof Error) return write;
       const { asked, refusal } = write;
       const asAsked = { asked: asked.action as Mutation<PutValue>, sawNoValue: asked.context === '', refusal, session };
-      return this.#parts.strong.write(namespace, write, asAsked, request).catch(asFailure);
+      return this.#collaborators.strong.write(namespace, write, asAsked, request).catch(asFailure);
     });
   }
 
   /** `written` has an outcome for each operation that was not refused before. */
   #answerEach(
-    run: Run,
+    run: CommitScope,
     prepared: readonly Outcome<PreparedOperation>[],
     written: readonly Outcome<WriteOutcome>[],
   ): CommitResult['outcomes'] {
@@ -157,12 +157,12 @@ export class Writes {
   }
 
   async #applyAtomically(
-    run: Run,
+    run: CommitScope,
     commit: ClientCommit,
     prepared: readonly PreparedOperation[],
   ): Promise<CommitResult> {
     const { namespace, session, request } = run;
-    const { strongTransactions, recordWrites, reads } = this.#parts;
+    const { strongTransactions, recordWrites, reads } = this.#collaborators;
     if (namespace.mode === 'strong') return strongTransactions.commit(namespace, commit, prepared, session, request);
     const written = await recordWrites.writeTogether(prepared, request, countingReads(request));
     // The checks of keys that are not written come last, and have no outcome.
@@ -183,7 +183,7 @@ export class Writes {
   }
 
   #answer(
-    { namespace, session, request }: Run,
+    { namespace, session, request }: CommitScope,
     { key }: PreparedOperation,
     outcome: WriteOutcome,
     values = NO_VALUES,
@@ -198,7 +198,13 @@ export class Writes {
         ? rowStalenessMsIn(this.#context, namespace, key)
         : null;
     return {
-      head: headOf(this.#parts.tokens, new SeenByWrite(key, session, outcome, stalenessMs), served, level, deadline),
+      head: headOf(
+        this.#collaborators.tokens,
+        new SeenByWrite(key, session, outcome, stalenessMs),
+        served,
+        level,
+        deadline,
+      ),
       values,
       existed: outcome.existed,
       timeMs: outcome.timeMs,

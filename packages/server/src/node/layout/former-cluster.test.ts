@@ -3,7 +3,7 @@ import {
   definitionOf,
   LAYOUT_NAME,
   type LayoutDefinition,
-  withOnly,
+  withStableLayout,
 } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { ballot, value } from '@meridian/core/consensus/paxos/register.testing';
@@ -28,7 +28,7 @@ it.each([
 ])('a store %s', (_title, files, leaves) =>
   onStore(async ({ store }) => {
     const { id } = store;
-    const body = definitionBody(withOnly(definitionOf(FORMER, undefined), FORMER.regions));
+    const body = definitionBody(withStableLayout(definitionOf(FORMER, undefined), FORMER.regions));
     const record = chosenRow(KEY, ballot(1), value(1, { body })).bytes;
     await store.update([KEY], () => ({ writes: [{ key: KEY, record }], result: undefined }));
     for (const file of files) await leaveFormerCluster(store, NODE, file);

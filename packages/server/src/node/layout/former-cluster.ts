@@ -1,5 +1,9 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { LAYOUT_NAME, type LayoutDefinition, withOnly } from '@meridian/core/cluster/definitions/layout-definition';
+import {
+  LAYOUT_NAME,
+  type LayoutDefinition,
+  withStableLayout,
+} from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Layout } from '@meridian/core/cluster/placement/layout';
 import {
@@ -56,6 +60,6 @@ function withLayoutOf({ regions }: Layout, bytes: Uint8Array | undefined): reado
   const value = chosen?.value && decodeRegisterValue(encodeRegisterValue(chosen.value));
   const definition = layoutIn(bytes);
   if (!chosen || !value || !definition) return [];
-  const body = definitionBody(withOnly(definition, regions));
+  const body = definitionBody(withStableLayout(definition, regions));
   return [{ key: LAYOUT_KEY, record: chosenRow(LAYOUT_KEY, chosen.ballot, { ...value, body }).bytes }];
 }

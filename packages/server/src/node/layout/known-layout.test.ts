@@ -18,10 +18,10 @@ describe('a retired store', () => {
     layout.saved(retired);
     for (const id of [LOST, BACK, 'eu-1.other' as StoreId]) expect(layout.isRetired(id)).toBe(true);
     expect(layout.isRetired('us-1.a' as StoreId)).toBe(false);
-    expect(layout.isWithout(EU)).toBe(true);
+    expect(layout.isRetiredAndAway(EU)).toBe(true);
     layout.saved(returned);
     expect([LOST, BACK].map((id) => layout.isRetired(id))).toEqual([true, false]);
-    expect(layout.isWithout(EU)).toBe(false);
+    expect(layout.isRetiredAndAway(EU)).toBe(false);
     expect(layout.away()).toEqual([]);
   });
 
@@ -29,11 +29,11 @@ describe('a retired store', () => {
     const layout = new KnownLayout();
     layout.saved(first);
     layout.learn(retired);
-    expect([layout.isRetired(LOST), layout.isWithout(EU)]).toEqual([true, false]);
+    expect([layout.isRetired(LOST), layout.isRetiredAndAway(EU)]).toEqual([true, false]);
     layout.saved(retired);
-    expect(layout.isWithout(EU)).toBe(true);
+    expect(layout.isRetiredAndAway(EU)).toBe(true);
     layout.learn(returned);
-    expect([layout.isRetired(BACK), layout.isWithout(EU)]).toEqual([true, false]);
+    expect([layout.isRetired(BACK), layout.isRetiredAndAway(EU)]).toEqual([true, false]);
     layout.saved(returned);
     expect(layout.isRetired(BACK)).toBe(false);
   });

@@ -25,7 +25,7 @@ type Dependencies = Pick<
 const AGREE_TIMEOUT_MS = 5_000;
 const AGREE_AGAIN_MS = 5_000;
 /** How long a request waits for the nodes of a new cluster to report their layouts to each other. That takes a few pings. */
-const TOLD_MS_MAX = 2_000;
+const LAYOUT_EXCHANGE_MS_MAX = 2_000;
 /** How long the cluster file may differ from the agreed layout before that is logged. After a start, the nodes need time to agree. */
 const DIFFERENCE_UNREPORTED_MS = 10_000;
 
@@ -98,7 +98,7 @@ export class LayoutAgreement {
   #live() {
     const { peers } = this.#context;
     return [...peers.all()].filter(
-      (peer) => peers.isLive(peer) || (peer.placesOtherwise && peer.isUp && peers.isResponding(peer)),
+      (peer) => peers.isLive(peer) || (peer.hasDifferentPlacement && peer.isUp && peers.isResponding(peer)),
     );
   }
 
@@ -170,7 +170,7 @@ export class LayoutAgreement {
     // Wait briefly before giving up, because the nodes of a new cluster may not have told each other yet which layout their cluster files
     // have.
     const isPossible = (): boolean => catalog.layout.latest !== undefined || this.#obstacle() === undefined;
-    if (!(await isDoneWithin(clock, Math.min(TOLD_MS_MAX, request.deadline.leftMs), isPossible)))
+    if (!(await isDoneWithin(clock, Math.min(LAYOUT_EXCHANGE_MS_MAX, request.deadline.leftMs), isPossible)))
       throw new MeridianError('LAYOUT_CONFLICT', `The nodes have not agreed on a layout yet: ${this.#obstacle()}.`);
     await this.#agree(request);
     return catalog.layout.latest ?? definitionOf(this.#context.placement.layout, undefined);

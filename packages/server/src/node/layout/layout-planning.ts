@@ -1,4 +1,4 @@
-import { completed } from '@meridian/core/base/coroutine';
+import { runToCompletion } from '@meridian/core/base/coroutine';
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { endOfNamespace, type NamespaceId, recordKey, type StoreName } from '@meridian/core/base/ids';
 import { hasReplicas, type LayoutRegion, type PlacedRegion } from '@meridian/core/cluster/placement/layout';
@@ -55,10 +55,10 @@ export async function planChange(
   const before = present(context);
   const wanted = regions && continuedRegions(context, regions);
   await countRecentWrites(context, Math.min(COUNTING_MS_MAX, options.timeoutMs / 2));
-  const namespaces = await measured(context);
-  const next = { ...before.layout, regions: wanted ?? (await evened(context, before, namespaces)) };
+  const namespaces = await measureNamespaces(context);
+  const next = { ...before.layout, regions: wanted ?? (await balancedRegions(context, before, namespaces)) };
   const after = await inTimeSlices(clock, before.continuedBy(next, hashes.text));
-  const isLost = (store: StoreName) => catalog.layout.isWithout(store);
+  const isLost = (store: StoreName) => catalog.layout.isRetiredAndAway(store);
   const change = { before, after, namespaces, measuredAt: self.store, isLost };
   const outcome = await inTimeSlices(clock, planLayout(change));
   if ('problem' in outcome) throw new MeridianError('LAYOUT_CONFLICT', outcome.problem, { version });
@@ -72,11 +72,11 @@ export async function planChange(
 }
 
 /** Returns the current regions, adjusted so that each store's share of its region's data matches its capacity. */
-export async function evenedLayout(context: Dependencies): Promise<readonly LayoutRegion[]> {
-  return evened(context, present(context), await measured(context));
+export async function balancedLayout(context: Dependencies): Promise<readonly LayoutRegion[]> {
+  return balancedRegions(context, present(context), await measureNamespaces(context));
 }
 
-async function evened(
+async function balancedRegions(
   { clock, hashes, self }: Dependencies,
   before: PlacementTable,
   namespaces: readonly MeasuredNamespace[],
@@ -96,7 +96,7 @@ async function countRecentWrites({ storeChunks, clock }: Dependencies, forMs: nu
       .catch(() => undefined);
 }
 
-async function measured(context: Dependencies): Promise<readonly MeasuredNamespace[]> {
+async function measureNamespaces(context: Dependencies): Promise<readonly MeasuredNamespace[]> {
   const namespaces: MeasuredNamespace[] = [];
   for (const namespace of context.catalog.all()) {
     const { id, name, mode, placement, partitionBy } = namespace;
@@ -135,7 +135,7 @@ function refuseDifferingNodes(agreement: LayoutAgreement): void {
 
 /** Returns a snapshot of the current placement, which stays the same even if a change of the layout begins during the planning. */
 function present({ placement, hashes }: Dependencies): PlacementTable {
-  return completed(placement.continuedBy(placement.layout, hashes.text));
+  return runToCompletion(placement.continuedBy(placement.layout, hashes.text));
 }
 
 /**

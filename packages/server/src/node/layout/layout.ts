@@ -23,7 +23,7 @@ import { cleanUp } from './rebalance/cleaning.ts';
 import { copiedHere } from './rebalance/copied-data.ts';
 import { LayoutChanges } from './rebalance/layout-changes.ts';
 import { LayoutConnections } from './rebalance/layout-connections.ts';
-import { LayoutNews } from './rebalance/layout-news.ts';
+import { LayoutPropagation } from './rebalance/layout-news.ts';
 import { LayoutRequests } from './rebalance/layout-requests.ts';
 import { LeftoverBytes } from './rebalance/leftover-bytes.ts';
 import { rewriteMoved } from './rebalance/rewriting.ts';
@@ -57,7 +57,7 @@ type Dependencies = Pick<
   | ('clock' | 'clusterClock' | 'lifecycle' | 'hashes' | 'log' | 'emptyStart' | 'status')
 >;
 
-interface Needs {
+interface Collaborators {
   /** The placement of the context, which only this subsystem changes. */
   readonly placement: CurrentPlacement;
   readonly transport: Transport;
@@ -75,7 +75,7 @@ export interface LayoutManager extends FileChecks {
   readonly changes: Pick<LayoutChanges, 'apply' | 'progress'>;
   readonly agreement: Pick<LayoutAgreement, 'differingNodes'>;
   /** Compares a peer's phase of the layout with this node's, and brings the one that is behind up to date. */
-  readonly news: Pick<LayoutNews, 'fitOf' | 'tell' | 'learnFrom'>;
+  readonly news: Pick<LayoutPropagation, 'fitOf' | 'sendLayoutTo' | 'learnFrom'>;
   /** The keys that this store gains by a running change. */
   readonly arrivals: Pick<Arrivals, 'mayLack'>;
   /** Erases the bytes of deleted records from the store's files. */
@@ -93,20 +93,24 @@ export interface LayoutManager extends FileChecks {
   >;
 }
 
-export function buildLayout(context: Dependencies, needs: Needs): LayoutManager {
+export function buildLayout(context: Dependencies, collaborators: Collaborators): LayoutManager {
   const { bootstrap, catalog, lifecycle, log, peers, self, storeChunks } = context;
-  const { placement, definitions } = needs;
-  const { proposer, learner, unfinished, grants, knownStores } = needs.strong;
-  const { sender, receiver, identity, linkOwner } = needs.replication;
-  const agreement = new LayoutAgreement(context, new DefinitionRegisters(context, proposer), needs.defaultNamespace);
+  const { placement, definitions } = collaborators;
+  const { proposer, learner, unfinished, grants, knownStores } = collaborators.strong;
+  const { sender, receiver, identity, linkOwner } = collaborators.replication;
+  const agreement = new LayoutAgreement(
+    context,
+    new DefinitionRegisters(context, proposer),
+    collaborators.defaultNamespace,
+  );
   const followAllAgain = () => receiver.followAllAgain();
   const returnedStore = new ReturnedStore(context, { identity, agreement, linkOwner, followAllAgain });
   const caughtUp = new CaughtUp(context);
-  const arrivals = new Arrivals(context, needs.absentRecords);
+  const arrivals = new Arrivals(context, collaborators.absentRecords);
   const leftoverBytes = new LeftoverBytes(context);
   const changes = new LayoutChanges(context, agreement);
-  const news = new LayoutNews(context);
-  const connections = new LayoutConnections(context, needs.transport, news);
+  const news = new LayoutPropagation(context);
+  const connections = new LayoutConnections(context, collaborators.transport, news);
   const storeSteps = new StoreSteps(context, {
     linkOwner,
     identity,
@@ -119,11 +123,11 @@ export function buildLayout(context: Dependencies, needs: Needs): LayoutManager 
           : Promise.resolve(false),
       copying: async (running) => bootstrap.isBootstrapped() && (await arrivals.copy(running)),
       rewriting: async ({ epoch }) => {
-        if (!caughtUp.isSince(epoch)) return false;
+        if (!caughtUp.isCaughtUpSince(epoch)) return false;
         await rewriteMoved(context, proposer);
         return true;
       },
-      switched: ({ epoch }) => Promise.resolve(caughtUp.isSince(epoch) && unfinished.hasHandedOver),
+      switched: ({ epoch }) => Promise.resolve(caughtUp.isCaughtUpSince(epoch) && unfinished.hasHandedOver),
       cleaning: async () => {
         await cleanUp(context, leftoverBytes);
         return true;
@@ -148,7 +152,7 @@ export function buildLayout(context: Dependencies, needs: Needs): LayoutManager 
     follow(running) {
       placement.follow(running);
       catalog.placeBy(placement.change);
-      bootstrap.followRunning();
+      bootstrap.followRunningLayout();
       storeChunks.onLayoutChange();
       proposer.onLayoutChange();
       if (lifecycle.isStarted)

@@ -15,7 +15,10 @@ it.each<[string, LayoutDefinition, string[][]]>([
   ['online records none, because its plan has checked it', withChange(AGREED, BEFORE.regions, AFTER.regions), []],
 ])("while a namespace's only store is retired, a layout change %s", async (_name, latest, lostStores) => {
   const namespace = namespaceOf('shop', { ...DEFAULT_DEFINITION, placement: { eu: 1 } });
-  const catalog = { layout: { latest, isWithout: (store: string) => store === 'eu-1' }, held: () => [namespace] };
+  const catalog = {
+    layout: { latest, isRetiredAndAway: (store: string) => store === 'eu-1' },
+    held: () => [namespace],
+  };
   const placement = new PlacementTable(AFTER, hashes.text);
   const learn = vi.fn();
   const losses = { describe: (stores: readonly string[]) => ({ stores }), learn };

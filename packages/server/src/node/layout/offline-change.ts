@@ -101,7 +101,7 @@ function replicaSets({ catalog }: Dependencies, table: PlacementTable, namespace
 
 /** A retired store is not read by a bootstrap, even if the file still lists it. */
 function remains({ catalog, placement }: Dependencies, store: StoreName): boolean {
-  return placement.regionOfStore(store) !== undefined && !catalog.layout.isWithout(store);
+  return placement.regionOfStore(store) !== undefined && !catalog.layout.isRetiredAndAway(store);
 }
 
 function distinct<Name extends string>(names: readonly Name[]): Name[] {

@@ -36,7 +36,7 @@ function retire(situation: Partial<typeof LOST> = {}) {
     catalog: {
       all: () => [{ name: 'shop' }],
       replicasAt: (_namespace, _partition, side) => replicasOn(...(side === 'after' ? laterHolders : holders)),
-      layout: { isWithout: (name) => name === 'retired' },
+      layout: { isRetiredAndAway: (name) => name === 'retired' },
     },
   });
   const agreement = stub<LayoutAgreement>({

@@ -16,9 +16,9 @@ const NOTE = 'returned-after';
 /** The name of the task of giving a returning store its new id. If several nodes share the store, `LinkOwner` picks one to do it. */
 const TASK = 'return';
 const CALL_TIMEOUT_MS = 5_000;
-const AGAIN_MS = 2_000;
+const RETRY_MS = 2_000;
 
-interface ReturnParts {
+interface Collaborators {
   readonly identity: StoreIdentity;
   readonly agreement: LayoutAgreement;
   readonly linkOwner: LinkOwner;
@@ -33,14 +33,14 @@ interface ReturnParts {
 export class ReturnedStore {
   readonly job: Job;
   readonly #context: Dependencies;
-  readonly #parts: ReturnParts;
+  readonly #collaborators: Collaborators;
 
-  constructor(context: Dependencies, parts: ReturnParts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
     this.job = new Job(context, {
       name: 'store-return',
-      isDue: () => this.#retirement() !== undefined && parts.linkOwner.isDoneHere(TASK),
+      isDue: () => this.#retirement() !== undefined && collaborators.linkOwner.isDoneHere(TASK),
       pass: () => this.#pass(),
     });
   }
@@ -54,11 +54,11 @@ export class ReturnedStore {
     const { store } = this.#context;
     const entry = this.#retirement();
     if (entry && store.note(NOTE) !== noteOf(entry, store.id)) {
-      this.#parts.identity.renewRetired(() => store.setNote(NOTE, noteOf(entry, store.id)));
+      this.#collaborators.identity.renewRetired(() => store.setNote(NOTE, noteOf(entry, store.id)));
       return { isUnfinished: true };
     }
     await this.#return();
-    return { pauseMs: AGAIN_MS };
+    return { pauseMs: RETRY_MS };
   }
 
   /**
@@ -69,9 +69,9 @@ export class ReturnedStore {
     const { store, log } = this.#context;
     const options = { requestId: 'layout', level: 'strong', timeoutMs: CALL_TIMEOUT_MS } as const;
     const { id } = store;
-    await this.#parts.agreement.change(options, (found) => found && withReturned(found, id));
+    await this.#collaborators.agreement.change(options, (found) => found && withReturned(found, id));
     log.info({ event: 'layout.store_returned', store: id }, 'this retired store has rejoined the layout');
-    this.#parts.followAllAgain();
+    this.#collaborators.followAllAgain();
   }
 }
 

@@ -27,13 +27,13 @@ export class BulkReceiver {
     return (this.#quietTicks[flow] as number) < ARRIVING_TICKS;
   }
 
-  onSignOf(flow: number): void {
+  onActivity(flow: number): void {
     if (flow < FLOWS.length) this.#quietTicks[flow] = 0;
   }
 
   /** Returns the bytes of a message once its last fragment has arrived. */
   onFragment([, flow, number, length, from, part]: Fragment): Uint8Array | undefined {
-    this.onSignOf(flow);
+    this.onActivity(flow);
     const message = this.#unfinished.get(number) ?? (from === 0 ? this.#begin(flow, number, length) : undefined);
     if (!message || (length > 0 && from < message.filled)) return undefined;
     // A fragment without a length cancels its message. After a gap, the message is lost too.

@@ -30,7 +30,7 @@ export interface Transfer {
   cancel(): boolean;
 }
 
-export interface BulkParts {
+export interface BulkSenderDependencies {
   readonly clock: Clock;
   readonly codec: MessageCodec;
   readonly isFar: boolean;
@@ -62,7 +62,7 @@ interface Queued {
  * message whose fragment is lost is lost like any other.
  */
 export class BulkSender {
-  readonly #parts: BulkParts;
+  readonly #dependencies: BulkSenderDependencies;
   readonly #window: SendWindow | undefined;
   readonly #beganAtMs: number;
   /** In the order of their turns. None is empty. */
@@ -85,10 +85,10 @@ export class BulkSender {
   /** For how many ticks in a row data was on its way, and none was confirmed. */
   stuckTicks = 0;
 
-  constructor(parts: BulkParts) {
-    this.#parts = parts;
-    this.#window = parts.isFar ? new SendWindow() : undefined;
-    this.#beganAtMs = parts.clock.monotonicMs();
+  constructor(dependencies: BulkSenderDependencies) {
+    this.#dependencies = dependencies;
+    this.#window = dependencies.isFar ? new SendWindow() : undefined;
+    this.#beganAtMs = dependencies.clock.monotonicMs();
   }
 
   get measuredBytes(): number | undefined {
@@ -155,7 +155,7 @@ export class BulkSender {
     if (queue.length === 0) this.#queues.delete(id);
     this.#end(queued);
     if (queued.sentBytes > 0)
-      this.#parts.send([FRAGMENT, queued.flow, queued.number, 0, 0, NO_BYTES], 'bulk', 'heartbeat');
+      this.#dependencies.send([FRAGMENT, queued.flow, queued.number, 0, 0, NO_BYTES], 'bulk', 'heartbeat');
     return true;
   }
 
@@ -166,13 +166,13 @@ export class BulkSender {
     if (receivedBytes > this.#receivedBytes) this.stuckTicks = 0;
     this.#receivedBytes = receivedBytes;
     this.#window?.onSample(sample);
-    this.#pumpAndTell();
+    this.#pumpAndNotify();
   }
 
   /** Marks what is unconfirmed, which also makes up for a lost mark, and tells the peer in which flows it has to expect more. */
   onTick(): void {
     const flows = FLOWS.filter((flow) => this.#hasBacklog(flow));
-    if (flows.length > 0) this.#parts.send([BACKLOG, flows], 'urgent', 'heartbeat');
+    if (flows.length > 0) this.#dependencies.send([BACKLOG, flows], 'urgent', 'heartbeat');
     this.#endsAtLastTick = [...this.#endsAt];
     this.fullTicks = this.#hasWaited ? this.fullTicks + 1 : 0;
     this.#hasWaited = this.#queues.size > 0;
@@ -192,10 +192,10 @@ export class BulkSender {
     this.#receivedBytes = this.#sentBytes;
   }
 
-  #pumpAndTell(): void {
+  #pumpAndNotify(): void {
     const before = this.queuedBytes(FLOW.stream);
     this.#pump();
-    if (this.queuedBytes(FLOW.stream) < before) this.#parts.onStreamMoved();
+    if (this.queuedBytes(FLOW.stream) < before) this.#dependencies.onStreamMoved();
   }
 
   #pump(): void {
@@ -214,20 +214,20 @@ export class BulkSender {
   }
 
   #isCapped(): boolean {
-    const { clock, bytesPerMsMax } = this.#parts;
+    const { clock, bytesPerMsMax } = this.#dependencies;
     if (bytesPerMsMax === Number.POSITIVE_INFINITY) return false;
     const waitMs = this.#capFreeAtMs - clock.monotonicMs();
     if (waitMs <= 0) return false;
     this.#cancelCapTimer ??= clock.timer(Math.ceil(waitMs), () => {
       this.#cancelCapTimer = undefined;
-      this.#pumpAndTell();
+      this.#pumpAndNotify();
     });
     return true;
   }
 
   /** Sends a whole message if it is small, and otherwise its next fragment. */
   #sendPart(queued: Queued): void {
-    const { codec, bytesPerMsMax } = this.#parts;
+    const { codec, bytesPerMsMax } = this.#dependencies;
     const windowBytes = Math.min(this.#windowBytes, FRAGMENTS_IN_WINDOW * Math.max(KIB, bytesPerMsMax * BURST_MS));
     const partBytes = Math.min(FRAGMENT_BYTES_MAX, Math.ceil(windowBytes / FRAGMENTS_IN_WINDOW));
     const content = queued.content as Message | Uint8Array;
@@ -245,8 +245,8 @@ export class BulkSender {
   }
 
   #send(queued: Queued, message: Message, bytes: number, markBytes: number): void {
-    const { clock, bytesPerMsMax } = this.#parts;
-    this.#parts.send(message, 'bulk', queued.traffic, bytes);
+    const { clock, bytesPerMsMax } = this.#dependencies;
+    this.#dependencies.send(message, 'bulk', queued.traffic, bytes);
     queued.sentBytes += bytes;
     this.#sentBytes += bytes;
     queued.endsAt = this.#sentBytes;
@@ -255,7 +255,8 @@ export class BulkSender {
     this.#capFreeAtMs = Math.max(this.#capFreeAtMs, clock.monotonicMs() - BURST_MS) + bytes / bytesPerMsMax;
     if (this.#sentBytes - this.#markedBytes < markBytes) return;
     this.#mark();
-    if (this.#window?.takeUrgentMark(this.#ageMs())) this.#parts.send([MARK, 0, this.#ageMs()], 'urgent', 'heartbeat');
+    if (this.#window?.takeUrgentMark(this.#ageMs()))
+      this.#dependencies.send([MARK, 0, this.#ageMs()], 'urgent', 'heartbeat');
   }
 
   #end(queued: Queued): void {
@@ -270,11 +271,11 @@ export class BulkSender {
   #mark(): void {
     this.#idleTicks = 0;
     this.#markedBytes = this.#sentBytes;
-    this.#parts.send([MARK, this.#sentBytes, this.#ageMs()], 'bulk', 'heartbeat');
+    this.#dependencies.send([MARK, this.#sentBytes, this.#ageMs()], 'bulk', 'heartbeat');
   }
 
   #ageMs(): number {
-    return Math.floor(this.#parts.clock.monotonicMs() - this.#beganAtMs);
+    return Math.floor(this.#dependencies.clock.monotonicMs() - this.#beganAtMs);
   }
 }
 

@@ -36,9 +36,9 @@ const STUCK_TICKS = 4;
 const RATE_SMOOTHING = 0.25;
 
 /** What an urgent message is: gone as soon as it is sent. */
-const AT_ONCE: Transfer = { hasBegun: true, isMoving: false, cancel: () => false };
+const COMPLETED_TRANSFER: Transfer = { hasBegun: true, isMoving: false, cancel: () => false };
 
-export interface LinkParts {
+export interface LinkDependencies {
   readonly transport: Transport;
   readonly codec: MessageCodec;
   readonly clock: Clock;
@@ -70,16 +70,16 @@ interface Bulk {
  * arrived: ask `isArriving` instead.
  */
 export class Links {
-  readonly #parts: LinkParts;
+  readonly #dependencies: LinkDependencies;
   readonly #counts = new Map<NodeName, Counts>();
   readonly #bulk = new Map<NodeName, Bulk>();
 
-  constructor(parts: LinkParts) {
-    this.#parts = parts;
+  constructor(dependencies: LinkDependencies) {
+    this.#dependencies = dependencies;
   }
 
   get limits(): LinkLimits {
-    return this.#parts.limits;
+    return this.#dependencies.limits;
   }
 
   /**
@@ -87,7 +87,7 @@ export class Links {
    * of the stream waits for a peer than before.
    */
   open(handler: TransportHandler, onStreamMoved: (node: NodeName) => void): Promise<void> {
-    return this.#parts.transport.start({
+    return this.#dependencies.transport.start({
       onUp: (node, version) => {
         this.#bulk.set(
           node,
@@ -110,7 +110,7 @@ export class Links {
   close(): Promise<void> {
     for (const { sender } of this.#bulk.values()) sender.stop();
     this.#bulk.clear();
-    return this.#parts.transport.stop();
+    return this.#dependencies.transport.stop();
   }
 
   /** Returns `false` if the peer is not connected, or too much waits for it. `true` does not promise that the message arrives. */
@@ -123,9 +123,10 @@ export class Links {
     const bytes = messageBytes(message);
     const bulk = this.#bulk.get(to);
     const flow = bulk && flowOf(message, bytes > bulk.urgentBytesMax);
-    if (!bulk || flow === undefined) return this.#sendNow(to, message, 'urgent', traffic, bytes) ? AT_ONCE : undefined;
+    if (!bulk || flow === undefined)
+      return this.#sendNow(to, message, 'urgent', traffic, bytes) ? COMPLETED_TRANSFER : undefined;
     if (bytes <= MESSAGE_BYTES_MAX) return bulk.sender.add(message, bytes, flow, traffic);
-    this.#parts.log.warn(
+    this.#dependencies.log.warn(
       { event: 'peer.message_too_large', peer: to, bytes, bytesMax: MESSAGE_BYTES_MAX },
       'a message to a peer exceeds the message size limit and was not sent',
     );
@@ -133,14 +134,14 @@ export class Links {
   }
 
   isUp(node: NodeName): boolean {
-    return this.#parts.transport.isUp(node);
+    return this.#dependencies.transport.isUp(node);
   }
 
   /** The bytes that wait in this node for the link to the peer: of one flow, or all. */
   queuedBytes(node: NodeName, flow?: Flow): number {
     const sender = this.#bulk.get(node)?.sender;
     if (sender && flow !== undefined) return sender.queuedBytes(flow);
-    return (sender?.queuedBytes() ?? 0) + this.#parts.transport.bufferedBytes(node);
+    return (sender?.queuedBytes() ?? 0) + this.#dependencies.transport.bufferedBytes(node);
   }
 
   /** About what the link to a peer in another region carries in one round trip, or 0 if that is not measured. */
@@ -193,8 +194,8 @@ export class Links {
     const fullTicks = this.#bulk.get(node)?.sender.fullTicks ?? 0;
     return {
       fullForMs: fullTicks >= FULL_TICKS ? fullTicks * PING_MS : 0,
-      via: this.#parts.transport.detourTo(node) ?? null,
-      isFailing: this.#parts.transport.isFailing?.(node) ?? false,
+      via: this.#dependencies.transport.detourTo(node) ?? null,
+      isFailing: this.#dependencies.transport.isFailing?.(node) ?? false,
     };
   }
 
@@ -210,8 +211,8 @@ export class Links {
   }
 
   #newBulk(node: NodeName, onStreamMoved: () => void): Bulk {
-    const { clock, codec, limits } = this.#parts;
-    const isFar = this.#parts.isFar(node);
+    const { clock, codec, limits } = this.#dependencies;
+    const isFar = this.#dependencies.isFar(node);
     const sender = new BulkSender({
       clock,
       codec,
@@ -230,7 +231,7 @@ export class Links {
   }
 
   #sendNow(to: NodeName, message: Message, lane: Lane, traffic: Traffic, bytes: number): boolean {
-    if (!this.#parts.transport.send(to, message, lane)) return false;
+    if (!this.#dependencies.transport.send(to, message, lane)) return false;
     const counts = this.#countsOf(to);
     counts.sentBytes[traffic] += bytes;
     counts.bytesThisTick += bytes;
@@ -259,7 +260,7 @@ export class Links {
         this.#bulk.get(from)?.sender.onMarkSeen(message);
         break;
       case BACKLOG:
-        for (const flow of message[BACKLOG_FIELD.flows]) this.#bulk.get(from)?.receiver.onSignOf(flow);
+        for (const flow of message[BACKLOG_FIELD.flows]) this.#bulk.get(from)?.receiver.onActivity(flow);
         break;
       default:
         handler.onMessage(from, message);
@@ -268,16 +269,16 @@ export class Links {
 
   #onFragment(from: NodeName, fragment: Fragment, handler: TransportHandler): void {
     const bytes = this.#bulk.get(from)?.receiver.onFragment(fragment);
-    const message = bytes && this.#unpacked(from, bytes);
+    const message = bytes && this.#decoded(from, bytes);
     if (message) handler.onMessage(from, message);
     else handler.onPartialMessage?.(from);
   }
 
-  #unpacked(from: NodeName, bytes: Uint8Array): Message | undefined {
+  #decoded(from: NodeName, bytes: Uint8Array): Message | undefined {
     try {
-      return this.#parts.codec.unpack(bytes);
+      return this.#dependencies.codec.unpack(bytes);
     } catch (error) {
-      this.#parts.log.warn(
+      this.#dependencies.log.warn(
         { event: 'peer.message_invalid', peer: from, reason: (error as Error).message },
         'cannot decode a message from a peer; the message was dropped',
       );

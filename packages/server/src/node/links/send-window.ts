@@ -85,7 +85,7 @@ export class SendWindow {
   onSample(sample: Sample): void {
     const rttMs = sample.arrivedAtMs - sample.sentAtMs;
     this.#baseMs = Math.min(this.#baseMs, rttMs);
-    this.#lookForLoss(sample);
+    this.#detectLoss(sample);
     if (sample.sentAtMs < this.#changedAtMs) return;
     this.#first ??= sample;
     this.#shortestMs = Math.min(this.#shortestMs, rttMs);
@@ -116,7 +116,7 @@ export class SendWindow {
   }
 
   /** Data leaves a queue evenly. Behind a lost packet it pauses, and then arrives all at once. */
-  #lookForLoss(sample: Sample): void {
+  #detectLoss(sample: Sample): void {
     const { sentAtMs, arrivedAtMs, receivedBytes } = sample;
     const last = this.#last ?? sample;
     const hasData = receivedBytes - last.receivedBytes >= this.bytes / 16;

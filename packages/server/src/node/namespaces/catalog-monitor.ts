@@ -40,7 +40,7 @@ export class CatalogMonitor {
   readonly #differing = new Map<NodeName, { readonly fingerprint: number; isChecked: boolean }>();
   #isChecking = false;
   #isFresh: boolean;
-  #asking: Promise<void> | undefined;
+  #rereading: Promise<void> | undefined;
   /** Counts the interruptions (silent peers, suspensions of the process) in which this node may have missed a change of a definition. */
   #gaps = 0;
   /** By `Sleeps.uptimeMs`. */
@@ -49,7 +49,7 @@ export class CatalogMonitor {
    * True while a new store has yet to check its definition of the namespace "default" against a peer's, which it does at the first ping. It
    * begins with the built-in definition, but the cluster may have replaced that one by restoring a backup.
    */
-  #isUntaught: boolean;
+  #isDefaultUnverified: boolean;
   /** The writes of a new store wait for that ping, but not past `untilMs`, because its peers may not have been started yet. */
   #firstPing: { readonly came: PromiseWithResolvers<void>; readonly untilMs: number } | undefined;
 
@@ -61,8 +61,8 @@ export class CatalogMonitor {
     // A peer that was silent may have changed a namespace meanwhile. A new store ignores its first contact with each peer, because it has
     // no definitions yet that could be outdated.
     context.peers.listen((silentMs) => (silentMs < Number.POSITIVE_INFINITY || !context.store.isNew) && this.#onGap());
-    this.#isUntaught = context.store.isNew;
-    if (this.#isUntaught && context.peers.count > 0)
+    this.#isDefaultUnverified = context.store.isNew;
+    if (this.#isDefaultUnverified && context.peers.count > 0)
       this.#firstPing = { came: Promise.withResolvers(), untilMs: this.#tickedAtMs + FIRST_GREETING_MS };
   }
 
@@ -104,10 +104,10 @@ export class CatalogMonitor {
   }
 
   #refreshing(): Promise<void> {
-    if (this.#firstPing) return this.#firstPing.came.promise.then(() => this.#asking);
+    if (this.#firstPing) return this.#firstPing.came.promise.then(() => this.#rereading);
     this.onTick();
-    this.#asking ??= this.#ask();
-    return this.#asking;
+    this.#rereading ??= this.#reread();
+    return this.#rereading;
   }
 
   /**
@@ -118,10 +118,10 @@ export class CatalogMonitor {
     this.#gaps += 1;
     if (!this.#isFresh) return;
     this.#isFresh = false;
-    this.#asking = this.#ask();
+    this.#rereading = this.#reread();
   }
 
-  async #ask(): Promise<void> {
+  async #reread(): Promise<void> {
     const { clock } = this.#context;
     for (let asked = -1; asked !== this.#gaps; ) {
       await sleep(clock, SETTLE_MS);
@@ -135,7 +135,7 @@ export class CatalogMonitor {
       }
     }
     this.#isFresh = true;
-    this.#asking = undefined;
+    this.#rereading = undefined;
   }
 
   /**
@@ -149,11 +149,11 @@ export class CatalogMonitor {
     const rows = await calls.call(node, REQUEST_ID, ASK_MS_MAX, [FETCH, wanted], fetchResult).catch(() => []);
     catalog.learnRows(rows);
     if (this.#gaps > gaps) {
-      await this.#ask();
+      await this.#reread();
       return;
     }
     this.#isFresh = true;
-    this.#asking = undefined;
+    this.#rereading = undefined;
   }
 
   /**
@@ -164,14 +164,14 @@ export class CatalogMonitor {
     this.#stopWaitingForPing();
     if (fingerprint === this.#context.catalog.fingerprint) {
       this.#differing.delete(peer.node);
-      this.#isUntaught = false;
+      this.#isDefaultUnverified = false;
       return;
     }
-    if (this.#isUntaught) {
-      this.#isUntaught = false;
+    if (this.#isDefaultUnverified) {
+      this.#isDefaultUnverified = false;
       if (this.#isFresh) {
         this.#isFresh = false;
-        this.#asking = this.#learnFrom(peer);
+        this.#rereading = this.#learnFrom(peer);
       }
     }
     const before = this.#differing.get(peer.node);

@@ -84,7 +84,7 @@ export class Namespaces implements NamespaceService {
   ): void | Promise<void> {
     const known = this.#context.catalog.get(name);
     if (!known) return this.find(name, options).then(() => this.permitNonAtomic(name, command, obstacle, options));
-    if (known.atomicOnly) throw namingAtomicOnly(obstacle);
+    if (known.atomicOnly) throw withAtomicOnlyHint(obstacle);
     const count = (this.#nonAtomic.get(`${name} ${command}`)?.count ?? 0) + 1;
     this.#nonAtomic.set(`${name} ${command}`, { namespace: name, command, count });
     if (count > 1) return;
@@ -253,7 +253,7 @@ function refuseFixedSettings(namespace: Namespace, change: NamespaceChange): voi
 }
 
 /** The error keeps its class and its code, by which clients decide. It is not changed in place, because requests share some errors. */
-function namingAtomicOnly(obstacle: unknown): unknown {
+function withAtomicOnlyHint(obstacle: unknown): unknown {
   if (!(obstacle instanceof Error)) return obstacle;
   const value = `${obstacle.message} The namespace's setting "atomicOnly" forbids running the command in parts.`;
   return Object.create(obstacle, { message: { value } });

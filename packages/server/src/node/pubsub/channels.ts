@@ -67,7 +67,7 @@ export class Channels implements ChannelService {
 
   publish(name: string, channel: Channel, body: Uint8Array, options: RequestOptions): number | Promise<number> {
     checkName(channel);
-    return this.#in(name, options, (namespace) => {
+    return this.#withNamespace(name, options, (namespace) => {
       this.#published += 1;
       const after = options.lastWrites?.size ? new Map(options.lastWrites) : EMPTY_VECTOR;
       // Later messages of this client follow this one anyway.
@@ -92,7 +92,7 @@ export class Channels implements ChannelService {
     options: RequestOptions,
   ): Subscription | Promise<Subscription> {
     checkName(topic);
-    return this.#in(name, options, (namespace) => {
+    return this.#withNamespace(name, options, (namespace) => {
       this.#checkRegion(namespace);
       return this.#subscriptions.add(namespace, topic, sink, options);
     });
@@ -103,7 +103,7 @@ export class Channels implements ChannelService {
     const { kind, names, start } = asked;
     checkCounted(names?.length ?? 0);
     for (const one of [start, ...(names ?? [])]) checkName({ name: one });
-    const namespace = await this.#in(name, options, (found) => found);
+    const namespace = await this.#withNamespace(name, options, (found) => found);
     const call: SubscribersCall = [SUBSCRIBERS, namespace.id, kind, names ?? null, start];
     const own = this.onCall(call);
     const others = [...peers.all()].filter((peer) => this.#takesPart(peer, namespace) && peers.isLive(peer));
@@ -128,7 +128,11 @@ export class Channels implements ChannelService {
   /**
    * Calls `use` with the namespace. The call is synchronous, unless the namespace is not yet known here.
    */
-  #in<Result>(name: string, options: RequestOptions, use: (namespace: Namespace) => Result): Result | Promise<Result> {
+  #withNamespace<Result>(
+    name: string,
+    options: RequestOptions,
+    use: (namespace: Namespace) => Result,
+  ): Result | Promise<Result> {
     const { catalog } = this.#context;
     const known = catalog.get(name);
     return known ? use(known) : this.#namespaces.find(name, options).then(use);

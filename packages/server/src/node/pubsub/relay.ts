@@ -46,7 +46,7 @@ export class Relay {
   readonly #random: Random;
   readonly #queues = new Map<NodeName, Queue>();
   /** Identifies the last batch that was received from each node, in order to detect duplicates. */
-  readonly #taken = new Map<NodeName, { readonly origin: string; readonly number: number }>();
+  readonly #lastReceived = new Map<NodeName, { readonly origin: string; readonly number: number }>();
   /** A random id of this process. Batch numbers start again after a restart, and the id keeps new batches from looking like duplicates. */
   #origin: string | undefined;
   #lastNumber = 0;
@@ -109,9 +109,9 @@ export class Relay {
 
   /** Whether a batch is not a duplicate. The transport delivers batches in order, but may deliver one more than once. */
   isNew(from: NodeName, [, origin, number]: Published): boolean {
-    const last = this.#taken.get(from);
+    const last = this.#lastReceived.get(from);
     if (last?.origin === origin && number <= last.number) return false;
-    this.#taken.set(from, { origin, number });
+    this.#lastReceived.set(from, { origin, number });
     return true;
   }
 }

@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
-import { type ChannelSink, type Delivery, type Topic, wantedToSubscribe } from '../service/channels.ts';
+import { type ChannelSink, type Delivery, permissionsToSubscribe, type Topic } from '../service/channels.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { RightsCheck } from '../service/watch.ts';
 
@@ -11,7 +11,7 @@ export interface Group {
   readonly members: Set<Subscriber>;
 }
 
-export interface SubscriberParts {
+export interface SubscriberDependencies {
   readonly figures: { delivered: number; dropped: number };
   /** Removes the subscriber from all its groups. */
   readonly onEnd: (subscriber: Subscriber) => void;
@@ -22,7 +22,7 @@ export class Subscriber {
   readonly sink: ChannelSink;
   readonly groups = new Set<Group>();
   readonly #options: RequestOptions;
-  readonly #parts: SubscriberParts;
+  readonly #dependencies: SubscriberDependencies;
   /** The client's identity at the last check of its rights. If the identity changes, all groups are checked again. */
   #checked: RightsCheck | undefined;
   /** The groups that were joined since the last check. They may have been authorized with an earlier token, so they are checked again. */
@@ -30,10 +30,10 @@ export class Subscriber {
   /** Set while the client's token is being verified. It buffers the messages that arrive until the result is known. */
   #held: { readonly deliveries: (readonly [Group, Delivery])[]; bytes: number } | undefined;
 
-  constructor(sink: ChannelSink, options: RequestOptions, parts: SubscriberParts) {
+  constructor(sink: ChannelSink, options: RequestOptions, dependencies: SubscriberDependencies) {
     this.sink = sink;
     this.#options = options;
-    this.#parts = parts;
+    this.#dependencies = dependencies;
   }
 
   deliver(group: Group, delivery: Delivery, bytes: number): void {
@@ -51,7 +51,7 @@ export class Subscriber {
 
   #send(group: Group, delivery: Delivery): void {
     const isTaken = this.groups.has(group) && this.sink.deliver(delivery);
-    this.#parts.figures[isTaken ? 'delivered' : 'dropped'] += delivery.bodies.length;
+    this.#dependencies.figures[isTaken ? 'delivered' : 'dropped'] += delivery.bodies.length;
   }
 
   /** Ends all of the client's subscriptions if it has lost the right to any of them. */
@@ -82,7 +82,7 @@ export class Subscriber {
     const isSame = client === this.#checked;
     if (isSame && this.#unchecked.size === 0) return;
     for (const { namespace, topic } of isSame ? this.#unchecked : this.groups)
-      for (const wanted of wantedToSubscribe(namespace, topic)) client.checkAhead(wanted, this.#options);
+      for (const wanted of permissionsToSubscribe(namespace, topic)) client.checkAhead(wanted, this.#options);
     this.#checked = client;
     this.#unchecked.clear();
   }
@@ -102,7 +102,7 @@ export class Subscriber {
 
   fail(error: unknown): void {
     if (this.groups.size === 0) return;
-    this.#parts.onEnd(this);
+    this.#dependencies.onEnd(this);
     this.sink.fail(error);
   }
 }

@@ -31,7 +31,7 @@ const ROUND_EVERY_MS = 5_000;
  * The most chunks (ranges of adjacent keys) that one run checks for changes. The limit is high because most chunks are up to date, and need
  * no scan.
  */
-const LOOKED_AT_MAX = 10_000;
+const CHECKED_CHUNKS_MAX = 10_000;
 
 /**
  * Keeps the store's digests and sizes up to date in the background. It cycles through the chunks, which are ranges of adjacent keys, and
@@ -90,7 +90,7 @@ export class BackgroundScan {
       storeChunks.save().catch(() => undefined);
     }
     if (this.#left.length === 0) this.#beginRound();
-    for (let looked = 0; looked < LOOKED_AT_MAX && !this.job.isStopped; looked++) {
+    for (let checked = 0; checked < CHECKED_CHUNKS_MAX && !this.job.isStopped; checked++) {
       const id = this.#left[0];
       if (id === undefined) return;
       const chunks = this.#context.storeChunks.of(id);

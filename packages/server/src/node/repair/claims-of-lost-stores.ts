@@ -65,7 +65,7 @@ export class ClaimsOfLostStores {
     const { bootstrap } = this.#context;
     if (!before || !bootstrap.isBootstrapped()) return;
     this.#compared.set(store, { ...before, store, bootstrapCount: bootstrap.count });
-    await this.#takeOver();
+    await this.#adoptClaims();
   }
 
   /** The claims that `store` had just before its last anti-entropy comparison with this store. */
@@ -78,7 +78,9 @@ export class ClaimsOfLostStores {
 
   #others(): readonly StoreName[] {
     const { placement, self, catalog } = this.#context;
-    const others = placement.allStores().filter(({ name }) => name !== self.store && !catalog.layout.isWithout(name));
+    const others = placement
+      .allStores()
+      .filter(({ name }) => name !== self.store && !catalog.layout.isRetiredAndAway(name));
     return others.map(({ name }) => name);
   }
 
@@ -87,7 +89,7 @@ export class ClaimsOfLostStores {
     const { peers, self, store, catalog } = this.#context;
     const name = storeNameOf(id);
     if (name === self.store) return id !== store.id;
-    if (catalog.layout.isWithout(name)) return true;
+    if (catalog.layout.isRetiredAndAway(name)) return true;
     return peers.nodesOf(name).every(({ storeId }) => storeId !== undefined && storeId !== id);
   }
 
@@ -99,7 +101,7 @@ export class ClaimsOfLostStores {
     const { peers, self, catalog } = this.#context;
     const name = storeNameOf(id);
     const isInLayout = name === self.store || peers.nodesOf(name).length > 0;
-    return isInLayout && !catalog.layout.isWithout(name) && this.#isLost(id);
+    return isInLayout && !catalog.layout.isRetiredAndAway(name) && this.#isLost(id);
   }
 
   #lostDisks(): ReadonlySet<StoreId> {
@@ -137,7 +139,7 @@ export class ClaimsOfLostStores {
     return [...applied].filter(([id]) => this.#isLost(id));
   }
 
-  async #takeOver(): Promise<void> {
+  async #adoptClaims(): Promise<void> {
     const { store, bootstrap } = this.#context;
     const others = this.#others();
     const compared = others.flatMap((name) => this.#lastCompared(name) ?? []);

@@ -300,7 +300,7 @@ export class StoreComparison implements ComparisonService {
     // A store that is being bootstrapped gets all rows from the streams.
     const found = peer.isBootstrapped ? await localStore.readAllBytes(toSend) : [];
     const rows = toSend.flatMap((key, at) =>
-      found[at] && mayBeNews(found[at], fetched.get(key)) ? { key, bytes: found[at] } : [],
+      found[at] && differsFromPeer(found[at], fetched.get(key)) ? { key, bytes: found[at] } : [],
     );
     counts.sent += (await sendRows(calls, peer.node, rows, options)).applied;
   }
@@ -309,7 +309,7 @@ export class StoreComparison implements ComparisonService {
 /** The timeout of each call that `compareInBootstrap` makes. */
 const BEFORE_BOOTSTRAP_END_MS = 10_000;
 /** These comparisons mostly wait for round trips, and the store cannot vote until all have ended. */
-const PEERS_AT_ONCE = 8;
+const CONCURRENT_PEERS = 8;
 
 /**
  * Keeps deleted keys from coming back when a store that already had data is bootstrapped again. Its old data may include records that the
@@ -323,7 +323,7 @@ export async function compareInBootstrap(
   const { appliedSequences, missedDeletes, peers } = context;
   const unchecked: StoreName[] = [];
   const options = { requestId: 'fill', level: 'eventual', timeoutMs: BEFORE_BOOTSTRAP_END_MS } as const;
-  await inParallel(peers.otherStores(), PEERS_AT_ONCE, async ([store]) => {
+  await inParallel(peers.otherStores(), CONCURRENT_PEERS, async ([store]) => {
     const peer = peers.ofStore(store);
     const isChecked =
       peer?.isBootstrapped && peers.isLive(peer) && (await comparison.compareEventualWith(store, options));
@@ -334,7 +334,7 @@ export async function compareInBootstrap(
 }
 
 /** A row that was merged from the peer's is often the same as that, and need not cross again. */
-function mayBeNews(mine: Uint8Array, theirs: Uint8Array | undefined): boolean {
+function differsFromPeer(mine: Uint8Array, theirs: Uint8Array | undefined): boolean {
   return !theirs || !sameBytes(mine, theirs);
 }
 

@@ -139,7 +139,7 @@ describe('a damaged register', () => {
         metrics,
         log: SILENT_LOG,
         self: { store: 'us' },
-        catalog: { mustHaveSeen: () => replicas.map((name) => ({ store: name })) },
+        catalog: { replicasRequiredForGc: () => replicas.map((name) => ({ store: name })) },
         peers: { ofStore: () => ({ isBootstrapped }), isLive: () => true },
         calls: { call: async () => [[key, copies[calls++ % copies.length]]] },
       }),

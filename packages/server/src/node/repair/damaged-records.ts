@@ -92,7 +92,7 @@ export class DamagedRecords {
    */
   async #fetch(key: RecordKey): Promise<readonly RowToMerge[] | undefined> {
     const { catalog, self, peers, calls } = this.#context;
-    const others = catalog.mustHaveSeen(key).filter(({ store }) => store !== self.store);
+    const others = catalog.replicasRequiredForGc(key).filter(({ store }) => store !== self.store);
     const rows: RowToMerge[] = [];
     for (const { store } of others) {
       const peer = peers.ofStore(store);

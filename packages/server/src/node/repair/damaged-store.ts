@@ -16,14 +16,14 @@ type Dependencies = Pick<
 export class DamagedStore {
   readonly job: Job;
   readonly #context: Dependencies;
-  readonly #startAgain: () => void;
+  readonly #restart: () => void;
   #isReported = false;
   #unrepairedAtMs = 0;
 
   /** `startAgain` restarts the node with a salvaged store. See `NodeOptions.onStoreDamaged`. */
-  constructor(context: Dependencies, startAgain: () => void, reportedMs: number) {
+  constructor(context: Dependencies, restart: () => void, reportedMs: number) {
     this.#context = context;
-    this.#startAgain = startAgain;
+    this.#restart = restart;
     const { store, lostKeys, bootstrap } = context;
     this.job = new Job(context, {
       name: 'damaged-files',
@@ -74,7 +74,7 @@ export class DamagedStore {
       return;
     }
     log.error({ event: 'store.corrupt', files }, 'store files are corrupt; restarting to repair them');
-    this.#startAgain();
+    this.#restart();
   }
 
   /**

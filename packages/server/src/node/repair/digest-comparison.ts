@@ -7,8 +7,8 @@ import {
   decodeRanges,
   differingRanges,
   encodeRanges,
-  type Pair,
   rangesOf,
+  type StorePair,
 } from '@meridian/core/replication/digests/range-digests';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -30,7 +30,7 @@ const CHUNKS_JOINED = 256;
  */
 const COUNT_MS = 500;
 /** An answer covers at least one chunk, and one of large values can have gigabytes. So a running peer is asked again for this long. */
-const ASK_AGAIN_MS = 120_000;
+const RETRY_FOR_MS = 120_000;
 /** The time within which a write normally reaches all reachable stores. Differences that last longer are not just writes in flight. */
 const REPLICATED_MS = 2_000;
 /** After computing digests for this long, the node pauses for the same time, so that client requests are served. */
@@ -108,7 +108,7 @@ async function askDigests(
   { requestId, timeoutMs }: RequestOptions,
   extras: Extras,
 ) {
-  for (const untilMs = clock.monotonicMs() + ASK_AGAIN_MS; ; ) {
+  for (const untilMs = clock.monotonicMs() + RETRY_FOR_MS; ; ) {
     try {
       return await calls.call(peer.node, requestId, { timeoutMs }, call, digestsResult, extras);
     } catch (error) {
@@ -141,7 +141,7 @@ export async function answerDigests(
   return [store.id, read.upTo, encodeRanges(rangesOf(read.chunks, pair, keys))];
 }
 
-function pairWith(context: Dependencies, other: StoreName): Pair {
+function pairWith(context: Dependencies, other: StoreName): StorePair {
   const { storeChunks, catalog, hashes } = context;
   return {
     digestOf: (chunk) => storeChunks.digests.sharedWith(other, chunk),
@@ -154,7 +154,7 @@ function pairWith(context: Dependencies, other: StoreName): Pair {
  * Returns the chunks that cover a range of keys, with their digests brought up to date. A chunk is a run of adjacent keys. If that takes
  * longer than `forMs`, it stops early, at the next chunk whose last key belongs on both stores. The returned `upTo` says how far it got.
  */
-async function readChunks(context: Dependencies, { after, upTo }: DigestRange, forMs: number, { isShared }: Pair) {
+async function readChunks(context: Dependencies, { after, upTo }: DigestRange, forMs: number, { isShared }: StorePair) {
   const { clock, storeChunks } = context;
   let workingSinceMs = clock.monotonicMs();
   const untilMs = workingSinceMs + forMs;

@@ -29,8 +29,8 @@ export async function noteLostMajority(context: Dependencies): Promise<void> {
     lacksFormerData(context) &&
     (!bootstrap.isNeverBootstrapped || hadAnotherDisk(context) || (await haveVotedBefore(context)));
   if (isEmptied) {
-    const unheard = [...peers.all()].find((peer) => peers.isLive(peer) && peer.layout === undefined);
-    if (unheard) throw notKnownYet();
+    const unreported = [...peers.all()].find((peer) => peers.isLive(peer) && peer.layout === undefined);
+    if (unreported) throw notKnownYet();
     const stores = emptyStores(context);
     // A damaged store knows which of the keys without another replica it has lost: see `LostKeys`.
     const namespaces = namespacesWhere(
@@ -63,7 +63,7 @@ async function noteLastCopyLost(context: Dependencies): Promise<void> {
   if (incomplete.length === 0) return;
   const retired = peers
     .otherStores()
-    .flatMap(([name]) => (catalog.layout.isWithout(name) && !peers.isStoreLive(name) ? name : []));
+    .flatMap(([name]) => (catalog.layout.isRetiredAndAway(name) && !peers.isStoreLive(name) ? name : []));
   const suspects = [...emptyStores(context), ...incomplete, ...retired];
   const lost = namespacesWhere(context, (replicas) => {
     const names = replicas.map(({ store }) => store);

@@ -127,7 +127,7 @@ export class MissingRows {
   #lostAmong(merged: ReadonlyMap<RecordKey, Uint8Array>, peer: Peer): readonly RecordKey[] {
     const { catalog, missedDeletes, status } = this.#context;
     if (!status.isCounted) return [];
-    const witnesses = missedDeletes.witnesses().filter((name) => !catalog.layout.isWithout(name));
+    const witnesses = missedDeletes.witnesses().filter((name) => !catalog.layout.isRetiredAndAway(name));
     const isCurrent = (key: RecordKey): boolean =>
       catalog.isReplicaHere(key) && !catalog.isArriving(key) && !witnesses.some((name) => catalog.isHeldBy(name, key));
     return [...merged].filter(([key, bytes]) => this.#isLive(bytes, peer) && isCurrent(key)).map(([key]) => key);

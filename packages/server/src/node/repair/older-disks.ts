@@ -1,5 +1,5 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import type { ToldRollback } from '@meridian/core/protocol/extra-fields';
+import type { AnnouncedRollback } from '@meridian/core/protocol/extra-fields';
 import { vectorOf } from '@meridian/core/protocol/vector-entries';
 import { join, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { claimsOf, type Peer } from '../cluster/peer.ts';
@@ -19,9 +19,9 @@ export function seenByAny({ appliedSequences, losses, peers }: Dependencies): Ve
 
 /** The stores that have come back with an older disk, and have not caught up yet. This store may be among them. */
 export function olderStores({ bootstrap, peers, store }: Dependencies, seen: VersionVector): readonly StoreName[] {
-  const ifOlder = (id: StoreId | undefined, told: ToldRollback | undefined): readonly StoreName[] => {
-    if (!id || !told) return [];
-    const [isProven, held] = told;
+  const ifOlder = (id: StoreId | undefined, reported: AnnouncedRollback | undefined): readonly StoreName[] => {
+    if (!id || !reported) return [];
+    const [isProven, held] = reported;
     return isProven || lacksOwnWrites(id, vectorOf([...held, [id, sequenceIn(seen, id)]]), seen)
       ? [storeNameOf(id)]
       : [];

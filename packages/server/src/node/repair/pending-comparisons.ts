@@ -61,7 +61,7 @@ export class PendingComparisons {
    * time, and these can leave new differences. A store drops from a received record any tombstone that it has already garbage-collected.
    * The peers that were compared with it earlier still have that tombstone in their copies.
    */
-  readonly #again = new Set<StoreName>();
+  readonly #needSecondComparison = new Set<StoreName>();
   readonly #timeoutsMs = new Map<StoreName, number>();
   /**
    * Shows when the writes of a store that is down have stopped spreading. For each pair of a peer and a store that is down, it holds what
@@ -117,7 +117,7 @@ export class PendingComparisons {
     const others = this.#others().map(({ name }) => name);
     for (const other of others) {
       this.#pending.add(other);
-      this.#again.add(other);
+      this.#needSecondComparison.add(other);
     }
     inBackground(log, 'comparing', scheduleComparisons(store, others));
     this.job.turnAfter(COMPARE_AFTER_MS);
@@ -151,7 +151,7 @@ export class PendingComparisons {
     const { peers } = this.#context;
     this.#forgetFormerStores();
     // A store that is being bootstrapped is sent nothing, so its second comparison waits until it is bootstrapped.
-    const again = [...this.#again, ...this.#context.missedDeletes.witnesses()].filter(
+    const again = [...this.#needSecondComparison, ...this.#context.missedDeletes.witnesses()].filter(
       (name) => peers.ofStore(name)?.isBootstrapped,
     );
     const ofLost = [...this.#uncompared(), ...this.#lostClaims.due(), ...this.#retirements.due()];
@@ -164,7 +164,7 @@ export class PendingComparisons {
 
   #forgetFormerStores(): void {
     const present = new Set(this.#others().map(({ name }) => name));
-    for (const stores of [this.#pending, this.#again, this.#timeoutsMs])
+    for (const stores of [this.#pending, this.#needSecondComparison, this.#timeoutsMs])
       for (const name of stores.keys()) if (!present.has(name)) stores.delete(name);
   }
 
@@ -218,8 +218,8 @@ export class PendingComparisons {
       await this.#comparison.compareWith(other, options, mayRecheck);
       this.#timeoutsMs.delete(other);
       this.#regular.onCompared(other);
-      if (!wasBootstrapped) this.#again.add(other);
-      else if (!isFirst) this.#again.delete(other);
+      if (!wasBootstrapped) this.#needSecondComparison.add(other);
+      else if (!isFirst) this.#needSecondComparison.delete(other);
       for (const { pair, state } of held) this.#comparedStates.set(pair, state);
       if (!this.job.isStopped) await this.#settle(other, added);
       if (!this.job.isStopped) await this.#retirements.onCompared(other, afterRetirement);

@@ -82,7 +82,7 @@ export class Refills implements RefillService {
 
   #ensurePossible(): void {
     const { catalog, peers, self, status } = this.#context;
-    const others = peers.otherStores().flatMap(([name]) => (catalog.layout.isWithout(name) ? [] : name));
+    const others = peers.otherStores().flatMap(([name]) => (catalog.layout.isRetiredAndAway(name) ? [] : name));
     if (others.length === 0)
       throw conflict(`No other store has the data of ${self.store}. Restore it from a backup instead.`);
     if (!status.mayWrite || !status.isStoreWorking)

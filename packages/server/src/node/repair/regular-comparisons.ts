@@ -15,7 +15,7 @@ const AWAY_MS = 60_000;
  */
 const COMPARE_AFTER_RETURN_MS = 60_000;
 
-interface Seen {
+interface StoreSchedule {
   /** Since when the store cannot be reached. */
   awaySinceMs: number | undefined;
   dueAtMs: number;
@@ -26,7 +26,7 @@ export class RegularComparisons {
   readonly #context: Dependencies;
   readonly #linkOwner: LinkOwner;
   readonly #everyMs: number;
-  readonly #seen = new Map<StoreName, Seen>();
+  readonly #seen = new Map<StoreName, StoreSchedule>();
 
   constructor(context: Dependencies, linkOwner: LinkOwner, everyMs: number) {
     this.#context = context;
@@ -54,7 +54,7 @@ export class RegularComparisons {
     return due;
   }
 
-  #seenOf(name: StoreName, nowMs: number): Seen {
+  #seenOf(name: StoreName, nowMs: number): StoreSchedule {
     const seen = this.#seen.get(name) ?? { awaySinceMs: undefined, dueAtMs: nowMs + this.#everyMs };
     this.#seen.set(name, seen);
     return seen;

@@ -53,7 +53,7 @@ export interface RepairOptions {
   readonly onStoreDamaged: () => void;
 }
 
-interface Needs {
+interface Collaborators {
   readonly namespaces: Namespaces;
   readonly absentRecords: AbsentRecords;
   readonly linkOwner: LinkOwner;
@@ -85,12 +85,12 @@ export interface Repair {
   >;
 }
 
-export function buildRepair(context: Dependencies, needs: Needs, options: RepairOptions): Repair {
-  const missingRows = new MissingRows(context, needs.absentRecords);
-  const refills = new Refills(context, needs.identity);
-  const comparison = new StoreComparison(context, needs.namespaces, missingRows);
+export function buildRepair(context: Dependencies, collaborators: Collaborators, options: RepairOptions): Repair {
+  const missingRows = new MissingRows(context, collaborators.absentRecords);
+  const refills = new Refills(context, collaborators.identity);
+  const comparison = new StoreComparison(context, collaborators.namespaces, missingRows);
   const lostClaims = new ClaimsOfLostStores(context);
-  const regular = new RegularComparisons(context, needs.linkOwner, options.compareEveryMs ?? COMPARE_EVERY_MS);
+  const regular = new RegularComparisons(context, collaborators.linkOwner, options.compareEveryMs ?? COMPARE_EVERY_MS);
   const retirements = new RetirementComparisons(context);
   const pending = new PendingComparisons(context, comparison, lostClaims, regular, retirements);
   const { corruptionReportedMs = CORRUPTION_REPORTED_MS } = options;
@@ -118,7 +118,7 @@ export function buildRepair(context: Dependencies, needs: Needs, options: Repair
         if (refill === true) await refills.startHere(asked);
         if (refill === false) refills.ensureVoting();
         if (extraOf(request, EXTRA.senderLacks, flag)) await missingRows.onCall(from, keys, asked);
-        return needs.absentRecords.onCall(call);
+        return collaborators.absentRecords.onCall(call);
       },
     },
     tasks: {

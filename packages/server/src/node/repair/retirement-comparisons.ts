@@ -10,7 +10,7 @@ import {
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'catalog' | 'peers' | 'store'>;
 
 /** What must still hold at the end of a comparison for it to count. */
-interface Begun {
+interface ComparisonStart {
   readonly version: number;
   readonly id: StoreId;
   readonly bootstrapCount: number;
@@ -35,7 +35,7 @@ export class RetirementComparisons {
     const { bootstrap, catalog } = this.#context;
     // An id that the retirement does not list may belong to the store after a return of which this node has not heard yet.
     const retired = catalog.layout.away().find(({ ids }) => ids.includes(id));
-    if (!retired || !catalog.layout.isWithout(storeNameOf(id)) || !bootstrap.isBootstrapped()) return false;
+    if (!retired || !catalog.layout.isRetiredAndAway(storeNameOf(id)) || !bootstrap.isBootstrapped()) return false;
     return !this.#uncompared(retired.since).some(matters);
   }
 
@@ -53,13 +53,13 @@ export class RetirementComparisons {
   }
 
   /** Call it just before a comparison with `other`, and pass the result to `onCompared`. */
-  begin(other: StoreName): Begun | undefined {
+  begin(other: StoreName): ComparisonStart | undefined {
     const { bootstrap, store } = this.#context;
     if (!this.due().includes(other)) return undefined;
     return { version: this.#version(), id: store.id, bootstrapCount: bootstrap.count };
   }
 
-  async onCompared(other: StoreName, begun: Begun | undefined): Promise<void> {
+  async onCompared(other: StoreName, begun: ComparisonStart | undefined): Promise<void> {
     const { appliedSequences, bootstrap, store } = this.#context;
     while (begun?.id === store.id && begun.bootstrapCount === bootstrap.count) {
       const before = store.note(RETIREMENT_NOTE);
@@ -76,7 +76,7 @@ export class RetirementComparisons {
 
   #survivors(): readonly StoreName[] {
     const { catalog, peers } = this.#context;
-    return peers.otherStores().flatMap(([name]) => (catalog.layout.isWithout(name) ? [] : name));
+    return peers.otherStores().flatMap(([name]) => (catalog.layout.isRetiredAndAway(name) ? [] : name));
   }
 
   #uncompared(version: number): readonly StoreName[] {

@@ -30,6 +30,6 @@ it.each<[string, Partial<typeof USUAL>, boolean]>([
     }),
   );
   const batch = [REPLICATION_BATCH, ORIGIN, 'us-1.a', MERGED, 9, true, []] as unknown as ReplicationBatch;
-  expect(deferral.takes(batch, MERGED)).toBe(isDeferred);
+  expect(deferral.tryDefer(batch, MERGED)).toBe(isDeferred);
   expect(deferredClaims.positionOf(ORIGIN)?.applied).toBe(isDeferred ? 9 : MERGED);
 });

@@ -19,7 +19,7 @@ export class ClaimDeferral {
   }
 
   /** Defers the claim of a batch without rows that directly follows `mergedTo`. Returns false if the batch must be committed. */
-  takes([, origin, _follower, from, upTo, isWhole, rows]: ReplicationBatch, mergedTo: Sequence): boolean {
+  tryDefer([, origin, _follower, from, upTo, isWhole, rows]: ReplicationBatch, mergedTo: Sequence): boolean {
     if (rows.length > 0 || !isWhole || from !== mergedTo) return false;
     const { bootstrap, catalog, clock, localStore, peers, store } = this.#context;
     // With one store per region, a write causes only a few such batches. A layout change waits for the claims in each phase.

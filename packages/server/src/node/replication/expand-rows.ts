@@ -86,13 +86,13 @@ export class RowExpander {
     const latest = new Map<RecordKey, Row>();
     const byBatch = batches.map((batch) => rowsIn(batch, latest));
     const rows = byBatch.flat();
-    await this.#findNearby(source, rows.filter(isOpen));
+    await this.#findNearby(source, rows.filter(isUnresolved));
     if (!source.isCurrent()) return undefined;
-    await this.#fetchChanges(source, rows.filter(isOpen).filter(isChange));
-    const open = rows.filter(isOpen);
+    await this.#fetchChanges(source, rows.filter(isUnresolved).filter(isChange));
+    const open = rows.filter(isUnresolved);
     const fetched = await this.#fetch(source.node, open);
     for (const row of open) row.whole = fetched.get(row.key);
-    if (open.some(isOpen)) return undefined;
+    if (open.some(isUnresolved)) return undefined;
     return batches.map(([kind, origin, follower, from, upTo, isWhole, , stream], at) => {
       const entries = (byBatch[at] as Row[]).map(({ key, whole }) => [key, whole as Uint8Array] as const);
       return [kind, origin, follower, from, upTo, isWhole, entries, stream];
@@ -102,20 +102,20 @@ export class RowExpander {
   async #findNearby(source: SourceStream, all: readonly Row[]): Promise<void> {
     const { clock } = this.#context;
     let movedAtMs = clock.monotonicMs();
-    for (let [open, looks] = [all, 0]; open.length > 0 && source.isCurrent(); looks++) {
-      const { rows, neighbours } = await this.#look(source, open);
-      if (rows.length < open.length) [movedAtMs, looks] = [clock.monotonicMs(), 0];
+    for (let [open, attempts] = [all, 0]; open.length > 0 && source.isCurrent(); attempts++) {
+      const { rows, neighbours } = await this.#tryBases(source, open);
+      if (rows.length < open.length) [movedAtMs, attempts] = [clock.monotonicMs(), 0];
       if (clock.monotonicMs() - movedAtMs >= WAIT_MS_MAX) {
         for (const peer of neighbours) this.#distrustedUntilMs.set(peer, clock.monotonicMs() + DISTRUST_MS);
         return;
       }
       open = rows;
-      if (open.length > 0) await sleep(clock, backoffMs(looks, PAUSE_MS.min, PAUSE_MS.max));
+      if (open.length > 0) await sleep(clock, backoffMs(attempts, PAUSE_MS.min, PAUSE_MS.max));
     }
   }
 
   /** Tries the bases that there are now. Returns the rows for which one may still come, and the neighbours that they wait for. */
-  async #look(
+  async #tryBases(
     source: SourceStream,
     open: readonly Row[],
   ): Promise<{ rows: readonly Row[]; neighbours: readonly Peer[] }> {
@@ -128,7 +128,7 @@ export class RowExpander {
       this.#applyTo(row, localStore.recent.get(row.key)?.bytes);
       this.#apply(row, ...localStore.recent.earlierRows(row.key));
     }
-    const left = open.filter(isOpen);
+    const left = open.filter(isUnresolved);
     const byNeighbour = Map.groupBy(left, (row) => this.#neighbourFor(row));
     const accepted = left.filter(
       ({ key, isAtNeighbour }) => isAcceptArriving && !isAtNeighbour && isStrong(catalog, key),
@@ -143,7 +143,7 @@ export class RowExpander {
       const theirs = await this.#fetch(peer.node, rows).catch(() => undefined);
       if (!theirs) continue;
       for (const row of rows) this.#apply(row, row.earlier?.whole, theirs.get(row.key));
-      const late = mayGet.filter((row) => isOpen(row) && isBefore(theirs.get(row.key), source.storeId, row));
+      const late = mayGet.filter((row) => isUnresolved(row) && isBefore(theirs.get(row.key), source.storeId, row));
       for (const row of late) awaited.add(row);
       if (late.length > 0) neighbours.push(peer);
     }
@@ -152,7 +152,7 @@ export class RowExpander {
       this.#apply(row, row.earlier?.whole);
       if (row.earlier && awaited.has(row.earlier)) awaited.add(row);
     }
-    return { rows: left.filter((row) => isOpen(row) && awaited.has(row)), neighbours };
+    return { rows: left.filter((row) => isUnresolved(row) && awaited.has(row)), neighbours };
   }
 
   #expandChange(source: SourceStream, row: Row, own: Uint8Array | undefined): void {
@@ -173,11 +173,12 @@ export class RowExpander {
   }
 
   #apply(row: Row, ...candidates: readonly (Uint8Array | undefined)[]): void {
-    for (const candidate of candidates) if (candidate && isOpen(row)) this.#applyTo(row, baseIn(candidate));
+    for (const candidate of candidates) if (candidate && isUnresolved(row)) this.#applyTo(row, baseIn(candidate));
   }
 
   #applyTo(row: Row, base: Uint8Array | undefined): void {
-    if (base && isOpen(row)) row.whole = applyDelta(base, row.sent, this.#context.hashes.bytes, MESSAGE_BYTES_MAX);
+    if (base && isUnresolved(row))
+      row.whole = applyDelta(base, row.sent, this.#context.hashes.bytes, MESSAGE_BYTES_MAX);
   }
 
   #neighbourFor({ key, isAtNeighbour }: Row): Peer | undefined {
@@ -217,7 +218,7 @@ function isChange({ isAtNeighbour, sequence }: Row): boolean {
   return !isAtNeighbour && sequence > 0;
 }
 
-function isOpen({ whole }: Row): boolean {
+function isUnresolved({ whole }: Row): boolean {
   return whole === undefined;
 }
 

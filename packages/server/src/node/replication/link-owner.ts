@@ -9,9 +9,9 @@ type Dependencies = Pick<NodeContext, 'clock' | 'bootstrap' | 'hashes' | 'peers'
  * How long replication from a peer may stall before all nodes that share this store step in. Normally only one of them replicates from that
  * peer. After this time, each that can reach the peer does.
  */
-const STANDSTILL_MS = 5_000;
+const STALL_MS = 5_000;
 /** The same while the peer's link to one of these nodes is full. A large row is probably crossing, and a second copy would slow it down. */
-const FULL_LINK_STANDSTILL_MS = 30_000;
+const FULL_LINK_STALL_MS = 30_000;
 /** A peer reports for how long its link has been full in whole seconds, and only with its next ping. */
 const REPORT_LAG_MS = 2_000;
 
@@ -40,7 +40,7 @@ export class LinkOwner {
   /** Whether this node, among the nodes that share its store, should replicate from the store `origin`. */
   isFollowedHere(origin: StoreName): boolean {
     const peer = this.#context.peers.ofStore(origin);
-    return this.#isMine(origin) || (peer !== undefined && this.#standsStill(origin, peer));
+    return this.#isMine(origin) || (peer !== undefined && this.#isStalled(origin, peer));
   }
 
   /** Whether this node is the one that runs `task` for its store. Always true if no other live node shares the store. */
@@ -71,7 +71,7 @@ export class LinkOwner {
     return [self.node, ...live.map(({ node }) => node)].sort(compareKeys);
   }
 
-  #standsStill(origin: StoreName, peer: Peer): boolean {
+  #isStalled(origin: StoreName, peer: Peer): boolean {
     const { store, clock, peers } = this.#context;
     if (peers.sharingStore().length === 0 || !peer.isUp || !peer.storeId) return false;
     const { cursor, applied } = store.positions.get(peer.storeId) ?? START_POSITION;
@@ -85,13 +85,13 @@ export class LinkOwner {
 
   /** Only a link that has been full all the time explains a standstill. One that carries nothing fills up too, but is soon connected anew. */
   #isTooLong(origin: StoreName, stillMs: number): boolean {
-    if (stillMs <= STANDSTILL_MS) return false;
+    if (stillMs <= STALL_MS) return false;
     const { peers } = this.#context;
     const serving = peers.sharingStore().filter((peer) => peer.isServing && peers.isLive(peer));
     const isLinkFull = peers
       .nodesOf(origin)
       .flatMap(({ troubledLinks }) => troubledLinks)
       .some(([to, seconds]) => seconds * 1_000 + REPORT_LAG_MS >= stillMs && serving.some(({ node }) => node === to));
-    return !isLinkFull || stillMs > FULL_LINK_STANDSTILL_MS;
+    return !isLinkFull || stillMs > FULL_LINK_STALL_MS;
   }
 }

@@ -3,7 +3,12 @@ import { invariant } from '@meridian/core/base/invariant';
 import type { AddChosen } from '@meridian/core/consensus/paxos/merge-register';
 import type { ReplicationBatch } from '@meridian/core/protocol/messages';
 import type { Decompress } from '@meridian/core/record/values/compressed-value';
-import { joinsOn, positionAfter, START_POSITION, type StreamPosition } from '@meridian/core/replication/change-stream';
+import {
+  isContiguous,
+  positionAfter,
+  START_POSITION,
+  type StreamPosition,
+} from '@meridian/core/replication/change-stream';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { DeferredClaims } from '../store/freshness/deferred-claims.ts';
 import { type MergeView, type MissingRecords, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
@@ -74,7 +79,7 @@ export function mergeChanges(
     // Never merge across a gap. A batch must connect both to this stream's last batch and to the cursor on disk, because either check alone
     // can miss a gap. The cursor may be ahead of this stream, moved by an earlier stream or by another node that shares the store. It may
     // also be behind, if it was reset or a shared database lost its last commits.
-    if (from <= mergedTo && joinsOn(position, batch)) {
+    if (from <= mergedTo && isContiguous(position, batch)) {
       mergedTo = Math.max(mergedTo, upTo) as Sequence;
       position = positionAfter(position, batch);
       rows.forEach(([key, bytes], index) => {

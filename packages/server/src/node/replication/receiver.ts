@@ -63,7 +63,7 @@ interface Origin {
   movedAtMs: number;
 }
 
-interface ReceiverParts {
+interface Collaborators {
   readonly limits: StreamLimits;
   readonly linkOwner: LinkOwner;
   /** Whether this node may start to replicate from an origin now. If not, the next tick asks again. */
@@ -89,7 +89,7 @@ interface ReceiverParts {
  */
 export class StreamReceiver {
   readonly #context: Dependencies;
-  readonly #parts: ReceiverParts;
+  readonly #collaborators: Collaborators;
   readonly #origins = new Map<NodeName, Origin>();
   /** Origins whose cursor is being reset on disk, so that they are read again from the beginning. */
   readonly #beingReset = new Set<StoreId>();
@@ -105,9 +105,9 @@ export class StreamReceiver {
    * `firstStream` is where the numbering of stream requests starts. It is random, so that late batches for a request from before a restart
    * match no new request.
    */
-  constructor(context: Dependencies, firstStream: number, parts: ReceiverParts) {
+  constructor(context: Dependencies, firstStream: number, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
     this.#expander = new RowExpander(context);
     this.#deferral = new ClaimDeferral(context);
     this.#lastStream = firstStream;
@@ -134,13 +134,16 @@ export class StreamReceiver {
    * So this does nothing unless both this node and `peer` are those nodes.
    */
   follow(peer: Peer): void {
-    if (this.#context.peers.ofStore(peer.storeName) !== peer || !this.#parts.linkOwner.isFollowedHere(peer.storeName))
+    if (
+      this.#context.peers.ofStore(peer.storeName) !== peer ||
+      !this.#collaborators.linkOwner.isFollowedHere(peer.storeName)
+    )
       return;
     this.#follow(peer);
   }
 
   #follow(peer: Peer): void {
-    if (!peer.storeId || this.#isStopped || !this.#parts.mayFollow()) return;
+    if (!peer.storeId || this.#isStopped || !this.#collaborators.mayFollow()) return;
     for (const other of this.#context.peers.nodesOf(peer.storeName)) if (other !== peer) this.#unfollow(other.node);
     const known = this.#origins.get(peer.node);
     if (!known || known.storeId !== peer.storeId) {
@@ -162,7 +165,7 @@ export class StreamReceiver {
         movedAtMs: this.#context.clock.monotonicMs(),
       });
     }
-    this.#ask(this.#origins.get(peer.node) as Origin);
+    this.#requestStream(this.#origins.get(peer.node) as Origin);
   }
 
   /**
@@ -187,7 +190,7 @@ export class StreamReceiver {
     this.#wasBootstrapped = this.#context.bootstrap.isBootstrapped();
     if (isBootstrappedAgain) this.followAllAgain();
     for (const [store, nodes] of this.#context.peers.otherStores()) {
-      if (this.#parts.linkOwner.isFollowedHere(store)) {
+      if (this.#collaborators.linkOwner.isFollowedHere(store)) {
         const peer = this.#context.peers.ofStore(store);
         if (peer?.isUp && this.#origins.get(peer.node)?.storeId !== peer.storeId) this.#follow(peer);
       } else for (const { node } of nodes) this.#unfollow(node);
@@ -212,7 +215,7 @@ export class StreamReceiver {
     return inheritedClaims(storeNameOf(this.#context.store.id), read, placements, this.#context.placement);
   }
 
-  #ask(origin: Origin): void {
+  #requestStream(origin: Origin): void {
     const { clock, store, bootstrap, catalog, peers, log } = this.#context;
     // Each request gets a new number, so that late batches of the previous stream can be recognized and dropped.
     const stream = ++this.#lastStream;
@@ -302,7 +305,7 @@ export class StreamReceiver {
       const position = this.#context.localStore.deferredClaims.positionOf(origin.storeId) ?? START_POSITION;
       const isBehind =
         position.applied < peer.sequence || (!position.isFilled && !this.#context.bootstrap.isBootstrapped());
-      if (isBehind && peer.answeredAtMs - origin.movedAtMs > STREAM_STALL_MS) this.#ask(origin);
+      if (isBehind && peer.answeredAtMs - origin.movedAtMs > STREAM_STALL_MS) this.#requestStream(origin);
     }
   }
 
@@ -316,11 +319,11 @@ export class StreamReceiver {
       return;
     // An origin never exceeds its flow-control window, so an inbox this large holds duplicates. Dropping a batch is safe, because it can be
     // requested again.
-    if (origin.inboxBytes > 2 * this.#parts.limits.windowBytesMax) return;
-    if (!origin.isMerging && this.#deferral.takes(changes, origin.mergedTo)) {
+    if (origin.inboxBytes > 2 * this.#collaborators.limits.windowBytesMax) return;
+    if (!origin.isMerging && this.#deferral.tryDefer(changes, origin.mergedTo)) {
       origin.mergedTo = changes[REPLICATION_BATCH_FIELD.upTo];
       origin.movedAtMs = this.#context.clock.monotonicMs();
-      this.#parts.onProgress(origin.storeId);
+      this.#collaborators.onProgress(origin.storeId);
       return;
     }
     origin.inbox.push(changes);
@@ -360,7 +363,7 @@ export class StreamReceiver {
 
   async #mergeInbox(origin: Origin): Promise<void> {
     while (origin.inbox.length > 0 && this.#isFollowed(origin)) {
-      const count = batchesInCommit(origin.inbox, this.#parts.limits.batchRowsMax);
+      const count = batchesInCommit(origin.inbox, this.#collaborators.limits.batchRowsMax);
       if (origin.inbox.some((batch, at) => at < count && hasDeltas(batch))) {
         await this.#expandInbox(origin);
         continue;
@@ -376,13 +379,13 @@ export class StreamReceiver {
         rows.map((row) => row.key),
         (view) =>
           mergeChanges(view, batches, {
-            decompress: this.#context.valueCompressor.atOnce.decompress,
+            decompress: this.#context.valueCompressor.synchronous.decompress,
             origin: origin.storeId,
             deferredClaims: this.#context.localStore.deferredClaims,
             stream: { mergedTo, isBootstrap },
             isBootstrapped: this.#context.bootstrap.isBootstrapped(),
             isBootstrapEnding: this.#context.bootstrap.isEnding,
-            isHeldHere: (key) => this.#context.catalog.isHeldHere(key) && !this.#comesLater(origin, key),
+            isHeldHere: (key) => this.#context.catalog.isHeldHere(key) && !this.#isCopiedLater(origin, key),
             isArriving: (key) => this.#context.catalog.isArriving(key),
             missingOfFormerIds: () => this.#missingOfFormerIds(origin),
             missingRecords: this.#context.localStore.missingRecords,
@@ -406,7 +409,7 @@ export class StreamReceiver {
     const whole = await this.#expander.expand({ node, stream, storeId, isBootstrap, isCurrent }, sent);
     if (!isCurrent()) return;
     if (!whole) {
-      this.#ask(origin);
+      this.#requestStream(origin);
       return;
     }
     origin.inbox = [...whole, ...origin.inbox.slice(sent.length)];
@@ -421,7 +424,7 @@ export class StreamReceiver {
    * Nothing is skipped while this store is bootstrapping too. Two such stores may each finish without reading the other again, so a skipped
    * record might never arrive.
    */
-  #comesLater({ node }: Origin, key: RecordKey): boolean {
+  #isCopiedLater({ node }: Origin, key: RecordKey): boolean {
     const { catalog, peers, bootstrap } = this.#context;
     return bootstrap.isBootstrapped() && catalog.isArriving(key) && peers.get(node)?.isBootstrapped === false;
   }
@@ -432,7 +435,7 @@ export class StreamReceiver {
       // A batch is missing. Request the stream again, unless that has already happened.
       if (this.#origins.get(origin.node) !== origin || origin.stream !== stream) return;
       this.#gaps += 1;
-      this.#ask(origin);
+      this.#requestStream(origin);
       return;
     }
     origin.movedAtMs = this.#context.clock.monotonicMs();
@@ -444,8 +447,8 @@ export class StreamReceiver {
       mergedTo,
       position.applied,
     ]);
-    this.#parts.onProgress(origin.storeId);
-    if (missingOwnSequence !== undefined) this.#parts.onOwnWriteMissing(missingOwnSequence);
+    this.#collaborators.onProgress(origin.storeId);
+    if (missingOwnSequence !== undefined) this.#collaborators.onOwnWriteMissing(missingOwnSequence);
   }
 }
 

@@ -34,7 +34,7 @@ type Dependencies = Pick<
   | ('clock' | 'clusterClock' | 'cacheLimits' | 'hashes' | 'log' | 'metrics')
 >;
 
-interface Needs {
+interface Collaborators {
   readonly random: Random;
   readonly limits: StreamLimits | undefined;
   readonly gate: WriteGate;
@@ -55,9 +55,9 @@ export interface Replication {
 }
 
 /** Builds the replication streams, and the check of this store's id, on which they depend. */
-export function buildReplication(context: Dependencies, needs: Needs): Replication {
+export function buildReplication(context: Dependencies, collaborators: Collaborators): Replication {
   const { peers, store, status } = context;
-  const { random, limits = STREAM_LIMITS, gate, knownStores, greet } = needs;
+  const { random, limits = STREAM_LIMITS, gate, knownStores, greet } = collaborators;
   const identity = new StoreIdentity(context, gate, { greet, followAllAgain: () => receiver.followAllAgain() });
   const sender = new StreamSender(context, {
     limits,

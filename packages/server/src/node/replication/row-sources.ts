@@ -40,7 +40,7 @@ export function gatewayOf(context: Dependencies, key: RecordKey, region: RegionN
     store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isBootstrapped === true;
   // Only what a store says of itself is known at both ends.
   const gradeOf = (store: StoreName): number => {
-    const { disk, links } = peers.ofStore(store)?.told ?? ALL_WELL;
+    const { disk, links } = peers.ofStore(store)?.reportedGrades ?? ALL_WELL;
     return store === self.store ? peers.own.grade : Math.max(disk, links);
   };
   return replicas

@@ -19,7 +19,7 @@ import {
   type ReplicationBatch,
   type Unfollow,
 } from '@meridian/core/protocol/messages';
-import { isWanted } from '@meridian/core/replication/change-stream';
+import { mustSend } from '@meridian/core/replication/change-stream';
 import type { StoreCommit, StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Transfer } from '../links/bulk-sender.ts';
@@ -116,7 +116,7 @@ interface Follower {
   isPaced: boolean;
 }
 
-interface SenderParts {
+interface Collaborators {
   readonly limits: StreamLimits;
   readonly onOwnWriteMissing: (seen: Sequence, isSurelyBehind: boolean) => void;
   /** Records on this store's disk the id of a peer that is about to be bootstrapped from this store. */
@@ -137,7 +137,7 @@ interface SenderParts {
  */
 export class StreamSender {
   readonly #context: Dependencies;
-  readonly #parts: SenderParts;
+  readonly #collaborators: Collaborators;
   readonly #followers = new Map<NodeName, Follower>();
   /**
    * The stores that have requested a stream since this process started. They are tracked by store and not by node, because another node of
@@ -152,10 +152,10 @@ export class StreamSender {
   #rowsSent = 0;
   #batchesSent = 0;
 
-  constructor(context: Dependencies, parts: SenderParts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     const { store, clock } = context;
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
     this.#ahead = new SendAhead(context);
     this.#shortener = new RowShortener(context);
     this.#startSequence = store.shared ? store.sequence : heldAtStart(store);
@@ -214,7 +214,7 @@ export class StreamSender {
       const batch = follower.inFlight.find(({ isWhole, upTo }) => isWhole && upTo >= sequence);
       if (!batch) {
         this.#pump(follower);
-        this.#finishView(follower);
+        this.#sendProgress(follower);
       } else if (!batch.transfer.isMoving) continue;
       links.requestConfirmation(follower.node);
       haveArrived = false;
@@ -279,8 +279,9 @@ export class StreamSender {
     // the current sequence on every request, because another node may have sent the follower newer writes.
     const seen = Math.max(cursor, applied) as Sequence;
     if (!this.#served.has(storeName) && seen > this.#startSequence && !this.#context.store.shared)
-      this.#parts.onOwnWriteMissing(seen, true);
-    if (this.#context.store.shared && seen > this.#context.store.sequence) this.#parts.onOwnWriteMissing(seen, false);
+      this.#collaborators.onOwnWriteMissing(seen, true);
+    if (this.#context.store.shared && seen > this.#context.store.sequence)
+      this.#collaborators.onOwnWriteMissing(seen, false);
     this.#served.add(storeName);
     if (former) this.#cancelBatches(former);
     const follower: Follower = {
@@ -331,7 +332,7 @@ export class StreamSender {
       return;
     }
     this.#pump(follower);
-    this.#finishView(follower);
+    this.#sendProgress(follower);
   }
 
   #paceMsTo(storeName: StoreName): number {
@@ -365,12 +366,12 @@ export class StreamSender {
    */
   #storeIdThenPump(follower: Follower): void {
     follower.isReading = true;
-    this.#parts.learn(follower.storeId).then(
+    this.#collaborators.learn(follower.storeId).then(
       () => {
         follower.isReading = false;
         if (this.#isStopped || this.#followers.get(follower.node) !== follower) return;
         this.#pump(follower);
-        this.#finishView(follower);
+        this.#sendProgress(follower);
       },
       (error: unknown) => {
         // Drop the follower. It requests the stream again when nothing arrives.
@@ -388,7 +389,7 @@ export class StreamSender {
     if (!follower || origin !== this.#context.store.id || followerId !== follower.storeId) return;
     follower.claim = Math.max(follower.claim, applied) as Sequence;
     const peer = this.#context.peers.get(node);
-    if (peer) this.#parts.onClaim(peer, origin, applied);
+    if (peer) this.#collaborators.onClaim(peer, origin, applied);
     while (follower.inFlight.length > 0 && (follower.inFlight[0]?.upTo ?? 0) <= cursor) {
       follower.inFlightBytes -= follower.inFlight.shift()?.bytes ?? 0;
     }
@@ -445,7 +446,7 @@ export class StreamSender {
     for (const row of rows) {
       const mayBeOwn = isRegisterBytes(row.record)
         ? this.#isOwnChoice(row.record)
-        : isWanted(store.id, row.record, NO_SEQUENCE, false);
+        : mustSend(store.id, row.record, NO_SEQUENCE, false);
       if (!mayBeOwn) continue;
       for (const { store: name } of catalog.holders(row.key)) byStore.set(name, appended(byStore.get(name) ?? [], row));
     }
@@ -489,20 +490,21 @@ export class StreamSender {
     for (const follower of this.#followers.values()) {
       follower.overtaker.onTick(this.#heldUpAt(follower));
       this.#pump(follower);
-      this.#finishView(follower);
+      this.#sendProgress(follower);
     }
   }
 
-  #finishView(follower: Follower): void {
+  #sendProgress(follower: Follower): void {
     const isAtEnd = follower.readTo === this.#context.store.sequence && this.#knowsEnd(follower);
-    const owesClaim = isAtEnd && (follower.wholeTo < follower.readTo || follower.isBootstrap);
-    if (follower.isReading || !this.#hasRoom(follower) || !(owesClaim || follower.sentTo < follower.readTo)) return;
+    const mustAdvanceClaim = isAtEnd && (follower.wholeTo < follower.readTo || follower.isBootstrap);
+    if (follower.isReading || !this.#hasRoom(follower) || !(mustAdvanceClaim || follower.sentTo < follower.readTo))
+      return;
     this.#send(follower, isAtEnd);
   }
 
   #hasRoom({ node, inFlightBytes }: Follower): boolean {
     const { links } = this.#context;
-    const { windowBytes, windowBytesMax, batchBytesMax } = this.#parts.limits;
+    const { windowBytes, windowBytesMax, batchBytesMax } = this.#collaborators.limits;
     const isInWindow =
       inFlightBytes < windowBytes || inFlightBytes < Math.min(windowBytesMax, 2 * links.measuredBytes(node));
     return (
@@ -534,7 +536,7 @@ export class StreamSender {
     follower.isReading = true;
     // Read one batch per turn of the event loop, so that client requests run in between.
     this.#context.clock.soon(() => {
-      this.#readOn(follower).catch((error: unknown) => {
+      this.#readNextPage(follower).catch((error: unknown) => {
         follower.isReading = false;
         this.#context.log.error(
           { event: 'replication.read_failed', peer: follower.node, reason: (error as Error).message },
@@ -544,11 +546,11 @@ export class StreamSender {
     });
   }
 
-  async #readOn(follower: Follower): Promise<void> {
+  async #readNextPage(follower: Follower): Promise<void> {
     const before = follower.readTo;
     const page = await this.#context.store.changes(before, {
-      rowsMax: this.#parts.limits.batchRowsMax,
-      bytesMax: this.#parts.limits.batchBytesMax,
+      rowsMax: this.#collaborators.limits.batchRowsMax,
+      bytesMax: this.#collaborators.limits.batchBytesMax,
     });
     follower.isReading = false;
     if (this.#isStopped || this.#followers.get(follower.node) !== follower) return;
@@ -592,7 +594,7 @@ export class StreamSender {
   }
 
   #isFull(rows: number, bytes: number): boolean {
-    return rows >= this.#parts.limits.batchRowsMax || bytes >= this.#parts.limits.batchBytesMax;
+    return rows >= this.#collaborators.limits.batchRowsMax || bytes >= this.#collaborators.limits.batchBytesMax;
   }
 
   /** After a quiet time the rows leave at once. */
@@ -614,7 +616,7 @@ export class StreamSender {
     const { claim } = follower;
     const isNew = isRegisterBytes(row.record)
       ? follower.isBootstrap || (row.sequence > claim && this.#isOwnChoice(row.record))
-      : isWanted(this.#context.store.id, row.record, claim, follower.isBootstrap);
+      : mustSend(this.#context.store.id, row.record, claim, follower.isBootstrap);
     return isNew && this.#context.catalog.isHeldBy(follower.storeName, row.key);
   }
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { AWAY, type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import { optionsOf } from '../cluster.testing.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { compareRegions, gradeBorneBy } from './by-grade.ts';
+import { compareRegions, gradeToleratedBy } from './by-grade.ts';
 
 it.each<[Partial<RequestOptions>, Grade, string]>([
   [{ level: 'strong' }, WELL, 'stays'],
@@ -14,6 +14,10 @@ it.each<[Partial<RequestOptions>, Grade, string]>([
   [{ refusesOverlap: true }, VERY_SLOW, 'stays'],
   [{ refusesOverlap: true }, AWAY, 'leaves'],
 ])('a request with %j, in a region whose replica has grade %i, %s', (options, grade, choice) => {
-  const order = compareRegions({ grade, distance: 0 }, { grade: WELL, distance: 1 }, gradeBorneBy(optionsOf(options)));
+  const order = compareRegions(
+    { grade, distance: 0 },
+    { grade: WELL, distance: 1 },
+    gradeToleratedBy(optionsOf(options)),
+  );
   expect(order < 0 ? 'stays' : 'leaves').toBe(choice);
 });

@@ -12,15 +12,15 @@ interface Choice {
 }
 
 /** The nearest region keeps its place while its replica has no worse grade than `borne`. */
-export function compareRegions(one: Choice, other: Choice, borne: Grade): number {
-  return Math.max(borne, one.grade) - Math.max(borne, other.grade) || one.distance - other.distance;
+export function compareRegions(one: Choice, other: Choice, tolerated: Grade): number {
+  return Math.max(tolerated, one.grade) - Math.max(tolerated, other.grade) || one.distance - other.distance;
 }
 
 /**
  * The worst grade that a request bears before it goes to another region, which may lack the latest writes of an eventual key. That does not
  * matter to one that asks a majority. But a counter would give a number twice there, so what needs the decider stays while it can.
  */
-export function gradeBorneBy({ level, isOrderedWithUpdates, refusesOverlap }: RequestOptions): Grade {
+export function gradeToleratedBy({ level, isOrderedWithUpdates, refusesOverlap }: RequestOptions): Grade {
   if (isOrderedWithUpdates || refusesOverlap) return VERY_SLOW;
   return level === 'quorum' || level === 'strong' ? WELL : SLOW;
 }
@@ -29,7 +29,7 @@ export function gradeBorneBy({ level, isOrderedWithUpdates, refusesOverlap }: Re
 export function replicasByGrade(
   { catalog, peers, self }: Pick<NodeContext, 'catalog' | 'peers' | 'self'>,
   key: RecordKey,
-  borne: Grade,
+  tolerated: Grade,
 ): readonly Replica[] {
   const replicas = preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region));
   const gradeOf = ({ store }: Replica): Grade => {
@@ -45,6 +45,7 @@ export function replicasByGrade(
   }));
   return sortFew(
     choices,
-    (one, other) => compareRegions(one, other, peers.own.links === WELL ? borne : VERY_SLOW) || one.grade - other.grade,
+    (one, other) =>
+      compareRegions(one, other, peers.own.links === WELL ? tolerated : VERY_SLOW) || one.grade - other.grade,
   ).map(({ replica }) => replica);
 }

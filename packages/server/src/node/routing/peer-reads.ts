@@ -15,9 +15,9 @@ import { replicasByGrade } from './by-grade.ts';
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'self' | 'sharedCalls'>;
 
 /** One node for each other live replica, the best first. Stores that are being bootstrapped come last, as they may lack the key. */
-export function liveReplicas(context: Dependencies, key: RecordKey, borne: Grade = SLOW): Peer[] {
+export function liveReplicas(context: Dependencies, key: RecordKey, tolerated: Grade = SLOW): Peer[] {
   const { peers, self } = context;
-  const live = replicasByGrade(context, key, borne)
+  const live = replicasByGrade(context, key, tolerated)
     .filter(({ store }) => store !== self.store && peers.isStoreLive(store))
     .map(({ store }) => peers.ofStore(store) as Peer);
   return sortFew(live, (a, b) => Number(b.isBootstrapped) - Number(a.isBootstrapped));

@@ -9,7 +9,7 @@ import { noneInTime, noReplicaReached, storeTooSlow } from '../runtime/errors.ts
 import { firstSuccess, type HedgedAttempt } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { damagedRecord, lostWithDamage } from '../store/store-errors.ts';
-import { gradeBorneBy } from './by-grade.ts';
+import { gradeToleratedBy } from './by-grade.ts';
 import type { ReadOutcome } from './outcomes.ts';
 import { hedgeDelayFor, hopTo, liveReplicas, readFromPeer } from './peer-reads.ts';
 
@@ -72,7 +72,7 @@ export function readUndamaged(context: Dependencies, read: ReplicaRead, error: u
  * Waits for `here`, a read of this node's store. If that store is a shared database and is slow or down, other replicas are asked as well.
  * `toAnswer` converts a replica's reply to the type of `here`.
  */
-export async function hereFirst<Answer>(
+export async function readLocalFirst<Answer>(
   context: Dependencies,
   read: ReplicaRead,
   here: Promise<Answer>,
@@ -107,7 +107,7 @@ export function hedged<Answer>(
 }
 
 function attemptsAtOthers(context: Dependencies, read: ReplicaRead): readonly HedgedAttempt<ReadOutcome>[] {
-  return liveReplicas(context, read.key, gradeBorneBy(read.request)).map((peer) => attemptAt(context, peer, read));
+  return liveReplicas(context, read.key, gradeToleratedBy(read.request)).map((peer) => attemptAt(context, peer, read));
 }
 
 /** One attempt of a hedged read, at `peer`. */

@@ -8,7 +8,7 @@ it('a stage gets its share of the time that is left, up to a limit, and ends wit
   const clock = manualClock();
   const deadline = new Deadline(clock, 1_000, { leftMs: () => 0, end: () => {} });
   clock.nowMs = 200;
-  expect([deadline.share(1 / 2).leftMs, deadline.share(1 / 2, 50).leftMs, deadline.share(1).isGivenUp]).toEqual([
+  expect([deadline.share(1 / 2).leftMs, deadline.share(1 / 2, 50).leftMs, deadline.share(1).isPermitExpired]).toEqual([
     400,
     50,
     true,

@@ -101,7 +101,7 @@ export function storeUnreadable(): MeridianError {
 }
 
 /** For work that only this node's store can do, while its database does not answer. */
-export function storeAway(): MeridianError {
+export function storeUnreachable(): MeridianError {
   return new MeridianError(
     'STORE_UNAVAILABLE',
     'The database of this node does not respond. Nothing was done. Try again later.',
@@ -109,7 +109,7 @@ export function storeAway(): MeridianError {
 }
 
 /** The refusal of a forwarded write whose `WritePermit` has ended. A sender that still waits asks the next replica. */
-export function givenUp(): MeridianError {
+export function permitExpired(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
     'The write was forwarded to another node, and was delayed for too long. Nothing was written. Try again.',

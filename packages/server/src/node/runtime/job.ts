@@ -26,7 +26,7 @@ export interface PassEnd {
   readonly pace?: { readonly share: number; readonly pauseMsMax: number };
 }
 
-type Passing = Promise<PassEnd | undefined> | Promise<void>;
+type PassPromise = Promise<PassEnd | undefined> | Promise<void>;
 
 /** What a part of the node tells the runner about its work. */
 export interface Work {
@@ -41,7 +41,7 @@ export interface Work {
   /** Whether there is work. It must be cheap, and change nothing. Without it, there always is. */
   readonly isDue?: () => boolean;
   /** Does the work that is due. A long pass ends early once `Job.isStopped` is set. */
-  readonly pass?: () => Passing;
+  readonly pass?: () => PassPromise;
   /** How many items wait. Without it, the backlog is 1 while work is unfinished. */
   readonly backlog?: () => number;
   /** The pause after a failure, which doubles from `min` to `max`. */
@@ -140,7 +140,7 @@ export class Job {
     if (pass && this.#running === 0 && !this.#isStopped) this.#begin(pass);
   }
 
-  #begin(pass: () => Passing): void {
+  #begin(pass: () => PassPromise): void {
     this.#cancelTimer();
     const startedAtMs = this.#nowMs;
     void this.#watch(pass, (end) => {
@@ -151,13 +151,13 @@ export class Job {
   }
 
   /** Runs one item of a job that has several under way at once, in place of passes. It leaves the turns as they are, and never rejects. */
-  track(item: () => Passing): Promise<void> {
+  track(item: () => PassPromise): Promise<void> {
     return this.#watch(item, () => {
       this.#pausedUntilMs = this.#nowMs + (this.#backoffMs() ?? 0);
     });
   }
 
-  async #watch(work: () => Passing, onEnd: (end: PassEnd) => void): Promise<void> {
+  async #watch(work: () => PassPromise, onEnd: (end: PassEnd) => void): Promise<void> {
     this.#running += 1;
     this.#unfinishedSinceMs ??= this.#nowMs;
     let end: PassEnd;

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { KeyLine } from './key-line.ts';
+import { KeyQueue } from './key-line.ts';
 
 /** Each letter is a key. */
 function lineOf(...waiters: readonly string[]) {
-  const line = new KeyLine<{ keys: string[] }>();
+  const line = new KeyQueue<{ keys: string[] }>();
   for (const keys of waiters) line.add({ keys: Array.from(keys) });
   return { line, left: () => line.waiters.map(({ keys }) => keys.join('')) };
 }

@@ -2,7 +2,7 @@
  * A line of waiters that each need some keys, first come, first served on each key. Waiters for other keys pass each other. All stand in
  * one line, so no two can wait for each other.
  */
-export class KeyLine<Waiter extends { readonly keys: readonly string[] }> {
+export class KeyQueue<Waiter extends { readonly keys: readonly string[] }> {
   #waiters: Waiter[] = [];
 
   get waiters(): readonly Waiter[] {

@@ -5,7 +5,7 @@ import type { Clock } from '../../ports/clock.ts';
 const SIZE = { min: 48, first: 256 };
 /** So many places are left to requests even while clean-ups fill the window. */
 const REQUESTS_MIN = 8;
-const LOOK_EVERY_MS = 20;
+const CHECK_INTERVAL_MS = 20;
 /** A timer that is this late shows that the processor has more work than it can do. */
 const LATE_MS = 40;
 const FACTOR = { late: 0.75, inTime: 1.03 };
@@ -85,9 +85,9 @@ export class LoadWindow {
 
   #watch(): void {
     if (this.#isWatching || this.#running < SIZE.min / 2) return;
-    const dueAtMs = this.#clock.monotonicMs() + LOOK_EVERY_MS;
+    const dueAtMs = this.#clock.monotonicMs() + CHECK_INTERVAL_MS;
     this.#isWatching = true;
-    this.#clock.timer(LOOK_EVERY_MS, () => {
+    this.#clock.timer(CHECK_INTERVAL_MS, () => {
       const wasFull = this.room <= 0;
       if (this.#clock.monotonicMs() - dueAtMs >= LATE_MS)
         this.#size = Math.max(SIZE.min, FACTOR.late * Math.min(this.#size, this.#running));

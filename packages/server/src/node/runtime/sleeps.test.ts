@@ -28,7 +28,7 @@ it('adds up the sleeps since a moment, and errs upwards for those that it has me
   for (let count = 0; count < 20; count++) {
     time.nowMs += 1_000;
     time.aheadMs += 100;
-    sleeps.look();
+    sleeps.detectSleep();
   }
   const since = [20_001, 20_000, 17_500, 5_500, 3_500, 0].map((ms) => sleeps.sleptSinceMs(ms, time.nowMs));
   expect(since).toEqual([0, 100, 300, 1_500, 2_000, 2_000]);

@@ -38,7 +38,7 @@ export class Sleeps {
   }
 
   /** Notices a sleep that has just ended. `nowMs` is the monotonic time, here and below. */
-  look(nowMs = this.#clock.monotonicMs()): void {
+  detectSleep(nowMs = this.#clock.monotonicMs()): void {
     // The process may have been held up since `nowMs`, so a second reading decides.
     if (Math.abs(this.#clock.wallMs() - nowMs - this.#wallAheadMs) > JUMP_MS_MAX) this.onTick();
   }
@@ -60,7 +60,7 @@ export class Sleeps {
 
   /** For how long the machine may have slept since a time of the monotonic clock. */
   sleptSinceMs(sinceMs: number, nowMs: number): number {
-    this.look(nowMs);
+    this.detectSleep(nowMs);
     let sleptMs = 0;
     for (let at = this.#sleeps.length - 1; at >= 0 && (this.#sleeps[at] as Sleep).atMs >= sinceMs; at--)
       sleptMs = this.#sleptMs - (this.#sleeps[at] as Sleep).earlierMs;
@@ -69,13 +69,13 @@ export class Sleeps {
 
   /** The monotonic time plus all sleeps. Use it for times that are computed from the durations that other nodes report. */
   uptimeMs(nowMs = this.#clock.monotonicMs()): number {
-    this.look(nowMs);
+    this.detectSleep(nowMs);
     return nowMs + this.#sleptMs;
   }
 
   /** When the wall clock last jumped, by the monotonic clock. A jump back counts too, because it can hide a sleep. */
   jumpedAtMs(nowMs: number): number {
-    this.look(nowMs);
+    this.detectSleep(nowMs);
     return this.#jumpedAtMs;
   }
 }

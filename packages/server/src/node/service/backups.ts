@@ -1,5 +1,5 @@
 import type { NamespaceId, NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
-import type { Former } from '@meridian/core/cluster/definitions/namespace-changes';
+import type { BackedUpNamespace } from '@meridian/core/cluster/definitions/namespace-changes';
 import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { BackupPlace } from '../../ports/backup-target.ts';
@@ -31,7 +31,12 @@ export interface RestoreService {
    * Its generation and the versions of its keys are above those of the namespace in the backup.
    * @throws INVALID_NAMESPACE
    */
-  prepare(name: string, settings: NamespaceChange, inBackup: Former, options: RequestOptions): Promise<NamespaceId>;
+  prepare(
+    name: string,
+    settings: NamespaceChange,
+    inBackup: BackedUpNamespace,
+    options: RequestOptions,
+  ): Promise<NamespaceId>;
   /**
    * Writes a batch of records from a backup. `into` is the id of a prepared namespace, or the name of a live one. Keys that already have
    * a value keep it, unless `how.replace` is set.
@@ -39,7 +44,7 @@ export interface RestoreService {
   write(
     into: string,
     records: readonly RestoredRecord[],
-    how: RestoreWay,
+    how: RestoreWriteOptions,
     options: RequestOptions,
   ): Promise<RestoreCounts>;
 }
@@ -49,7 +54,7 @@ export const RESTORE_RIGHTS: Rights<RestoreService> = {
   write: onCluster('admin'),
 };
 
-export interface RestoreWay {
+export interface RestoreWriteOptions {
   readonly replace: boolean;
   /**
    * Set if this is a retry of a request that may have been interrupted. The earlier attempt may have written only the first of a key's

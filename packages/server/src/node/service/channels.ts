@@ -90,7 +90,7 @@ function keyOf(name: string): string {
 }
 
 /** The rights that a subscription needs for as long as it lasts. A pattern also needs `list`, because it reveals channel names. */
-export function wantedToSubscribe(namespace: string, topic: Topic): readonly WantedRight[] {
+export function permissionsToSubscribe(namespace: string, topic: Topic): readonly WantedRight[] {
   if (topic.kind !== 'pattern') return [{ verb: 'read', namespace, key: keyOf(topic.name) }];
   return (['list', 'read'] as const).map((verb) => ({ verb, namespace, prefix: keyOf(topic.start) }));
 }
@@ -105,7 +105,7 @@ export const CHANNEL_RIGHTS: Rights<ChannelService> = {
   reach: PUBLISHING,
   subscribe: {
     check: (guard, caller, namespace: string, topic: Topic) => {
-      for (const wanted of wantedToSubscribe(namespace, topic)) guard.check(wanted, caller);
+      for (const wanted of permissionsToSubscribe(namespace, topic)) guard.check(wanted, caller);
     },
   },
   count: {

@@ -39,7 +39,7 @@ export interface LayoutService {
    * @throws as `plan`; also LAYOUT_CONFLICT if the layout has changed since, or a store is not up
    */
   change(
-    regions: readonly WantedRegion[] | undefined,
+    regions: readonly RequestedRegion[] | undefined,
     version: number,
     options: RequestOptions,
   ): Promise<LayoutChangeStatus>;
@@ -101,7 +101,7 @@ export interface LayoutPlanAnswer extends LayoutPlan {
 }
 
 /** A region in a requested layout. Fields that are left out keep their current values. */
-export interface WantedRegion extends PlacedRegion {
+export interface RequestedRegion extends PlacedRegion {
   readonly latitude?: number | undefined;
   readonly longitude?: number | undefined;
   readonly nodes?: readonly LayoutNode[] | undefined;

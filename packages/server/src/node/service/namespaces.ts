@@ -3,7 +3,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { NamespaceChange } from '@meridian/core/cluster/placement/namespace-settings';
 import type { SeenValue, WriteAnswer } from './key-values.ts';
 import type { Caller, RequestOptions } from './request.ts';
-import { ofSeenNamespaces, onCluster, onKey, onNamespace, type Rights } from './rights.ts';
+import { onCluster, onKey, onlyVisibleNamespaces, onNamespace, type Rights } from './rights.ts';
 
 export type { NamespaceChange };
 
@@ -46,7 +46,7 @@ export interface NonAtomic {
 }
 
 export const NAMESPACE_RIGHTS: Rights<NamespaceService> = {
-  all: ofSeenNamespaces,
+  all: onlyVisibleNamespaces,
   find: { check: (guard, caller, name: string) => guard.checkAnythingIn(name, caller) },
   create: onNamespace('set namespace'),
   put: onNamespace('set namespace'),
@@ -67,7 +67,7 @@ export interface DropService {
 }
 
 export const DROP_RIGHTS: Rights<DropService> = {
-  restorable: ofSeenNamespaces,
+  restorable: onlyVisibleNamespaces,
   drop: onNamespace('drop namespace'),
   purge: onNamespace('purge namespace'),
   restore: onNamespace('restore namespace'),

@@ -17,8 +17,8 @@ describe('the trace of a request', () => {
 
   it('joins waits that overlap, and keeps only so many others', () => {
     const trace = new RequestTrace();
-    for (let at = 0; at < 100; at++) trace.waited(undefined, at, at + 2);
-    for (let at = 200; at < 900; at += 2) trace.waited(undefined, at, at + 1);
+    for (let at = 0; at < 100; at++) trace.recordWait(undefined, at, at + 2);
+    for (let at = 200; at < 900; at += 2) trace.recordWait(undefined, at, at + 1);
     const spans = trace.end(1_000);
     expect([spans.length, spans[0]]).toMatchObject([64, { startMs: 0, endMs: 101 }]);
   });

@@ -4,7 +4,7 @@ import type { Span, SpanAttributes } from '../../ports/spans.ts';
 /** A request that tries again and again must not fill the memory, or push the spans of others out. */
 const WAITS_MAX = 64;
 
-interface AskedPeer {
+interface CalledPeer {
   readonly node: string;
   readonly region: string;
   readonly round: number;
@@ -12,7 +12,7 @@ interface AskedPeer {
 
 interface Wait {
   /** `undefined` for this node's own store. */
-  readonly peer: AskedPeer | undefined;
+  readonly peer: CalledPeer | undefined;
   startMs: number;
   endMs: number;
 }
@@ -28,7 +28,7 @@ export class RequestTrace {
   readonly #unfinished = new Set<Wait>();
 
   /** Notes a wait for another node, or without one for this node's store. */
-  waited(peer: AskedPeer | undefined, startMs: number, endMs: number): void {
+  recordWait(peer: CalledPeer | undefined, startMs: number, endMs: number): void {
     const like = this.#waits.find((wait) => isSame(wait.peer, peer) && wait.startMs <= endMs && startMs <= wait.endMs);
     if (like) {
       like.startMs = Math.min(like.startMs, startMs);
@@ -37,25 +37,25 @@ export class RequestTrace {
   }
 
   /** Notes a wait that lasts until `work` settles, or the request ends. */
-  follow(peer: AskedPeer | undefined, work: Promise<unknown>, clock: Pick<Clock, 'monotonicMs'>): void {
+  follow(peer: CalledPeer | undefined, work: Promise<unknown>, clock: Pick<Clock, 'monotonicMs'>): void {
     const wait = { peer, startMs: clock.monotonicMs(), endMs: Number.POSITIVE_INFINITY };
     this.#unfinished.add(wait);
     const end = (): void => {
       this.#unfinished.delete(wait);
-      this.waited(peer, wait.startMs, clock.monotonicMs());
+      this.recordWait(peer, wait.startMs, clock.monotonicMs());
     };
     work.then(end, end);
   }
 
   /** Adds the hops of a receipt that are not known yet. What was noted as it happened has the more exact times. */
-  addHops(hops: readonly (AskedPeer & { readonly atMs: number; readonly ms: number })[], startedAtMs: number): void {
+  addHops(hops: readonly (CalledPeer & { readonly atMs: number; readonly ms: number })[], startedAtMs: number): void {
     for (const hop of hops.filter((one) => !this.#waits.some(({ peer }) => isSame(peer, one))))
-      this.waited(hop, startedAtMs + hop.atMs, startedAtMs + hop.atMs + hop.ms);
+      this.recordWait(hop, startedAtMs + hop.atMs, startedAtMs + hop.atMs + hop.ms);
   }
 
   /** The waits of a request that ends at `nowMs`. */
   end(nowMs: number): Span[] {
-    for (const { peer, startMs, endMs } of this.#unfinished) this.waited(peer, startMs, endMs);
+    for (const { peer, startMs, endMs } of this.#unfinished) this.recordWait(peer, startMs, endMs);
     return this.#waits.map(({ peer, startMs, endMs }) => ({
       name: peer ? `region ${peer.region}` : 'disk',
       startMs: Math.min(startMs, nowMs),
@@ -67,6 +67,6 @@ export class RequestTrace {
   }
 }
 
-function isSame(one: AskedPeer | undefined, other: AskedPeer | undefined): boolean {
+function isSame(one: CalledPeer | undefined, other: CalledPeer | undefined): boolean {
   return one?.node === other?.node && one?.round === other?.round;
 }

@@ -149,7 +149,7 @@ describe('a call of an operator', () => {
     ['backupRestore.prepare', 'admin', 'restore namespace'],
     ['backupRestore.write', 'admin'],
     ['changeFeed.after', 'admin'],
-    ['demand.busiestKeys', 'monitor'],
+    ['demand.hottestKeys', 'monitor'],
     ['erasure.begin', 'admin', 'erase deleted keys'],
     ['erasure.status', 'monitor'],
     ['layout.agreed', 'monitor'],
@@ -209,7 +209,7 @@ describe('an answer', () => {
   it('names only those busy keys that the client may list', async () => {
     const keys = ['a/1', 'b/1'].map((key) => ({ namespace: 'shop', key }));
     expect(
-      await callWith([...allBut('list'), ...inShop(['list'])], 'demand.busiestKeys', [CALLER], () => keys),
+      await callWith([...allBut('list'), ...inShop(['list'])], 'demand.hottestKeys', [CALLER], () => keys),
     ).toEqual([keys[0]]);
   });
 });

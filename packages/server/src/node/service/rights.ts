@@ -42,7 +42,7 @@ export interface WantedRight {
 }
 
 /** A right on at least one key of a namespace, for a request whose keys are not known yet. Without a `verb`, any right is enough. */
-export interface WantedSomewhere {
+export interface RequiredOnAnyKey {
   readonly somewhereIn: string;
   readonly verb?: Verb;
 }
@@ -106,7 +106,7 @@ export const onNamespace = (act: string): Right => ({
   target: 0,
 });
 
-export const ofSeenNamespaces: Right = {
+export const onlyVisibleNamespaces: Right = {
   show: (guard, namespaces: readonly { readonly name: string }[]) => namespaces.filter((one) => guard.sees(one)),
 };
 

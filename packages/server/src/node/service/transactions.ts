@@ -9,10 +9,10 @@ export interface TransactionService {
    * are strictly serializable. In `options.conditions`, everything but the idempotency key is ignored.
    * @throws TransactionFailed, CONDITION_NEEDS_STRONG_NAMESPACE, IDEMPOTENCY_KEY_REUSED, OUTCOME_UNKNOWN
    */
-  run(namespace: string, transaction: AskedTransaction, options: RequestOptions): Promise<TransactionAnswer>;
+  run(namespace: string, transaction: RequestedTransaction, options: RequestOptions): Promise<TransactionAnswer>;
 }
 
-export interface AskedTransaction {
+export interface RequestedTransaction {
   readonly operations: readonly KeyOperation[];
   /** A hint that this read is followed by a commit of the same keys under the same idempotency key. It only makes that commit faster. */
   readonly forUpdate?: boolean | undefined;
@@ -46,13 +46,13 @@ export class TransactionFailed extends MeridianError {
 
 export const TRANSACTION_RIGHTS: Rights<TransactionService> = {
   run: {
-    check: (guard, caller, namespace: string, { operations }: AskedTransaction) => {
+    check: (guard, caller, namespace: string, { operations }: RequestedTransaction) => {
       guard.checkAnythingIn(namespace, caller);
       for (const operation of operations)
         for (const verb of verbsFor(operation)) guard.check({ verb, namespace, key: operation.key }, caller);
     },
     // A read for update reserves ballots for its commit, so `forUpdate` is ignored for a client that has no right to write or delete.
-    guardArguments: (guard, caller, namespace: string, transaction: AskedTransaction) => {
+    guardArguments: (guard, caller, namespace: string, transaction: RequestedTransaction) => {
       const asked = guard.mayChangeIn(namespace) ? transaction : { ...transaction, forUpdate: false };
       const keys = transaction.operations.map(({ key }) => key);
       return [namespace, asked, withReadOnlyKeys(guard, caller, namespace, keys)];

@@ -75,7 +75,7 @@ export interface Freshness {
   readonly reach?: number;
 }
 
-interface OfKey {
+interface KeyEventBase {
   readonly key: string;
   readonly context: string;
   /** The context for a client that may only list the key. */
@@ -85,8 +85,8 @@ interface OfKey {
 }
 
 export type KeyEvent =
-  | (OfKey & { readonly type: 'put'; readonly values: readonly SeenValue[] })
-  | (OfKey & { readonly type: 'delete'; readonly isExpired: boolean });
+  | (KeyEventBase & { readonly type: 'put'; readonly values: readonly SeenValue[] })
+  | (KeyEventBase & { readonly type: 'delete'; readonly isExpired: boolean });
 
 export type WatchEvent =
   | KeyEvent
@@ -99,7 +99,7 @@ export type WatchEvent =
   | (Freshness & { readonly type: 'progress' });
 
 /** The rights that a watch needs, at its start and before each batch of events. */
-export function wantedToWatch(
+export function permissionsToWatch(
   namespace: string,
   { scope, withValues }: Pick<WatchRequest, 'scope' | 'withValues'>,
 ): readonly WantedRight[] {
@@ -111,7 +111,7 @@ export function wantedToWatch(
 export const WATCH_RIGHTS: Rights<WatchService> = {
   open: {
     check: (guard, caller, namespace: string, asked: WatchRequest) => {
-      for (const wanted of wantedToWatch(namespace, asked)) guard.check(wanted, caller);
+      for (const wanted of permissionsToWatch(namespace, asked)) guard.check(wanted, caller);
     },
   },
   readWhenChanged: toReadKey,

@@ -1,7 +1,13 @@
 // How the nodes of a shared store agree on the primary of their database.
 
 import type { NodeName } from '@meridian/core/base/ids';
-import { EXTRA, type Extras, extraOf, toldTimeline, toldUnusedTimeline } from '@meridian/core/protocol/extra-fields';
+import {
+  announcedTimeline,
+  announcedUnusedTimeline,
+  EXTRA,
+  type Extras,
+  extraOf,
+} from '@meridian/core/protocol/extra-fields';
 import type { Message } from '@meridian/core/protocol/messages';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from './context.ts';
@@ -25,10 +31,10 @@ export function timelineFields({ clock, store }: Dependencies): Extras {
 export function followTimelineIn(context: Dependencies, from: NodeName, message: Message): void {
   const peer = context.peers.get(from);
   if (peer) peer.unusedTimeline = unusedIn(message, context.clock.monotonicMs());
-  const told = extraOf(message, EXTRA.timeline, toldTimeline);
+  const received = extraOf(message, EXTRA.timeline, announcedTimeline);
   // A node that is about to return must not lead back one that already has.
-  if (!told || (peer && confirmationOf(context, peer))) return;
-  const [system, number, seenAtMs] = told;
+  if (!received || (peer && confirmationOf(context, peer))) return;
+  const [system, number, seenAtMs] = received;
   context.store.shared?.followTimeline({ system, number, seenAtMs });
 }
 
@@ -50,9 +56,9 @@ export function abandonUnusedTimeline(context: Dependencies): void {
 }
 
 function unusedIn(message: Message, nowMs: number): Peer['unusedTimeline'] {
-  const told = extraOf(message, EXTRA.unusedTimeline, toldUnusedTimeline);
-  if (!told) return undefined;
-  const [system, number, connectedMs, knownMs] = told;
+  const received = extraOf(message, EXTRA.unusedTimeline, announcedUnusedTimeline);
+  if (!received) return undefined;
+  const [system, number, connectedMs, knownMs] = received;
   return { system, number, connectedAtMs: nowMs - connectedMs, learnedAtMs: nowMs - knownMs };
 }
 

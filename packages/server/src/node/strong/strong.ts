@@ -73,7 +73,7 @@ type Dependencies = Pick<
   | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'cacheLimits' | 'shedding' | 'hashes' | 'log' | 'metrics')
 >;
 
-interface Needs {
+interface Collaborators {
   readonly random: Random;
   /** Whether this store's acceptor may accept the value. A running change of the layout rules out some definitions. */
   readonly mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean;
@@ -83,7 +83,7 @@ export interface Strong {
   // The requests of clients. Each finds the node that should run it, which may be this one.
 
   /** Linearizable reads of one key, and turns on a busy one. */
-  readonly requests: Pick<RegisterRequests, 'read' | 'waitInLine'>;
+  readonly requests: Pick<RegisterRequests, 'read' | 'waitToCreate'>;
   /** Changes of one key. */
   readonly changes: Pick<OverflowingChanges, 'change'>;
   readonly transactions: Pick<TransactionRouting, 'run'>;
@@ -107,7 +107,7 @@ export interface Strong {
   /** Writes those flags at once in namespaces that have watchers. */
   readonly promptFlags: Pick<PromptFlags, 'watch'>;
   /** Tells the other replicas which values are chosen. */
-  readonly notices: Pick<ChosenNotices, 'onReturn'>;
+  readonly notices: Pick<ChosenNotices, 'onPeerReconnected'>;
   /** The values that this store has accepted, and that are not known to be chosen. */
   readonly unfinished: Pick<UnfinishedProposals, 'hasHandedOver' | 'count'>;
   /** The rows in which transactions have left markers. */
@@ -151,7 +151,7 @@ export interface Strong {
   >;
 }
 
-export function buildStrong(context: Dependencies, { random, mayAccept }: Needs): Strong {
+export function buildStrong(context: Dependencies, { random, mayAccept }: Collaborators): Strong {
   const { catalog, clock, localStore } = context;
 
   // The three roles of Paxos. They form a ring: the acceptor stores what the learner knows, the learner has the proposer finish what others
@@ -234,7 +234,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
       unfinished.onRows(rows);
       markerSweep.onRows(rows);
       // Skip nothing while the layout changes, because added replicas lack values that all former ones had accepted.
-      return catalog.layout.isChanging ? commit : { ...commit, rows: chosenFlags.newToSome(rows) };
+      return catalog.layout.isChanging ? commit : { ...commit, rows: chosenFlags.rowsToReplicate(rows) };
     },
     calls: {
       [REGISTER]: (call, from, request, deadline) =>

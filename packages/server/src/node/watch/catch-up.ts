@@ -2,14 +2,14 @@ import type { StoreId } from '@meridian/core/base/ids';
 import {
   awaitsPartialExpiry,
   basisOf,
+  cursorActionFor,
   type Focus,
   isWalking,
   type ResetReason,
-  stepFrom,
 } from '@meridian/core/replication/watch/checkpoint';
 import { offsetBefore, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import { isInScope } from '@meridian/core/replication/watch/scope';
-import { assertGoesOn } from '@meridian/core/replication/watch/watch-invariants';
+import { assertValidContinuation } from '@meridian/core/replication/watch/watch-invariants';
 import type { Clock } from '../../ports/clock.ts';
 import { yieldToOthers } from '../runtime/timing.ts';
 import type { Moves } from './moves.ts';
@@ -26,7 +26,7 @@ const RETRY_MS = 100;
 /** What a watcher does after its turn: read on, read on after a pause, wait for its client, or join the feed. */
 type Next = 'again' | 'later' | 'blocked' | 'caught up';
 
-interface CatchUpParts {
+interface CatchUpDependencies {
   readonly clock: Clock;
   readonly views: Views;
   readonly moves: Moves;
@@ -38,19 +38,19 @@ interface CatchUpParts {
 
 /** Brings watchers up to date that are new, have moved, or were too slow for their feed. They read pages of their own, a few at a time. */
 export class WatcherCatchUp {
-  readonly #parts: CatchUpParts;
+  readonly #dependencies: CatchUpDependencies;
   /** In the order of their turns. */
   readonly #waiting = new Set<Watcher>();
   #readers = 0;
 
-  constructor(parts: CatchUpParts) {
-    this.#parts = parts;
+  constructor(dependencies: CatchUpDependencies) {
+    this.#dependencies = dependencies;
   }
 
   add(watcher: Watcher): void {
     if (watcher.isOver) return;
     this.#waiting.add(watcher);
-    if (this.#readers < this.#parts.readersMax) void this.#read();
+    if (this.#readers < this.#dependencies.readersMax) void this.#read();
   }
 
   addWhenItTakesEvents(watcher: Watcher): void {
@@ -58,7 +58,7 @@ export class WatcherCatchUp {
   }
 
   async #read(): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#dependencies;
     this.#readers += 1;
     for (const watcher of this.#waiting) {
       this.#waiting.delete(watcher);
@@ -75,7 +75,7 @@ export class WatcherCatchUp {
   /** Reads one page from each source. */
   async #turn(watcher: Watcher): Promise<Next> {
     if (!watcher.takesEvents()) return 'blocked';
-    const { views, moves, pages } = this.#parts;
+    const { views, moves, pages } = this.#dependencies;
     const { namespace, own } = watcher;
     const { scope } = watcher.asked;
     const next =
@@ -108,10 +108,10 @@ export class WatcherCatchUp {
     if (!watcher.isReady) {
       const mayLackKeys = watcher.getsAllKeys && views.hasJustRestarted;
       if (mayLackKeys && fetched.some((page) => page?.freshAtMs === null)) return 'later';
-      watcher.tellReady(progress);
+      watcher.sendReady(progress);
     }
     if (fetched.some((page) => page && page.shownAtMs > page.clockMs)) return 'later';
-    if (!watcher.isOver) this.#parts.onCaughtUp(watcher, view, progress);
+    if (!watcher.isOver) this.#dependencies.onCaughtUp(watcher, view, progress);
     return 'caught up';
   }
 
@@ -119,7 +119,7 @@ export class WatcherCatchUp {
   async #review(watcher: Watcher, view: NamespaceView, keys: WantedKeys, progress: WatchProgress): Promise<Next> {
     const review = watcher.review?.view === view ? watcher.review : new Review(view);
     watcher.review = review;
-    if (!(await review.readOn(this.#parts.pages, keys))) return 'later';
+    if (!(await review.readNextPages(this.#dependencies.pages, keys))) return 'later';
     if (review.isDone) {
       watcher.own = { ...progress, checkpoint: { ...progress.checkpoint, partsUntilMs: review.partsUntilMs } };
       watcher.knownTo = view.servers;
@@ -136,11 +136,11 @@ export class WatcherCatchUp {
   ): Promise<WatchProgress | undefined> {
     const { own } = watcher;
     if (typeof own === 'string') return this.#beginAnew(watcher, view, keys, own);
-    const step = stepFrom(own.checkpoint, view, focus);
+    const step = cursorActionFor(own.checkpoint, view, focus);
     if (step.kind === 'reset') return this.#beginAnew(watcher, view, keys, step.reason);
-    assertGoesOn(own.checkpoint, step, view);
+    assertValidContinuation(own.checkpoint, step, view);
     watcher.own = step.kind === 'stays' ? { ...own, checkpoint: step.checkpoint } : progressAt(step.checkpoint);
-    if (step.kind === 'moves') watcher.tell({ type: 'moved' }, step.checkpoint);
+    if (step.kind === 'moves') watcher.sendControl({ type: 'moved' }, step.checkpoint);
     return watcher.own;
   }
 
@@ -153,7 +153,7 @@ export class WatcherCatchUp {
   ): Promise<WatchProgress | undefined> {
     const offsets = new Map<StoreId, SourceOffset>();
     for (const page of await Promise.all(
-      view.sources.map((source) => this.#parts.pages.fetch(view, source, keys, null)),
+      view.sources.map((source) => this.#dependencies.pages.fetch(view, source, keys, null)),
     )) {
       if (!page) return undefined;
       offsets.set(page.source, { ...page.to, walkFrom: why === 'now' ? null : '' });
@@ -162,14 +162,14 @@ export class WatcherCatchUp {
     watcher.own = progress;
     watcher.isReady = false;
     watcher.getsAllKeys = why !== 'now';
-    if (why !== 'now') watcher.tell({ type: 'reset', reason: why }, progress.checkpoint);
-    if (why !== 'now' && why !== 'start') this.#parts.onReset();
+    if (why !== 'now') watcher.sendControl({ type: 'reset', reason: why }, progress.checkpoint);
+    if (why !== 'now' && why !== 'start') this.#dependencies.onReset();
     return progress;
   }
 
   /** Returns whether the client has taken the whole page. */
   async #deliver(watcher: Watcher, view: NamespaceView, page: FetchedPage, keys: WantedKeys): Promise<boolean> {
-    const entries = await this.#parts.pages.entriesOf(view, page, keys, watcher.asked.withValues);
+    const entries = await this.#dependencies.pages.entriesOf(view, page, keys, watcher.asked.withValues);
     const before = withPartsUntil(watcher.own as WatchProgress, partsUntilMsOf(entries));
     const after = afterPage(before, page, view.epoch);
     const upTo = (entry: PageEntry): WatchProgress =>

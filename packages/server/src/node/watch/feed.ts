@@ -21,7 +21,7 @@ const RETRY_MS = 100;
 /** Of how many keys a feed remembers the last version. */
 const VERSIONS_MAX = 4_096;
 
-export interface FeedParts {
+export interface FeedDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly pages: Pages;
@@ -50,7 +50,7 @@ interface Member {
  */
 export class Feed {
   readonly view: NamespaceView;
-  readonly #parts: FeedParts;
+  readonly #dependencies: FeedDependencies;
   readonly #members = new Set<Member>();
   readonly #byScope = new ScopeIndex<Member>();
   /** The members that have progress of their own. */
@@ -67,18 +67,18 @@ export class Feed {
   readonly #interrupts = new Map<StoreId, () => void>();
   #isOver = false;
 
-  constructor(view: NamespaceView, progress: WatchProgress, parts: FeedParts) {
+  constructor(view: NamespaceView, progress: WatchProgress, dependencies: FeedDependencies) {
     this.view = view;
     // The first watcher's watermark may have left out stores that hold the keys of those who join later.
     this.#progress = view.unrelated ? progressAt({ ...progress.checkpoint, watermark: undefined }) : progress;
-    this.#parts = parts;
+    this.#dependencies = dependencies;
   }
 
   /** Call it after the first watcher has joined. */
   start(): void {
     for (const source of this.view.sources)
       this.#follow(source).catch((error: unknown) => {
-        this.#parts.log.error(
+        this.#dependencies.log.error(
           { event: 'watch.feed_failed', err: error, reason: (error as Error).message },
           'a change feed failed; its watchers resume from their last positions',
         );
@@ -112,15 +112,15 @@ export class Feed {
   end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#parts.onEnd(this);
+    this.#dependencies.onEnd(this);
     for (const member of this.#members) {
       this.#remove(member);
-      this.#parts.catchUp.add(member.watcher);
+      this.#dependencies.catchUp.add(member.watcher);
     }
   }
 
   async #follow(source: StoreId): Promise<void> {
-    const { pages, clock, isCurrent } = this.#parts;
+    const { pages, clock, isCurrent } = this.#dependencies;
     while (!this.#isOver && isCurrent(this.view)) {
       // Only those who are here now get this page. It may begin too late for others, or lack their keys.
       const joining = new Set(this.#joining);
@@ -148,14 +148,14 @@ export class Feed {
 
   async #take(page: FetchedPage, keys: WantedKeys, joining: ReadonlySet<Member>): Promise<void> {
     if (page.reset || isBehind(page, this.#progress)) return this.end();
-    const entries = await this.#parts.pages.entriesOf(this.view, page, keys);
+    const entries = await this.#dependencies.pages.entriesOf(this.view, page, keys);
     const delivered = this.#delivered.then(() => this.#deliver(page, entries, joining));
     this.#delivered = delivered;
     await delivered;
   }
 
   async #deliver(page: FetchedPage, entries: readonly PageEntry[], joining: ReadonlySet<Member>): Promise<void> {
-    const { clock, watchersInTurn } = this.#parts;
+    const { clock, watchersInTurn } = this.#dependencies;
     this.#progress = withPartsUntil(this.#progress, partsUntilMsOf(entries));
     const after = afterPage(this.#progress, page, this.view.epoch);
     let served = 0;
@@ -220,7 +220,7 @@ export class Feed {
     const before = own ?? this.#progress;
     if (own && isBehind(page, own)) {
       this.#remove(member);
-      this.#parts.catchUp.add(watcher);
+      this.#dependencies.catchUp.add(watcher);
       return;
     }
     const after = own ? afterPage(own, page, this.view.epoch) : ofFeed;
@@ -229,7 +229,7 @@ export class Feed {
       const offset = offsetBefore(left, offsetIn(before, page.source), page.to);
       invariant(isBeyond(left, offset), 'rule 10 of watch: a watcher leaves its feed before its first unsent event');
       this.#remove(member, withOffset(before, page.source, offset));
-      this.#parts.catchUp.addWhenItTakesEvents(watcher);
+      this.#dependencies.catchUp.addWhenItTakesEvents(watcher);
     } else if (own) {
       member.own = after;
       if (page.isComplete) member.unserved?.delete(page.source);

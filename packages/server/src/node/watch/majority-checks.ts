@@ -48,7 +48,7 @@ export class MajorityChecks {
     this.#checked.set(id, checked);
     const namespace = catalog.byId(id);
     const isDue = checked.dueAtMs <= clock.monotonicMs() && this.#running < RUNNING_MAX && !catalog.layout.isChanging;
-    if (isDue && namespace && namespace !== 'dropped' && !this.#holders(namespace).every(this.#vouches))
+    if (isDue && namespace && namespace !== 'dropped' && !this.#holders(namespace).every(this.#isStreamComplete))
       inBackground(log, 'comparing a watched namespace', this.#check(namespace, checked));
     return checked.freshAtMs;
   }
@@ -91,7 +91,7 @@ export class MajorityChecks {
   }
 
   /** A store whose disk fails still serves reads, but its stream no longer brings what it has proposed. */
-  readonly #vouches = (peer: Peer): boolean =>
+  readonly #isStreamComplete = (peer: Peer): boolean =>
     this.#isServing(peer) && !(peer.mayLackNotices && peer.unstreamed.registers);
 
   readonly #isServing = ({ isBootstrapped, storeName }: Peer): boolean =>

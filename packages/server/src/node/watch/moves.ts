@@ -1,5 +1,5 @@
 import type { StoreId } from '@meridian/core/base/ids';
-import { type Checkpoint, stepFrom } from '@meridian/core/replication/watch/checkpoint';
+import { type Checkpoint, cursorActionFor } from '@meridian/core/replication/watch/checkpoint';
 import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import { keysIn } from './page.ts';
 import type { Pages } from './pages.ts';
@@ -33,7 +33,7 @@ export class Moves {
    * @throws NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
   next(name: string, scope: WatchScope, checkpoint: Checkpoint, former?: NamespaceView): ScopedView | Promise<unknown> {
-    const stepTo = ({ view, focus }: ScopedView) => stepFrom(checkpoint, view, focus).kind;
+    const stepTo = ({ view, focus }: ScopedView) => cursorActionFor(checkpoint, view, focus).kind;
     const nearest = this.#views.of(name, scope);
     const step = stepTo(nearest);
     const detours = step === 'stays' ? undefined : this.#views.detoursIn(name);

@@ -8,7 +8,7 @@ import { isShown } from '@meridian/core/record/view/whole-values';
 import { decodeStored } from '@meridian/core/replication/stored-record';
 import type { RowOffset, SourceOffset } from '@meridian/core/replication/watch/offset';
 import { ABSENT_ENTRY } from '../kv/register-conditions.ts';
-import { seenValues, showingOf, type ValueReader } from '../kv/seen-values.ts';
+import { seenValues, type ValueReader, viewOptionsOf } from '../kv/seen-values.ts';
 import type { Tokens } from '../kv/tokens.ts';
 import { noneInTime } from '../runtime/errors.ts';
 import { within } from '../runtime/timing.ts';
@@ -142,7 +142,7 @@ export class Pages {
   }
 
   #eventOf({ of: namespace }: NamespaceView, key: RecordKey, record: VersionedRecord, nowMs: number): KeyEvent {
-    const showing = { ...showingOf(this.#context, namespace, record), nowMs };
+    const showing = { ...viewOptionsOf(this.#context, namespace, record), nowMs };
     const values = seenValues(this.#context, this.#tokens, key, record, showing);
     const [first] = record.siblings;
     const isStrong = namespace.mode === 'strong';

@@ -10,7 +10,7 @@ import { isAtOrBefore, laterOf, type SourceOffset } from '@meridian/core/replica
 import type { FetchedPage } from './pages.ts';
 
 /** What a source has vouched for with its last complete page. */
-interface Vouched {
+interface SourceGuarantee {
   readonly watermark: Watermark;
   readonly freshAtMs: number | null;
 }
@@ -18,7 +18,7 @@ interface Vouched {
 /** How far a watcher has got, or all watchers of a feed: the checkpoint for its cursor, and what its sources have vouched for. Immutable. */
 export interface WatchProgress {
   readonly checkpoint: Checkpoint;
-  readonly vouched: ReadonlyMap<StoreId, Vouched>;
+  readonly vouched: ReadonlyMap<StoreId, SourceGuarantee>;
 }
 
 export function progressAt(checkpoint: Checkpoint): WatchProgress {

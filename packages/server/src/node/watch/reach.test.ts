@@ -15,7 +15,7 @@ it.each([
     self: { store: 'us-1' },
     status: statusWith(() => (down === 'us' ? { store: 'unreachable' } : {})),
     placement: { allStores: () => layoutOf({ us: 1, eu: 4, ap: 1 }).regions.flatMap(({ stores }) => stores) },
-    catalog: { layout: { isWithout: (name: string) => name === retired } },
+    catalog: { layout: { isRetiredAndAway: (name: string) => name === retired } },
     peers: { isStoreServing: (name: string) => !name.startsWith(down) },
   };
   expect(reachOf(context as never, { placement } as Namespace)).toBe(reach);

@@ -9,7 +9,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'placement' | 'self'
  * key, not by its number of stores, so the side of a split that has the majority has more than half.
  */
 export function reachOf({ placement, catalog, peers, self, status }: Dependencies, namespace: Namespace): number {
-  const counted = placement.allStores().filter(({ name }) => !catalog.layout.isWithout(name));
+  const counted = placement.allStores().filter(({ name }) => !catalog.layout.isRetiredAndAway(name));
   let [reached, all] = [0, 0];
   for (const [region, stores] of Map.groupBy(counted, (one) => one.region)) {
     const serving = stores.filter(({ name }) =>

@@ -22,7 +22,7 @@ it('walks all keys of a source, waits while it is away, and begins again after a
   const review = new Review({ sources: ['us-1.a'] } as never);
   for (const hasRead of [true, true, false, false, true, true]) {
     expect(review.isDone).toBe(false);
-    expect(await review.readOn(pages as never, keysIn([]))).toBe(hasRead);
+    expect(await review.readNextPages(pages as never, keysIn([]))).toBe(hasRead);
   }
   expect(askedFrom).toEqual([undefined, '', 'm', 'm', undefined, '']);
   expect([review.isDone, review.partsUntilMs]).toEqual([true, 9]);

@@ -25,7 +25,7 @@ export class Review {
   }
 
   /** Reads one page from each source. Returns whether all have given one. */
-  async readOn(pages: Pages, keys: WantedKeys): Promise<boolean> {
+  async readNextPages(pages: Pages, keys: WantedKeys): Promise<boolean> {
     const steps = [...this.#offsets].map(async ([source, from]) => {
       const page = await pages.fetch(this.view, source, keys, from);
       if (page?.reset) this.#offsets.set(source, null);

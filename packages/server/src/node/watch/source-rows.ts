@@ -28,14 +28,14 @@ const EXPIRED_EVERY_MS = 100;
 const BEHIND_MS = 1_000;
 
 /** Some rows of one list, the part of an offset that follows them, and whether that is the end of the list. */
-interface Part<Fields extends keyof SourceOffset> {
+interface ListBatch<Fields extends keyof SourceOffset> {
   readonly rows: readonly PageRow[];
   readonly to: Pick<SourceOffset, Fields>;
   readonly isComplete: boolean;
 }
 
-type Written = Part<'sequence'>;
-type Expired = Part<'timeMs' | 'expiredUpTo'>;
+type Written = ListBatch<'sequence'>;
+type Expired = ListBatch<'timeMs' | 'expiredUpTo'>;
 
 /** The key range of a scope, from the key `fromKey` on. */
 export function rangeOf(
@@ -65,7 +65,7 @@ export class SourceRows {
     this.#partial = partial;
   }
 
-  async after(request: PageRequest, from: SourceOffset, nowMs: number): Promise<Part<keyof SourceOffset>> {
+  async after(request: PageRequest, from: SourceOffset, nowMs: number): Promise<ListBatch<keyof SourceOffset>> {
     const [written, whole] = (await this.#byKey(request, from, nowMs)) ?? [
       await this.#written(request, from),
       await this.#expired(request, from, nowMs),
@@ -156,7 +156,7 @@ export class SourceRows {
   }
 
   /** Deleted rows are included. A watcher needs their versions, to know an older value that another store sends later. */
-  async #existing(request: PageRequest, walkFrom: string): Promise<Part<'walkFrom'>> {
+  async #existing(request: PageRequest, walkFrom: string): Promise<ListBatch<'walkFrom'>> {
     const range = rangeOf(request, request.keys.scopes[0] as WatchScope, walkFrom);
     const { rows, isComplete } = await this.#store.scan(...range, this.#limits);
     const last = isComplete ? undefined : rows.at(-1);

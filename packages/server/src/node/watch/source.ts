@@ -26,7 +26,7 @@ type Dependencies = Clocks &
   Pick<NodeContext, 'bootstrap' | 'catalog' | 'localStore' | 'lostKeys' | 'peers' | 'sleeps' | 'status' | 'store'>;
 
 /** The clocks of two nodes differ by less than this. An offset that is further ahead comes from a clock that was wrong. */
-const CLOCKS_APART_MS = 5_000;
+const CLOCK_SKEW_MS_MAX = 5_000;
 
 interface Waiter {
   readonly request: PageRequest;
@@ -75,7 +75,7 @@ export class WatchSource {
     // A watcher that catches up must see a write that this node has just acknowledged.
     if (request.waitMs === 0) await flagged;
     try {
-      if (!request.from) return await this.#present(request);
+      if (!request.from) return await this.#currentOffsetPage(request);
       const isAtEnd =
         request.waitMs > 0 && request.from.sequence === store.sequence && request.from.expiredUpTo === NO_SEQUENCE;
       const first = isAtEnd ? undefined : await this.#read(request, request.from, beganAtMs);
@@ -125,7 +125,7 @@ export class WatchSource {
     return namespace;
   }
 
-  async #present(request: PageRequest): Promise<WatchPage> {
+  async #currentOffsetPage(request: PageRequest): Promise<WatchPage> {
     const { store, clusterClock, catalog } = this.#context;
     await store.shared?.refresh();
     this.#ensureServing(request);
@@ -195,14 +195,14 @@ export class WatchSource {
     untracedTimes: readonly number[],
     clockMs: number,
   ): ResetReason | null {
-    if (from.timeMs > clockMs + CLOCKS_APART_MS) return 'clock';
+    if (from.timeMs > clockMs + CLOCK_SKEW_MS_MAX) return 'clock';
     const { upTo = 0, expiredUpToMs = 0 } = this.#context.localStore.removedFrom(namespace) ?? {};
     if (upTo > from.sequence) return 'removed';
-    if (expiredUpToMs >= from.timeMs && expiredUpToMs <= clockMs + CLOCKS_APART_MS) return 'removed';
+    if (expiredUpToMs >= from.timeMs && expiredUpToMs <= clockMs + CLOCK_SKEW_MS_MAX) return 'removed';
     if (this.#partial.hasForgotten(namespace, from.timeMs, to.timeMs)) return 'removed';
     const isUntraced =
       from.untraced === null
-        ? Math.max(...untracedTimes) > from.timeMs - CLOCKS_APART_MS
+        ? Math.max(...untracedTimes) > from.timeMs - CLOCK_SKEW_MS_MAX
         : from.untraced !== sumOf(untracedTimes);
     return isUntraced ? 'removed' : null;
   }
@@ -213,7 +213,7 @@ export class WatchSource {
     return [
       untracedRemovalMs(this.#context.store),
       unshownAtMs,
-      expiredUpToMs > clockMs + CLOCKS_APART_MS ? expiredUpToMs : 0,
+      expiredUpToMs > clockMs + CLOCK_SKEW_MS_MAX ? expiredUpToMs : 0,
     ];
   }
 

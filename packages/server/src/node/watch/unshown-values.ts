@@ -11,30 +11,30 @@ import type { PageRequest } from './page.ts';
 import { isWanted } from './source-rows.ts';
 
 /** A little less than a feed waits for a page, so that an idle one gets a new look each time. */
-const LOOK_MS = 200;
+const SCAN_MS = 200;
 /** A look is forgotten once nobody has asked about its namespace for this long. */
 const KEPT_MS = 10_000;
 const READS_MAX = 256;
 const UNKNOWN = Number.NEGATIVE_INFINITY;
 
-export interface UnshownParts {
+export interface UnshownDependencies {
   readonly strong: Pick<Strong, 'chosenFlags' | 'knowsAllPending' | 'pendingKeys'>;
   readonly storeComparison: Repair['comparison'];
 }
 
 /** A key whose row may lag behind an acknowledged write. */
-interface Doubted {
+interface PendingKey {
   /** Its row shows all writes that were acknowledged by this time. */
   freshAtMs: number;
   /** Once the row shows this version, it is as fresh as the store was when the version was found. */
   awaited?: { readonly version: number; readonly freshAtMs: number } | undefined;
 }
 
-interface Look {
+interface PendingScan {
   readonly atMs: number;
   /** Holds for the keys that are not in doubt. */
   readonly freshAtMs: number;
-  readonly doubted: ReadonlyMap<RecordKey, Doubted>;
+  readonly doubted: ReadonlyMap<RecordKey, PendingKey>;
 }
 
 /**
@@ -43,34 +43,34 @@ interface Look {
  */
 export class UnshownValues {
   readonly #context: MajorityContext;
-  readonly #parts: UnshownParts;
-  readonly #looks = new Map<NamespaceId, Look>();
+  readonly #dependencies: UnshownDependencies;
+  readonly #scans = new Map<NamespaceId, PendingScan>();
   readonly #majority: MajorityChecks;
   #reads = 0;
 
-  constructor(context: MajorityContext, parts: UnshownParts) {
+  constructor(context: MajorityContext, dependencies: UnshownDependencies) {
     this.#context = context;
-    this.#parts = parts;
-    this.#majority = new MajorityChecks(context, parts.storeComparison);
+    this.#dependencies = dependencies;
+    this.#majority = new MajorityChecks(context, dependencies.storeComparison);
   }
 
   /** The rows of these keys show every write that was acknowledged this long ago. `null` if that is unknown. */
   stalenessMs(request: PageRequest): number | null {
     const nowMs = this.#context.sleeps.uptimeMs();
-    const last = this.#looks.get(request.namespace);
-    const look = last && last.atMs > nowMs - LOOK_MS ? last : this.#look(request.namespace, last, nowMs);
-    let { freshAtMs } = look;
-    for (const [key, doubted] of look.doubted)
+    const last = this.#scans.get(request.namespace);
+    const scan = last && last.atMs > nowMs - SCAN_MS ? last : this.#scan(request.namespace, last, nowMs);
+    let { freshAtMs } = scan;
+    for (const [key, doubted] of scan.doubted)
       if (doubted.freshAtMs < freshAtMs && isWanted(request, key)) freshAtMs = doubted.freshAtMs;
     return freshAtMs === UNKNOWN ? null : Math.ceil(nowMs - freshAtMs);
   }
 
-  #look(id: NamespaceId, last: Look | undefined, nowMs: number): Look {
-    const { strong } = this.#parts;
+  #scan(id: NamespaceId, last: PendingScan | undefined, nowMs: number): PendingScan {
+    const { strong } = this.#dependencies;
     const behindMs = stalenessMs(this.#context, id);
     const heldAtMs = Math.max(behindMs === null ? UNKNOWN : nowMs - behindMs, this.#majority.freshAtMs(id));
     const freshAtMs = strong.knowsAllPending() ? heldAtMs : UNKNOWN;
-    const doubted = new Map<RecordKey, Doubted>();
+    const doubted = new Map<RecordKey, PendingKey>();
     for (const key of strong.pendingKeys()) {
       if (namespaceIdOf(key) !== id || doubted.has(key)) continue;
       const before = last?.doubted.get(key);
@@ -79,18 +79,18 @@ export class UnshownValues {
       if (before && this.#reads < READS_MAX)
         inBackground(this.#context.log, 'reading a row for watchers', this.#update(key, before, freshAtMs));
     }
-    for (const [other, { atMs }] of this.#looks) {
+    for (const [other, { atMs }] of this.#scans) {
       if (atMs >= nowMs - KEPT_MS) continue;
-      this.#looks.delete(other);
+      this.#scans.delete(other);
       this.#majority.forget(other);
     }
-    const look = { atMs: nowMs, freshAtMs, doubted };
-    this.#looks.set(id, look);
-    return look;
+    const scan = { atMs: nowMs, freshAtMs, doubted };
+    this.#scans.set(id, scan);
+    return scan;
   }
 
-  async #update(key: RecordKey, doubted: Doubted, freshAtMs: number): Promise<void> {
-    const flag = this.#parts.strong.chosenFlags.of(key);
+  async #update(key: RecordKey, doubted: PendingKey, freshAtMs: number): Promise<void> {
+    const flag = this.#dependencies.strong.chosenFlags.of(key);
     this.#reads += 1;
     const state = await this.#stateOf(key).finally(() => this.#reads--);
     if (!state) return;

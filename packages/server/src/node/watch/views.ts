@@ -6,7 +6,7 @@ import { ALL_PARTITIONS, type Partition, partitionOf } from '@meridian/core/clus
 import { chooseSources } from '@meridian/core/cluster/placement/sources';
 import { FOCUSED_WATCHES_SINCE } from '@meridian/core/protocol/protocol';
 import type { Focus, View } from '@meridian/core/replication/watch/checkpoint';
-import { isOfOnePartition, type WatchScope } from '@meridian/core/replication/watch/scope';
+import { isSinglePartition, type WatchScope } from '@meridian/core/replication/watch/scope';
 import { type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import { noSourceReached } from '../runtime/errors.ts';
@@ -119,9 +119,9 @@ export class Views {
     if (!source) throw noSourceReached(replicas);
     const names = catalog.change ? undefined : replicas.map(({ store }) => store);
     const unrelated = names ? sourcing.absent.filter((store) => !names.includes(store)) : [];
-    const title = titleOf([source], unrelated);
-    const view = sourcing.focused.get(title) ?? { ...this.#viewOf(namespace, sourcing.ids, [source]), unrelated };
-    sourcing.focused.set(title, view);
+    const cacheKey = cacheKeyOf([source], unrelated);
+    const view = sourcing.focused.get(cacheKey) ?? { ...this.#viewOf(namespace, sourcing.ids, [source]), unrelated };
+    sourcing.focused.set(cacheKey, view);
     return { view, focus: { replicas: names, wholeAssignment: whole?.assignment } };
   }
 
@@ -165,18 +165,18 @@ export class Views {
     const { namespace, ids, usable } = sourcing;
     const { found, views } = this.#detoursOf(sourcing);
     const only = this.#onlyPartitionOf(namespace, scope);
-    const title = `${asked} ${only}`;
-    if (found.has(title)) return found.get(title);
+    const cacheKey = `${asked} ${only}`;
+    if (found.has(cacheKey)) return found.get(cacheKey);
     const fit = usable.filter((id) => this.#gradeOf(id, undefined) <= SLOW);
     const assigned = (only === undefined ? ALL_PARTITIONS : [only]).map(chooser(sourcing, fit));
-    found.set(title, undefined);
+    found.set(cacheKey, undefined);
     if (!assigned.every((id) => id !== undefined)) return undefined;
     const made = { ...this.#viewOf(namespace, ids, assigned), ...(focus && { unrelated: nearest.unrelated }) };
-    const view = views.get(detourTitleOf(made)) ?? made;
-    views.set(detourTitleOf(view), view);
+    const view = views.get(detourCacheKeyOf(made)) ?? made;
+    views.set(detourCacheKeyOf(view), view);
     // A cursor of all partitions has the offset of this partition in its nearest source, not in this one.
-    found.set(title, { view, ...(focus && { focus: { ...focus, wholeAssignment: undefined } }) });
-    return found.get(title);
+    found.set(cacheKey, { view, ...(focus && { focus: { ...focus, wholeAssignment: undefined } }) });
+    return found.get(cacheKey);
   }
 
   #detoursOf(sourcing: Sourcing): Detours {
@@ -194,7 +194,7 @@ export class Views {
     const { catalog, upgrade } = this.#context;
     const isFocused =
       catalog.hasRegionOfSeveralStores &&
-      isOfOnePartition(scope, namespace.partitionBy) &&
+      isSinglePartition(scope, namespace.partitionBy) &&
       upgrade.isOn(FOCUSED_WATCHES_SINCE);
     return isFocused ? catalog.partitionIn(namespace, recordKey(namespace.id, scope.text)) : undefined;
   }
@@ -205,8 +205,8 @@ export class Views {
       const sourcing = this.#sourcingOf(view.of.name);
       return (
         view === sourcing.whole ||
-        view === sourcing.focused.get(titleOf(view.sources, view.unrelated)) ||
-        view === this.#detoursOf(sourcing).views.get(detourTitleOf(view))
+        view === sourcing.focused.get(cacheKeyOf(view.sources, view.unrelated)) ||
+        view === this.#detoursOf(sourcing).views.get(detourCacheKeyOf(view))
       );
     } catch (error) {
       if (error instanceof MeridianError) return false;
@@ -300,7 +300,7 @@ export class Views {
       const formerRegion = former && placement.regionOfStore(storeNameOf(former));
       const [source] = chooseSources(catalog.replicasAt(namespace, partition, side), {
         rankOf: (store) => grades.get(store) ?? Number.POSITIVE_INFINITY,
-        rankBorne: peers.own.links === WELL ? SLOW : VERY_SLOW,
+        worstToleratedRank: peers.own.links === WELL ? SLOW : VERY_SLOW,
         distanceOf: (region) =>
           region === self.region ? -2 : region === formerRegion ? -1 : (distances.get(region) as number),
       });
@@ -343,11 +343,11 @@ export class Views {
   }
 }
 
-function titleOf(sources: readonly StoreId[], unrelated: readonly StoreName[] = []): string {
+function cacheKeyOf(sources: readonly StoreId[], unrelated: readonly StoreName[] = []): string {
   return [...sources, ...unrelated].join();
 }
 
-function detourTitleOf({ assignment, unrelated }: NamespaceView): string {
+function detourCacheKeyOf({ assignment, unrelated }: NamespaceView): string {
   return `${assignment} ${unrelated?.join()}`;
 }
 

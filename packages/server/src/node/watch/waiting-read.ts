@@ -31,7 +31,7 @@ interface WaitedKey {
 /** See `WatchService.readWhenChanged`. The key is read once more when its watch is ready, so that no change in between is missed. */
 export async function readWhenChanged(clock: Clock, waiting: ReadWait, key: WaitedKey): Promise<WaitedAnswer> {
   const deadline = new Deadline(clock, waiting.waitMs);
-  const reads = new ForwardReads(clock, key, waiting.tags ?? []);
+  const reads = new MonotonicReads(clock, key, waiting.tags ?? []);
   const isNews = (found: WaitedAnswer): boolean => !found.isBehind && waiting.isNews(found);
   let answer = await reads.next();
   if (isNews(answer) || deadline.isOver) return answer;
@@ -54,7 +54,7 @@ export async function readWhenChanged(clock: Clock, waiting: ReadWait, key: Wait
 }
 
 /** Reads a key, and holds back answers that are older than what the client has, or than an earlier answer. */
-class ForwardReads {
+class MonotonicReads {
   /** Whether the last read was held back. */
   isBehind = false;
   readonly #clock: Clock;

@@ -55,7 +55,7 @@ it.each<[string, Reidentify]>([
   sink.reidentify.mockImplementation(later).mockReturnValueOnce({ checkAhead() {} });
   expect(deliver()).toBe(ENTRIES[2]);
   await new Promise(setImmediate);
-  watcher.tell({ type: 'moved' }, undefined);
+  watcher.sendControl({ type: 'moved' }, undefined);
   watcher.fail(new Error('later'));
   expect(sink.send).toHaveBeenCalledOnce();
   expect(sink.fail.mock.calls).toEqual([[FORBIDDEN]]);
@@ -72,6 +72,6 @@ it('takes no events while its token is verified, and goes on afterwards', async 
 
 it('tells of progress as often as asked, although the ticks have another period', () => {
   const { watcher, sink } = newWatcher();
-  for (let nowMs = 0; nowMs <= 7_000; nowMs += PING_MS) watcher.tellProgressIfDue(nowMs);
+  for (let nowMs = 0; nowMs <= 7_000; nowMs += PING_MS) watcher.sendProgressIfDue(nowMs);
   expect(sink.send).toHaveBeenCalledTimes(10);
 });

@@ -5,11 +5,11 @@ import type { Sleeps } from '../runtime/sleeps.ts';
 import type { RequestOptions } from '../service/request.ts';
 import {
   type Freshness,
+  permissionsToWatch,
   type RightsCheck,
   type WatchEvent,
   type WatchRequest,
   type WatchSink,
-  wantedToWatch,
 } from '../service/watch.ts';
 import type { Cursors } from './cursors.ts';
 import type { PageEntry } from './pages.ts';
@@ -17,7 +17,7 @@ import { stalenessOf, type WatchProgress } from './progress.ts';
 import type { Review } from './review.ts';
 import type { NamespaceView } from './views.ts';
 
-export interface WatcherParts {
+export interface WatcherDependencies {
   readonly clock: Clock;
   readonly sleeps: Sleeps;
   readonly cursors: Cursors;
@@ -56,7 +56,7 @@ export class Watcher {
   review: Review | undefined;
   readonly #sink: WatchSink;
   readonly #options: RequestOptions;
-  readonly #parts: WatcherParts;
+  readonly #dependencies: WatcherDependencies;
   readonly #tag: string;
   /** The client as it was when its rights were checked last. */
   #checked: RightsCheck | undefined;
@@ -70,16 +70,16 @@ export class Watcher {
     own: Watcher['own'],
     sink: WatchSink,
     options: RequestOptions,
-    parts: WatcherParts,
+    dependencies: WatcherDependencies,
   ) {
     this.namespace = namespace;
     this.asked = asked;
     this.own = own;
     this.#sink = sink;
     this.#options = options;
-    this.#parts = parts;
-    this.#tag = parts.cursors.tagOf(namespace, asked.scope);
-    this.#progressDueAtMs = parts.clock.monotonicMs() + asked.progressMs;
+    this.#dependencies = dependencies;
+    this.#tag = dependencies.cursors.tagOf(namespace, asked.scope);
+    this.#progressDueAtMs = dependencies.clock.monotonicMs() + asked.progressMs;
   }
 
   /** Whether the client may get events now. If it has lost its rights, the watch ends. */
@@ -89,9 +89,9 @@ export class Watcher {
 
   /** Calls `then` once the client may take events again, unless the watch ends. */
   whenItTakesEvents(then: () => void): void {
-    const goOn = (): void => void (this.isOver || then());
-    if (this.#checking) void this.#checking.then(goOn);
-    else if (!this.isOver) this.#sink.onRoom(goOn);
+    const resume = (): void => void (this.isOver || then());
+    if (this.#checking) void this.#checking.then(resume);
+    else if (!this.isOver) this.#sink.onRoom(resume);
   }
 
   #isAllowed(): boolean {
@@ -113,7 +113,7 @@ export class Watcher {
 
   #check(client: RightsCheck): true {
     if (client !== this.#checked)
-      for (const wanted of wantedToWatch(this.namespace, this.asked)) client.checkAhead(wanted, this.#options);
+      for (const wanted of permissionsToWatch(this.namespace, this.asked)) client.checkAhead(wanted, this.#options);
     this.#checked = client;
     return true;
   }
@@ -127,7 +127,7 @@ export class Watcher {
     end: Checkpoint,
     before?: (entry: PageEntry) => Checkpoint,
   ): PageEntry | undefined {
-    const batchBytesMax = before ? 1 : this.#parts.batchBytesMax;
+    const batchBytesMax = before ? 1 : this.#dependencies.batchBytesMax;
     for (let at = 0; at < entries.length; ) {
       if (!this.takesEvents()) return entries[at];
       const events: WatchEvent[] = [];
@@ -147,27 +147,27 @@ export class Watcher {
   }
 
   /** Sends an event that is about the stream, and not about a key. It is small, so it needs no room. */
-  tell(event: WatchEvent, checkpoint: Checkpoint | undefined): void {
+  sendControl(event: WatchEvent, checkpoint: Checkpoint | undefined): void {
     if (!this.isOver) this.#send([event], checkpoint);
   }
 
-  tellReady(progress: WatchProgress): void {
+  sendReady(progress: WatchProgress): void {
     invariant(!isWalking(progress.checkpoint), 'rule 2 of watch: a watcher is ready only after it has walked all keys');
     this.isReady = true;
-    this.tell({ type: 'ready', ...this.#freshnessOf(progress) }, progress.checkpoint);
+    this.sendControl({ type: 'ready', ...this.#freshnessOf(progress) }, progress.checkpoint);
   }
 
-  tellProgressIfDue(nowMs: number): void {
+  sendProgressIfDue(nowMs: number): void {
     if (nowMs < this.#progressDueAtMs || !this.takesEvents()) return;
     // Count from when it was due, or each interval would be rounded up to the node's ticks.
     this.#progressDueAtMs = Math.max(this.#progressDueAtMs + this.asked.progressMs, nowMs);
     const progress = this.membership?.progress() ?? (typeof this.own === 'string' ? undefined : this.own);
-    this.tell({ type: 'progress', ...this.#freshnessOf(progress) }, progress?.checkpoint);
+    this.sendControl({ type: 'progress', ...this.#freshnessOf(progress) }, progress?.checkpoint);
   }
 
   #freshnessOf(progress: WatchProgress | undefined): Freshness {
-    const nowMs = this.#parts.sleeps.uptimeMs();
-    const reach = this.#parts.reachIn(this.namespace);
+    const nowMs = this.#dependencies.sleeps.uptimeMs();
+    const reach = this.#dependencies.reachIn(this.namespace);
     return {
       stalenessMs: progress && this.isReady ? stalenessOf(progress, nowMs) : null,
       elapsedMs: Math.floor(nowMs - (this.#firstSentAtMs ?? nowMs)),
@@ -176,8 +176,8 @@ export class Watcher {
   }
 
   #send(events: readonly WatchEvent[], checkpoint: Checkpoint | undefined): void {
-    this.#firstSentAtMs ??= this.#parts.sleeps.uptimeMs();
-    this.#sink.send(events, checkpoint && this.#parts.cursors.textOf(checkpoint, this.#tag));
+    this.#firstSentAtMs ??= this.#dependencies.sleeps.uptimeMs();
+    this.#sink.send(events, checkpoint && this.#dependencies.cursors.textOf(checkpoint, this.#tag));
   }
 
   fail(error: unknown): void {
@@ -189,6 +189,6 @@ export class Watcher {
   close(): void {
     this.isOver = true;
     this.membership?.leave();
-    this.#parts.onEnd(this);
+    this.#dependencies.onEnd(this);
   }
 }

@@ -18,17 +18,17 @@ import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { WatcherCatchUp } from './catch-up.ts';
 import { Cursors } from './cursors.ts';
-import { Feed, type FeedParts } from './feed.ts';
+import { Feed, type FeedDependencies } from './feed.ts';
 import { Moves } from './moves.ts';
 import { requestIn, resultOf } from './page.ts';
 import { Pages } from './pages.ts';
 import { progressAt, type WatchProgress } from './progress.ts';
 import { reachOf } from './reach.ts';
 import { WatchSource } from './source.ts';
-import { type UnshownParts, UnshownValues } from './unshown-values.ts';
+import { type UnshownDependencies, UnshownValues } from './unshown-values.ts';
 import { type NamespaceView, type ViewDependencies, Views } from './views.ts';
 import { readWhenChanged } from './waiting-read.ts';
-import { Watcher, type WatcherParts } from './watcher.ts';
+import { Watcher, type WatcherDependencies } from './watcher.ts';
 import { WatcherLimit } from './watcher-limit.ts';
 import { Watermarks } from './watermarks.ts';
 
@@ -48,9 +48,9 @@ type Dependencies = ViewDependencies &
     | 'valueCompressor'
   >;
 
-interface WatchParts extends UnshownParts {
+interface WatchCollaborators extends UnshownDependencies {
   readonly namespaces: Namespaces;
-  readonly strong: UnshownParts['strong'] & Pick<Strong, 'promptFlags' | 'requests'>;
+  readonly strong: UnshownDependencies['strong'] & Pick<Strong, 'promptFlags' | 'requests'>;
   readonly decidedReads: DecidedReads;
   readonly keyValues: KeyValues;
   readonly tokens: Tokens;
@@ -65,35 +65,35 @@ export class Watches implements WatchService {
     [WATCH]: async (call, _from, request) => resultOf(await this.#source.page(requestIn(call, request))),
   };
   readonly #context: Dependencies;
-  readonly #parts: WatchParts;
+  readonly #collaborators: WatchCollaborators;
   readonly #limits: WatchLimits;
   readonly #watermarks: Watermarks;
   readonly #source: WatchSource;
   readonly #views: Views;
   readonly #catchUp: WatcherCatchUp;
-  readonly #watcherParts: WatcherParts;
-  readonly #feedParts: FeedParts;
+  readonly #watcherDependencies: WatcherDependencies;
+  readonly #feedDependencies: FeedDependencies;
   readonly #watcherLimit: WatcherLimit;
   readonly #feeds = new Map<NamespaceView, Feed>();
   #resets = 0;
   #isTicking = false;
 
-  constructor(context: Dependencies, parts: WatchParts, limits: WatchLimits) {
+  constructor(context: Dependencies, collaborators: WatchCollaborators, limits: WatchLimits) {
     const { clock, sleeps, log, seal, hashes } = context;
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
     this.#limits = limits;
     this.#watcherLimit = new WatcherLimit(limits.watchersMax);
     this.#watermarks = new Watermarks(context);
     this.#source = new WatchSource(
       context,
       this.#watermarks,
-      parts.strong.promptFlags,
-      new UnshownValues(context, parts),
+      collaborators.strong.promptFlags,
+      new UnshownValues(context, collaborators),
       limits,
     );
     const views = new Views(context);
-    const pages = new Pages(context, this.#source, views, parts.tokens);
+    const pages = new Pages(context, this.#source, views, collaborators.tokens);
     const catchUp = new WatcherCatchUp({
       clock,
       views,
@@ -105,7 +105,7 @@ export class Watches implements WatchService {
     });
     this.#views = views;
     this.#catchUp = catchUp;
-    this.#watcherParts = {
+    this.#watcherDependencies = {
       clock,
       sleeps,
       cursors: new Cursors(seal, hashes),
@@ -113,7 +113,7 @@ export class Watches implements WatchService {
       reachIn: (name) => this.#reachIn(name),
       onEnd: (watcher) => this.#watcherLimit.remove(watcher),
     };
-    this.#feedParts = {
+    this.#feedDependencies = {
       clock,
       log,
       pages,
@@ -139,9 +139,9 @@ export class Watches implements WatchService {
     options: RequestOptions,
     takesDetours: boolean,
   ): Promise<Watch> {
-    const { cursors } = this.#watcherParts;
+    const { cursors } = this.#watcherDependencies;
     const { cursor } = asked;
-    await this.#parts.namespaces.find(namespace, options);
+    await this.#collaborators.namespaces.find(namespace, options);
     const checkpoint =
       cursor && cursor !== 'now' ? cursors.open(cursor, cursors.tagOf(namespace, asked.scope)) : undefined;
     this.#views.of(namespace, asked.scope);
@@ -158,7 +158,7 @@ export class Watches implements WatchService {
       checkpoint ? progressAt(checkpoint) : anew,
       sink,
       options,
-      this.#watcherParts,
+      this.#watcherDependencies,
     );
     watcher.takesDetours = takesDetours;
     this.#watcherLimit.add(watcher);
@@ -175,11 +175,14 @@ export class Watches implements WatchService {
     const { catalog, clock } = this.#context;
     const known = turn === undefined ? undefined : catalog.get(namespace);
     if (turn !== undefined && known?.mode === 'eventual')
-      this.#parts.decidedReads.endTurn([recordKey(known.id, key)], turn, options);
+      this.#collaborators.decidedReads.endTurn([recordKey(known.id, key)], turn, options);
     if (known?.mode !== 'strong') return this.#readWhenChanged(namespace, key, waiting, options);
     const deadline = new Deadline(clock, waiting.waitMs);
     const inLine = (ms: number) =>
-      this.#parts.strong.requests.waitInLine(recordKey(known.id, key), ms, { requestId: options.requestId, turn });
+      this.#collaborators.strong.requests.waitToCreate(recordKey(known.id, key), ms, {
+        requestId: options.requestId,
+        turn,
+      });
     this.#ensureRunning();
     const slot = this.#watcherLimit.addPolling(namespace);
     const hasWaited = await Promise.race([inLine(waiting.waitMs), waiting.ended]).finally(() => slot.close());
@@ -204,7 +207,7 @@ export class Watches implements WatchService {
     return readWhenChanged(this.#context.clock, waiting, {
       read: (client, level = options.level) => {
         client?.checkAhead({ verb: 'read', namespace, key }, options);
-        return this.#parts.keyValues.get(namespace, key, { ...options, level });
+        return this.#collaborators.keyValues.get(namespace, key, { ...options, level });
       },
       watch: (sink) => this.#open(namespace, asked, sink, options, false),
       poll: () => {
@@ -225,7 +228,7 @@ export class Watches implements WatchService {
 
   #join(watcher: Watcher, view: NamespaceView, progress: WatchProgress): void {
     const running = this.#feeds.get(view);
-    const feed = running ?? new Feed(view, progress, this.#feedParts);
+    const feed = running ?? new Feed(view, progress, this.#feedDependencies);
     this.#feeds.set(view, feed);
     feed.join(watcher, progress);
     if (!running) feed.start();
@@ -239,16 +242,16 @@ export class Watches implements WatchService {
     this.#watermarks.onTick();
     for (const feed of this.#feeds.values()) if (!this.#views.isCurrent(feed.view)) feed.end();
     if (this.#watcherLimit.taken > 0 && !this.#isTicking)
-      inBackground(this.#context.log, 'telling watchers of progress', this.#tellProgress());
+      inBackground(this.#context.log, 'telling watchers of progress', this.#sendProgress());
   }
 
-  async #tellProgress(): Promise<void> {
+  async #sendProgress(): Promise<void> {
     const { clock } = this.#context;
     this.#isTicking = true;
     try {
       let [nowMs, count] = [clock.monotonicMs(), 0];
       for (const watcher of this.#watcherLimit.watchers()) {
-        watcher.tellProgressIfDue(nowMs);
+        watcher.sendProgressIfDue(nowMs);
         if (++count % this.#limits.watchersInTurn !== 0) continue;
         await yieldToOthers(clock);
         nowMs = clock.monotonicMs();

@@ -1,7 +1,7 @@
 import type { Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { storesBeside } from '@meridian/core/cluster/placement/sources';
+import { storesSharingReplicasWith } from '@meridian/core/cluster/placement/sources';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer, Unstreamed } from '../cluster/peer.ts';
 import { PING_MS, UNFLAGGED_MS } from '../runtime/limits.ts';
@@ -58,9 +58,9 @@ export class Watermarks {
   of(namespace: Namespace, unrelated: readonly StoreName[] = []): VersionVector {
     const { catalog, store } = this.#context;
     if (this.#storeId !== store.id) return EMPTY_VECTOR;
-    const title = `${namespace.id} ${catalog.layout.epoch} ${unrelated.join()}`;
-    const watermark = this.#found.get(title) ?? this.#find(namespace, unrelated);
-    this.#found.set(title, watermark);
+    const cacheKey = `${namespace.id} ${catalog.layout.epoch} ${unrelated.join()}`;
+    const watermark = this.#found.get(cacheKey) ?? this.#find(namespace, unrelated);
+    this.#found.set(cacheKey, watermark);
     return watermark;
   }
 
@@ -77,7 +77,8 @@ export class Watermarks {
       return vectorIn(others.map((name) => sequences.get(name)));
     }
     const own = catalog.replicaListsIn(namespace).filter((list) => list.some(({ store }) => store === self.store));
-    const writersWith = (other: StoreName) => storesBeside(own, other).filter((name) => !unrelated.includes(name));
+    const writersWith = (other: StoreName) =>
+      storesSharingReplicasWith(own, other).filter((name) => !unrelated.includes(name));
     return vectorIn(others.map((name) => oldestFor(writersWith(name)).sequences.get(name)));
   }
 

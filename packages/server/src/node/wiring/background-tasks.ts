@@ -5,9 +5,9 @@ import type { BackgroundTask } from '../runtime/background-task.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
-import { gradeParts } from '../store/health/slow-parts.ts';
+import { gradeComponents } from '../store/health/slow-parts.ts';
 import { warningLog } from '../store/health/warnings.ts';
-import type { NodeParts } from './connect-parts.ts';
+import type { NodeComponents } from './connect-parts.ts';
 
 /** How long a stopping node waits for its peers to receive its last writes and replies, and to redirect their requests. */
 const FLUSH_MS = 1_000;
@@ -42,8 +42,8 @@ const FLUSH_MS = 1_000;
  * - `observability/` keeps the last hour's history, checks and sends alerts, and retries writes of the log.
  * - `admission/` notices pauses of the process, and `http/` and `redis/` watch their connections.
  */
-export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
-  const { context, strong, replication, layout, repair, gc, purge, backups } = parts;
+export function backgroundTasks(components: NodeComponents): readonly BackgroundTask[] {
+  const { context, strong, replication, layout, repair, gc, purge, backups } = components;
   const { catalog, bootstrap, upgrade, requestLimits } = context;
   const purgeDropped = (): void => {
     for (const id of catalog.dropped()) purge.add(id);
@@ -56,25 +56,25 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
 
     // The health of this node and its peers.
     context.sleeps, // Notices that the machine has slept.
-    { start: () => context.sleeps.listen((ms) => onWake(parts, ms)) }, // Tells the parts that must act on it.
+    { start: () => context.sleeps.listen((ms) => onWake(components, ms)) }, // Tells the parts that must act on it.
     context.peers, // Notices pauses of this process, so that it does not blame its peers for them.
     context.links, // Keeps the bulk lanes moving.
     context.catchUp, // Notices that this node is cut off, or has caught up.
     new PauseMonitor(context.clock, context.peers.own.processor), // Notices a starved processor.
-    { onTick: () => gradeParts(context) }, // Grades the disk and the links.
-    parts.catalogMonitor, // Rereads the namespaces after the process was suspended.
-    parts.writeProbe.job, // Makes test writes to a store that fails or is slow.
+    { onTick: () => gradeComponents(context) }, // Grades the disk and the links.
+    components.catalogMonitor, // Rereads the namespaces after the process was suspended.
+    components.writeProbe.job, // Makes test writes to a store that fails or is slow.
     repair.tasks.damagedFiles, // Recovers from damaged files.
     warningLog(context), // Reports a risky setup of the database.
     context.splitStore, // Notices that the nodes of this store use different databases.
-    parts.clockMonitor, // Reports a wrong clock.
+    components.clockMonitor, // Reports a wrong clock.
     { onTick: () => upgrade.onTick() }, // Follows a rolling upgrade.
     ...(requestLimits ? [requestLimits] : []), // Keeps the books of the rate limits.
 
     // What the nodes agree on.
-    parts.service.drops.job, // Ends the retention of dropped namespaces.
-    parts.defaultNamespace, // Withholds the namespace `default` until its placement is decided.
-    parts.defaultNamespace.job, // Defines the namespace `default` of a new cluster.
+    components.service.drops.job, // Ends the retention of dropped namespaces.
+    components.defaultNamespace, // Withholds the namespace `default` until its placement is decided.
+    components.defaultNamespace.job, // Defines the namespace `default` of a new cluster.
     layout.tasks.agreement, // Proposes the layout of the cluster file.
     layout.tasks.clusterId, // Gives the cluster its id.
     layout.tasks.storeReturn, // Brings this store back after it was retired.
@@ -85,14 +85,14 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
 
     // Replication.
     { onTick: () => replication.identity.onTick() }, // Writes the metadata by which an older copy of a disk is detected.
-    parts.heartbeat, // Pings the peers with this node's reports, and gives up calls to silent ones.
+    components.heartbeat, // Pings the peers with this node's reports, and gives up calls to silent ones.
     gc.tasks.claimReports, // Notes how far the other stores have merged.
     gc.tasks.expiryPromises, // Promises the other stores not to prolong expired values, so that they can be removed.
     replication.sender, // Streams this store's changes to the others.
     replication.receiver, // Merges their streams, and asks again for those that have stopped.
     bootstrap.job, // Ends the bootstrap once enough stores have been read.
     context.emptyStart, // Notes that an empty store has met its cluster.
-    parts.earlyWrites.job, // Carries over what a new store has acknowledged before that.
+    components.earlyWrites.job, // Carries over what a new store has acknowledged before that.
     context.calls, // Forgets answers that have been sent.
     context.appliedSequences, // At the stop, ends the waits for the writes of a session.
 
@@ -102,18 +102,18 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     strong.tasks.proposals, // Finishes the proposals of proposers that have died.
     strong.tasks.proposalSearch, // Searches the store for such proposals.
     strong.tasks.markerSweep, // Cleans up after transactions whose coordinator has died.
-    parts.access, // At the stop, ends the fetching of issuers' keys, and flushes the log of refusals.
+    components.access, // At the stop, ends the fetching of issuers' keys, and flushes the log of refusals.
     strong.tasks.grants, // Ends the read leases that this store has granted.
     strong.tasks.leaseLists, // Forgets which leases a silent node has asked for.
 
     // Tasks stop from the bottom of this list up. The tasks below stop before this flush, because they would begin new work. The tasks
     // above stop after it, because they send the last writes and replies.
-    { stop: () => flush(parts) },
+    { stop: () => flush(components) },
 
     // Clients.
     strong.tasks.waits, // At the stop, ends the waits for locks and for turns on busy keys.
-    parts.watches, // Feeds watchers, tells them of progress, and compares watched strong namespaces with a majority.
-    parts.channels, // Ends subscriptions that this node can no longer serve.
+    components.watches, // Feeds watchers, tells them of progress, and compares watched strong namespaces with a majority.
+    components.channels, // Ends subscriptions that this node can no longer serve.
     strong.tasks.heldLeases, // Renews this node's read leases.
 
     // Upkeep of the store.
@@ -130,7 +130,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
 }
 
 /** Most parts ask `Sleeps` when they judge an age. These keep a verdict, or cannot ask. */
-function onWake({ context, closedAccess }: NodeParts, sleptMs: number): void {
+function onWake({ context, closedAccess }: NodeComponents, sleptMs: number): void {
   context.clusterClock.onWake();
   context.store.shared?.onWake();
   if (sleptMs <= SUSPECT_MS) return;
@@ -138,13 +138,13 @@ function onWake({ context, closedAccess }: NodeParts, sleptMs: number): void {
   closedAccess?.onWake();
 }
 
-async function flush({ context, replication, strong, heartbeat }: NodeParts): Promise<void> {
+async function flush({ context, replication, strong, heartbeat }: NodeComponents): Promise<void> {
   const { clock, calls, links, peers, store } = context;
   const [{ sender }, { chosenFlags }] = [replication, strong];
   const deadline = new Deadline(clock, FLUSH_MS);
   chosenFlags.hurry();
   // The end of the main connection could overtake what is still on its way in the bulk lane.
-  const isOwed = (node: NodeName): boolean =>
+  const hasUndeliveredData = (node: NodeName): boolean =>
     links.queuedBytes(node) > 0 ||
     links.isSending(node, FLOW.answers) ||
     links.isSending(node, FLOW.channels) ||
@@ -154,7 +154,7 @@ async function flush({ context, replication, strong, heartbeat }: NodeParts): Pr
     calls.isWorking ||
     links.isArrivingFromAny(FLOW.requests) ||
     chosenFlags.count > 0 ||
-    [...peers.all()].some(({ node }) => links.isUp(node) && isOwed(node));
+    [...peers.all()].some(({ node }) => links.isUp(node) && hasUndeliveredData(node));
   // A session may name any write of this store, and waits for the claim about it even at followers that hold none of the last writes.
   // The sequence also rises with merged writes, so it is followed only while this node may still write.
   for (let last = store.sequence; !deadline.isOver; await sleep(clock, 10)) {

@@ -34,7 +34,7 @@ import { connectService } from './service.ts';
  * Builds the subsystems of a node, each from those before it. Only the context, `greet` and `purge` refer to later ones. That is safe, because no part
  * does anything before `MeridianNode.start`.
  */
-export function connectParts(options: NodeOptions, jobs: () => readonly JobStatus[]) {
+export function connectComponents(options: NodeOptions, jobs: () => readonly JobStatus[]) {
   const { transport, clock, random, meter } = options;
   const placement = new CurrentPlacement(options.placement, options.hashes.text);
   const gate = new WriteGate();
@@ -173,4 +173,4 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
 }
 
 /** The subsystems of a node, and the few parts that belong to none. */
-export type NodeParts = ReturnType<typeof connectParts>;
+export type NodeComponents = ReturnType<typeof connectComponents>;

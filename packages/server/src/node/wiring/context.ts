@@ -83,7 +83,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
   const fingerprint = layoutFingerprint(placement.layout);
   const fileHash = Number(BigInt.asUintN(32, hashes.text(fingerprint)));
   const storeChunks = new StoreChunks({ ...options, catalog, clusterClock, onDamaged: above.onDamaged });
-  const isRetired = (name: StoreName): boolean => catalog.layout.isWithout(name);
+  const isRetired = (name: StoreName): boolean => catalog.layout.isRetiredAndAway(name);
   const upgrade = new Upgrade({ ...options, peers, isRetired, program: options.version });
   const valueCompressor = new ValueCompressor(options.compressor);
   const { inheritedClaims, noteLosses, removeAbsent } = above;
@@ -92,7 +92,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     fingerprint,
   );
   const metrics = newMetrics();
-  const localStore = new LocalStore(store, catalog, clusterClock, valueCompressor.atOnce, {
+  const localStore = new LocalStore(store, catalog, clusterClock, valueCompressor.synchronous, {
     mayVote: () => status.mayVote,
     isCopying: () => !bootstrap.isBootstrapped() && !bootstrap.isEnding,
     isIncomplete: () => incompleteStores.hasOwn,
@@ -121,7 +121,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
   const { deferredClaims } = localStore;
   const refusals = new Refusals(peers);
   const self: Self = { node, region, store: storeName, whoAmI: () => ({ node, region, store: store.id }) };
-  const parts: Omit<NodeContext, 'status'> = {
+  const components: Omit<NodeContext, 'status'> = {
     self,
     lifecycle: { isStarted: false, isDraining: false, isStopping: false },
     placement,
@@ -190,6 +190,6 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     unstreamed: above.unstreamed,
     askToWrite: gate.wait,
   };
-  const status = statusOf(new LiveFacts({ ...parts, gate, hasMetOthers: above.hasMetOthers }));
-  return { ...parts, status };
+  const status = statusOf(new LiveFacts({ ...components, gate, hasMetOthers: above.hasMetOthers }));
+  return { ...components, status };
 }

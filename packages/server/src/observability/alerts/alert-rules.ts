@@ -77,7 +77,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     label: 'peer_region',
     summary: '{} cannot be reached from another region',
     seenBy: 'region',
-    find: regionsAway,
+    find: unreachableRegions,
   },
   {
     name: 'MeridianLinkFailing',
@@ -119,7 +119,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     // If the whole region is away, one alert says so.
     find: (now) =>
       now.node.peers
-        .filter(({ reachable, region }) => !reachable && !regionsAway(now).includes(region))
+        .filter(({ reachable, region }) => !reachable && !unreachableRegions(now).includes(region))
         .map(({ node }) => node),
   },
   {
@@ -281,7 +281,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
   },
 ];
 
-function regionsAway({ node: { peers }, self }: FiguresSeen): readonly string[] {
+function unreachableRegions({ node: { peers }, self }: FiguresSeen): readonly string[] {
   const regions = Map.groupBy(peers, ({ region }) => region);
   regions.delete(self.region);
   return [...regions].filter(([, nodes]) => nodes.every(({ reachable }) => !reachable)).map(([region]) => region);

@@ -1,5 +1,5 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import { ALERTS_TOLD_MAX, type AnnouncedAlerts } from '@meridian/core/protocol/extra-fields';
+import { type AnnouncedAlerts, SENT_ALERTS_MAX } from '@meridian/core/protocol/extra-fields';
 import type { AlertNews, CallReceiver } from '../../ports/alerts.ts';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Hashes } from '../../ports/hash.ts';
@@ -12,7 +12,7 @@ import { type AlertMetrics, FigureMemory } from './figure-memory.ts';
 import { OwnAlerts } from './own-alerts.ts';
 import { type SentAlert, SentAlerts } from './sent-alerts.ts';
 
-const LOOK_EVERY_MS = 5_000;
+const EVALUATE_EVERY_MS = 5_000;
 /** A node that has just started does not know yet what the others have sent. */
 const LISTEN_MS = 10_000;
 /** An alert is over once nobody has seen it for so long. A node can restart meanwhile. */
@@ -44,8 +44,8 @@ export class ClusterAlerts implements AlertNews {
   readonly #options: ClusterAlertsOptions;
   readonly #memory: FigureMemory;
   readonly #own = new OwnAlerts();
-  readonly #told = new SentAlerts();
-  readonly #reports = new Map<NodeName, AlertReport & { readonly heardAtMs: number }>();
+  readonly #sent = new SentAlerts();
+  readonly #reports = new Map<NodeName, AlertReport & { readonly receivedAtMs: number }>();
   readonly #webhook: AlertReceiver | undefined;
   readonly #heartbeat: AlertReceiver | undefined;
   #startedAtMs = 0;
@@ -66,7 +66,7 @@ export class ClusterAlerts implements AlertNews {
 
   start(metrics: () => AlertMetrics): void {
     this.#startedAtMs = this.#options.clock.monotonicMs();
-    this.#lookLater(metrics);
+    this.#scheduleEvaluation(metrics);
   }
 
   stop(): void {
@@ -81,27 +81,27 @@ export class ClusterAlerts implements AlertNews {
     return [...(this.#webhook?.problems ?? []), ...(this.#heartbeat?.problems ?? [])];
   }
 
-  tell(): AnnouncedAlerts | undefined {
+  announce(): AnnouncedAlerts | undefined {
     const { alerts, isFailing } = this.#reportOfSelf();
     if (!this.#hasNews) return undefined;
     this.#hasNews = false;
     return [
       isFailing,
-      alerts.slice(0, ALERTS_TOLD_MAX).map(({ name, subject, sinceMs }) => [name, subject, sinceMs] as const),
-      this.#told.all
-        .slice(-ALERTS_TOLD_MAX)
-        .map((told) => [told.name, told.subject, told.sinceMs, told.atMs, told.isOver, told.seenAtMs] as const),
+      alerts.slice(0, SENT_ALERTS_MAX).map(({ name, subject, sinceMs }) => [name, subject, sinceMs] as const),
+      this.#sent.all
+        .slice(-SENT_ALERTS_MAX)
+        .map((sent) => [sent.name, sent.subject, sent.sinceMs, sent.atMs, sent.isOver, sent.seenAtMs] as const),
     ];
   }
 
-  onTold(node: NodeName, [isFailing, alerts, told]: AnnouncedAlerts): void {
+  onAnnounced(node: NodeName, [isFailing, alerts, sent]: AnnouncedAlerts): void {
     this.#reports.set(node, {
       isFailing,
       alerts: alerts.map(([name, subject, sinceMs]) => ({ name, subject, sinceMs })),
-      heardAtMs: this.#options.clock.monotonicMs(),
+      receivedAtMs: this.#options.clock.monotonicMs(),
     });
-    this.#told.learn(
-      told.map(([name, subject, sinceMs, atMs, isOver, seenAtMs]) => ({
+    this.#sent.learn(
+      sent.map(([name, subject, sinceMs, atMs, isOver, seenAtMs]) => ({
         name,
         subject,
         sinceMs,
@@ -119,30 +119,30 @@ export class ClusterAlerts implements AlertNews {
     return { alerts: this.#reports.get(node)?.alerts ?? [], isFailing };
   }
 
-  #lookLater(metrics: () => AlertMetrics): void {
+  #scheduleEvaluation(metrics: () => AlertMetrics): void {
     const { clock, log } = this.#options;
-    this.#cancelTimer = clock.timer(LOOK_EVERY_MS, () => {
-      const looked = this.#look(metrics()).catch((error: unknown) => {
+    this.#cancelTimer = clock.timer(EVALUATE_EVERY_MS, () => {
+      const evaluated = this.#evaluate(metrics()).catch((error: unknown) => {
         log.error(
           { event: 'alerts.evaluation_failed', reason: (error as Error).message },
           'failed to evaluate the alert rules; retrying at the next interval',
         );
       });
-      void looked.then(() => {
-        if (!this.#isStopped) this.#lookLater(metrics);
+      void evaluated.then(() => {
+        if (!this.#isStopped) this.#scheduleEvaluation(metrics);
       });
     });
   }
 
-  async #look(figures: AlertMetrics): Promise<void> {
+  async #evaluate(figures: AlertMetrics): Promise<void> {
     // The others refuse a node outside the layout, and watch without it.
     if (!figures.node.isMember) return;
     const { clock, node, region } = this.#options;
     const nowMs = clock.monotonicMs();
     this.#wallMs = clock.wallMs() - figures.node.clockAheadMs;
-    const seen = await this.#memory.see(figures, nowMs, this.#wallMs);
-    const alerts = this.#own.see(seen, nowMs, (alert) => this.#told.isKnown(alert));
-    this.#reports.set(node, { alerts, isFailing: this.#reportOfSelf().isFailing, heardAtMs: nowMs });
+    const seen = await this.#memory.observe(figures, nowMs, this.#wallMs);
+    const alerts = this.#own.evaluate(seen, nowMs, (alert) => this.#sent.isKnown(alert));
+    this.#reports.set(node, { alerts, isFailing: this.#reportOfSelf().isFailing, receivedAtMs: nowMs });
     const { peers } = figures.node;
     this.#forgetSilent(peers, nowMs);
     const up = peers.filter((peer) => peer.reachable && this.#reports.has(peer.node));
@@ -162,7 +162,7 @@ export class ClusterAlerts implements AlertNews {
   /** Of a node that is away, what it said of itself stays: nobody else can know that it is over. */
   #forgetSilent(peers: AlertMetrics['node']['peers'], nowMs: number): void {
     for (const [from, report] of this.#reports) {
-      if (nowMs - report.heardAtMs < SILENT_MS) continue;
+      if (nowMs - report.receivedAtMs < SILENT_MS) continue;
       if (peers.some(({ node, reachable }) => node === from && !reachable))
         this.#reports.set(from, { ...report, alerts: report.alerts.filter(({ subject }) => subject === from) });
       else this.#reports.delete(from);
@@ -170,12 +170,12 @@ export class ClusterAlerts implements AlertNews {
   }
 
   #changesTo(active: readonly Alert[]): AlertChanges {
-    const told = this.#told;
-    told.see(active, this.#wallMs);
-    const known = told.all.filter((alert) => told.isKnown(alert));
+    const sent = this.#sent;
+    sent.markActive(active, this.#wallMs);
+    const known = sent.all.filter((alert) => sent.isKnown(alert));
     const isQuiet = ({ seenAtMs }: SentAlert): boolean => this.#wallMs - seenAtMs >= QUIET_MS;
     return {
-      begun: active.filter((alert) => !told.isKnown(alert)),
+      begun: active.filter((alert) => !sent.isKnown(alert)),
       ended: known.filter(isQuiet),
       still: known.filter((alert) => !isQuiet(alert)),
     };
@@ -195,8 +195,8 @@ export class ClusterAlerts implements AlertNews {
     const { cluster, hashes } = this.#options;
     const atMs = this.#wallMs;
     if (!(await this.#webhook?.send(alertMessage(cluster, changes, atMs, hashes)))) return;
-    this.#told.note(begun, false, atMs);
-    this.#told.note(ended, true, atMs);
+    this.#sent.note(begun, false, atMs);
+    this.#sent.note(ended, true, atMs);
     // The others hear of it with the next ping: this node may stop before its next look.
     this.#hasNews = true;
   }

@@ -18,7 +18,7 @@ async function after(minutes: number, at: (minute: number) => Now): Promise<Figu
     const { bytesFree = 90, bytesUsed = 10, outcomes = {} } = at(minute);
     const node = { recordsDamaged: 0, ofStore: async () => ({ bytesFree, bytesUsed }) };
     const figures = { node, outcomes: new Map(Object.entries(outcomes)), secretsRefused: 0 };
-    seen = await memory.see(figures as unknown as AlertMetrics, minute * MINUTE, 0);
+    seen = await memory.observe(figures as unknown as AlertMetrics, minute * MINUTE, 0);
   }
   return seen as FiguresSeen;
 }

@@ -1,6 +1,6 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import type { MeridianNode } from '../../node/node.ts';
-import type { TokenEnd } from '../../ports/machine.ts';
+import type { TokenExpiry } from '../../ports/machine.ts';
 import { COUNTED_FROM_START } from '../operation-times.ts';
 
 type NodeMetricsSnapshot = ReturnType<MeridianNode['metrics']>;
@@ -15,7 +15,7 @@ export interface AlertMetrics {
   /** Of the first certificate that expires. `Infinity` without one. */
   readonly certificateExpiresAtMs: number;
   /** The valid tokens that have an end. */
-  readonly tokenEnds?: readonly TokenEnd[];
+  readonly tokenEnds?: readonly TokenExpiry[];
 }
 
 type Counter = 'recordsDamaged' | 'secretsRefused' | 'internalErrors';
@@ -58,7 +58,7 @@ export class FigureMemory {
     this.#self = self;
   }
 
-  async see(figures: AlertMetrics, nowMs: number, wallMs: number): Promise<FiguresSeen> {
+  async observe(figures: AlertMetrics, nowMs: number, wallMs: number): Promise<FiguresSeen> {
     const { outcomes, secretsRefused, node } = figures;
     const count = (codes: Iterable<string>): number =>
       [...codes].reduce((sum, code) => sum + (outcomes.get(code) ?? 0), 0);

@@ -78,13 +78,13 @@ it.each([
   ['SecretRefused us-1', risen('secretsRefused')],
   ['Bug us-1', { ...risen('internalErrors'), requests: { failedShare: 1, refusedPerSecond: 0.1 } }],
 ])('finds %s and nothing else, at once if the receivers know of it (%#)', (alert, change) => {
-  expect(new OwnAlerts().see(seen(change), 0, () => true).map(idOf)).toEqual([`Meridian${alert}`]);
+  expect(new OwnAlerts().evaluate(seen(change), 0, () => true).map(idOf)).toEqual([`Meridian${alert}`]);
 });
 
 it('reports a new alert once it has been true without a break for the time of its rule', () => {
   const own = new OwnAlerts();
   const at = (wallMs: number, isWritable = false) =>
-    own.see(seen({ ...node({ isWritable }), wallMs }), wallMs, () => false);
+    own.evaluate(seen({ ...node({ isWritable }), wallMs }), wallMs, () => false);
   expect([at(0), at(1, true), at(2), at(MINUTE + 1)].flat()).toEqual([]);
   expect(at(MINUTE + 2)).toEqual([{ name: 'MeridianTakesNoWrites', subject: 'us-1', sinceMs: 2 }]);
 });

@@ -12,7 +12,7 @@ export class OwnAlerts {
   #pending: ReadonlyMap<string, Pending> = new Map();
 
   /** `isKnown`: whether a receiver knows of the alert. A node that was started again then reports it at once, and not after `forMs`. */
-  see(now: FiguresSeen, nowMs: number, isKnown: (alert: Alert) => boolean): readonly Alert[] {
+  evaluate(now: FiguresSeen, nowMs: number, isKnown: (alert: Alert) => boolean): readonly Alert[] {
     const found = ALERT_RULES.flatMap((rule) =>
       rule.find(now).map((subject) => {
         const alert = { name: rule.name, subject, sinceMs: now.wallMs };

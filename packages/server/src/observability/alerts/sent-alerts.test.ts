@@ -18,8 +18,8 @@ it('knows when each alert was last seen, and forgets only those that have been o
   const told = new SentAlerts();
   told.note([US], false, 1);
   told.note([EU], true, 1);
-  told.see([US], 600_000);
+  told.markActive([US], 600_000);
   expect(told.all.map(({ seenAtMs }) => seenAtMs)).toEqual([600_000, 1]);
-  told.see([], 600_001);
+  told.markActive([], 600_001);
   expect(told.all).toMatchObject([US]);
 });

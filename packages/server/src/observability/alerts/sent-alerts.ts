@@ -16,9 +16,9 @@ const OVER_KEPT_MS = 600_000;
 export class SentAlerts {
   #last: ReadonlyMap<string, SentAlert> = new Map();
 
-  learn(told: readonly SentAlert[], wallMs: number): void {
+  learn(sent: readonly SentAlert[], wallMs: number): void {
     const last = new Map(this.#last);
-    for (const one of told) {
+    for (const one of sent) {
       const known = last.get(idOf(one)) ?? one;
       const latest = known.atMs < one.atMs ? one : known;
       last.set(idOf(one), { ...latest, seenAtMs: Math.max(known.seenAtMs, one.seenAtMs) });
@@ -36,11 +36,11 @@ export class SentAlerts {
   }
 
   /** These alerts are active now. */
-  see(active: readonly Alert[], wallMs: number): void {
+  markActive(active: readonly Alert[], wallMs: number): void {
     const ids = new Set(active.map(idOf));
-    const seen = this.all.filter((told) => ids.has(idOf(told)));
+    const seen = this.all.filter((sent) => ids.has(idOf(sent)));
     this.learn(
-      seen.map((told) => ({ ...told, seenAtMs: wallMs })),
+      seen.map((sent) => ({ ...sent, seenAtMs: wallMs })),
       wallMs,
     );
   }

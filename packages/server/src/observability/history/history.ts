@@ -6,9 +6,9 @@ import { type Facts, factsOf, knownLagMs, type News, newsOf, type WatchedFigures
 import { figuresBetween, type HistoryCounters } from './period.ts';
 
 /** The interval at which the node's state is polled. A condition that begins and ends between two polls produces no event. */
-const LOOK_EVERY_MS = 1_000;
+const POLL_EVERY_MS = 1_000;
 /** The number of polls in one period. Each period is one point in a chart. */
-const LOOKS_IN_PERIOD = 10;
+const POLLS_PER_PERIOD = 10;
 /** This many periods cover an hour. With three regions, they take about 50 KiB as JSON. */
 export const HISTORY_PERIODS_MAX = 360;
 /** Only this many recent events are kept, which is more than anybody reads on a page. For older ones, there is the log. */
@@ -29,7 +29,7 @@ export function cacheReadsIn({ before, now }: RecentCounters): CacheReads | unde
   return { reads: now.cache.reads - before.cache.reads, hits: now.cache.hits - before.cache.hits };
 }
 
-export interface HistoryParts {
+export interface HistoryDependencies {
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs' | 'timer'>;
   readonly log: Pick<Log, 'error'>;
   readonly metrics: () => WatchedFigures;
@@ -40,20 +40,20 @@ export interface HistoryParts {
  * Keeps the node's metrics of the last hour, and its recent events, in memory. It polls existing counters, so requests do no extra work.
  */
 export class History implements HistorySource {
-  readonly #parts: HistoryParts;
+  readonly #dependencies: HistoryDependencies;
   readonly #periods: HistoryPeriod[] = [];
   readonly #events: HistoryEvent[] = [];
   readonly #recent: RunningPeriod[] = [];
   #facts: Facts | undefined;
   #cancelTimer: CancelTimer | undefined;
 
-  constructor(parts: HistoryParts) {
-    this.#parts = parts;
+  constructor(dependencies: HistoryDependencies) {
+    this.#dependencies = dependencies;
   }
 
   start(): void {
-    this.#tell({ kind: 'change', text: 'This node has started.' });
-    this.#lookLater(this.#newPeriod());
+    this.#recordEvent({ kind: 'change', text: 'This node has started.' });
+    this.#schedulePoll(this.#newPeriod());
   }
 
   stop(): void {
@@ -61,12 +61,12 @@ export class History implements HistorySource {
   }
 
   read(): NodeHistory {
-    return { nowMs: this.#parts.clock.wallMs(), periods: [...this.#periods], events: this.#events.toReversed() };
+    return { nowMs: this.#dependencies.clock.wallMs(), periods: [...this.#periods], events: this.#events.toReversed() };
   }
 
   /** The counters now and 60 to 70 seconds ago, or at the start if that was later. */
   lastMinute(): RecentCounters {
-    const [now, nowMs] = [this.#parts.counts(), this.#parts.clock.monotonicMs()];
+    const [now, nowMs] = [this.#dependencies.counts(), this.#dependencies.clock.monotonicMs()];
     const { counts, beganAtMs } = this.#recent[0] ?? { counts: now, beganAtMs: nowMs };
     return { before: counts, now, lengthMs: nowMs - beganAtMs };
   }
@@ -77,25 +77,25 @@ export class History implements HistorySource {
     return lengthMs === 0 ? 0 : (1_000 * figuresBetween(before, now).operations) / lengthMs;
   }
 
-  #lookLater(running: RunningPeriod): void {
-    this.#cancelTimer = this.#parts.clock.timer(LOOK_EVERY_MS, () => {
+  #schedulePoll(running: RunningPeriod): void {
+    this.#cancelTimer = this.#dependencies.clock.timer(POLL_EVERY_MS, () => {
       try {
-        this.#look(running);
+        this.#poll(running);
       } catch (error) {
         // An error in monitoring must not crash the node.
-        this.#parts.log.error(
+        this.#dependencies.log.error(
           { event: 'history.recording_failed', reason: (error as Error).message },
           "failed to record this node's metrics history; the console's charts may have a gap",
         );
       }
-      this.#lookLater(running.looks < LOOKS_IN_PERIOD ? running : this.#periodAfter(running));
+      this.#schedulePoll(running.looks < POLLS_PER_PERIOD ? running : this.#periodAfter(running));
     });
   }
 
-  #look(running: RunningPeriod): void {
-    const figures = this.#parts.metrics();
+  #poll(running: RunningPeriod): void {
+    const figures = this.#dependencies.metrics();
     const facts = factsOf(figures);
-    for (const news of newsOf(this.#facts, facts)) this.#tell(news);
+    for (const news of newsOf(this.#facts, facts)) this.#recordEvent(news);
     this.#facts = facts;
     for (const peer of figures.peers) {
       const lagMs = knownLagMs(peer);
@@ -108,7 +108,7 @@ export class History implements HistorySource {
   #periodAfter(ended: RunningPeriod): RunningPeriod {
     const next = this.#newPeriod();
     this.#periods.push({
-      endMs: this.#parts.clock.wallMs(),
+      endMs: this.#dependencies.clock.wallMs(),
       lengthMs: Math.round(next.beganAtMs - ended.beganAtMs),
       ...figuresBetween(ended.counts, next.counts),
       lagMs: Object.fromEntries(ended.lagMs),
@@ -118,15 +118,15 @@ export class History implements HistorySource {
   }
 
   #newPeriod(): RunningPeriod {
-    const { clock, counts } = this.#parts;
+    const { clock, counts } = this.#dependencies;
     const period: RunningPeriod = { beganAtMs: clock.monotonicMs(), counts: counts(), looks: 0, lagMs: new Map() };
     this.#recent.push(period);
     if (this.#recent.length > RECENT_PERIODS) this.#recent.shift();
     return period;
   }
 
-  #tell(news: News): void {
-    this.#events.push({ atMs: this.#parts.clock.wallMs(), ...news });
+  #recordEvent(news: News): void {
+    this.#events.push({ atMs: this.#dependencies.clock.wallMs(), ...news });
     if (this.#events.length > HISTORY_EVENTS_MAX) this.#events.shift();
   }
 }

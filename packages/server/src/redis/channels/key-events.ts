@@ -129,7 +129,7 @@ export class KeyEvents implements WatchSink {
 
   send(events: readonly WatchEvent[]): void {
     for (const event of events) {
-      if (event.type === 'put' || event.type === 'delete') this.#tell(event);
+      if (event.type === 'put' || event.type === 'delete') this.#publish(event);
       else if (event.type === 'ready') this.#opening?.resolve();
       else if (event.type === 'reset')
         this.fail(new MeridianError('REPLICA_UNAVAILABLE', `Changes of keys may have been missed (${event.reason}).`));
@@ -141,14 +141,14 @@ export class KeyEvents implements WatchSink {
     else this.#sink.fail(error);
   }
 
-  #tell(event: KeyEvent): void {
+  #publish(event: KeyEvent): void {
     const what = event.type === 'put' ? 'set' : event.isExpired ? 'expired' : 'del';
     const key = binaryOfKey(event.key);
-    this.#tellIn(`__keyspace@${this.#database}__:${key}`, what);
-    this.#tellIn(`__keyevent@${this.#database}__:${what}`, key);
+    this.#publishTo(`__keyspace@${this.#database}__:${key}`, what);
+    this.#publishTo(`__keyevent@${this.#database}__:${what}`, key);
   }
 
-  #tellIn(name: string, body: string): void {
+  #publishTo(name: string, body: string): void {
     for (const topic of this.#topics) {
       if (topic.kind === 'pattern' ? !topic.matches(name) : topic.name !== name) continue;
       const pattern = topic.kind === 'pattern' ? topic.name : undefined;

@@ -2,11 +2,11 @@ import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
 import {
   type ChannelSink,
   type Delivery,
+  permissionsToSubscribe,
   type Subscription,
   type Topic,
-  wantedToSubscribe,
 } from '../../node/service/channels.ts';
-import { wantedToWatch } from '../../node/service/watch.ts';
+import { permissionsToWatch } from '../../node/service/watch.ts';
 import { type Client, DATABASES, namespaceOf } from '../client.ts';
 import { nameMatcherOf } from '../commands/glob.ts';
 import { hasCode, RedisError, refusal, unsupported } from '../protocol/replies.ts';
@@ -77,8 +77,8 @@ class Subscriptions implements ChannelSink {
     const keys = isAboutKeys(topic) ? watchedBy(topic, selected) : undefined;
     if (keys && keys.database >= DATABASES) throw new RedisError('ERR DB index is out of range');
     const rights = keys
-      ? wantedToWatch(namespaceOf(user, keys.database), { scope: keys.scope, withValues: false })
-      : wantedToSubscribe(user, topic);
+      ? permissionsToWatch(namespaceOf(user, keys.database), { scope: keys.scope, withValues: false })
+      : permissionsToSubscribe(user, topic);
     for (const wanted of rights) service.checkAhead(wanted, options);
   }
 

@@ -82,13 +82,13 @@ async function runLogged(client: Client, publish: () => unknown): Promise<void> 
   }
 }
 
-type Question = (args: readonly string[], client: Client, name: string) => CommandWork;
+type PubsubSubcommand = (args: readonly string[], client: Client, name: string) => CommandWork;
 
 function count(client: Client, asked: CountRequest): Promise<ReadonlyMap<string, number>> {
   return client.keyspace().service.channels.count(client.user, asked, client.options);
 }
 
-function listing(kind: Kind): Question {
+function listing(kind: Kind): PubsubSubcommand {
   return ([pattern = '*', ...more], client, name) => {
     if (more.length > 0)
       throw new RedisError(`ERR unknown subcommand or wrong number of arguments for ${quoted(name)}. Try PUBSUB HELP.`);
@@ -99,7 +99,7 @@ function listing(kind: Kind): Question {
   };
 }
 
-function counting(kind: Kind): Question {
+function counting(kind: Kind): PubsubSubcommand {
   return (names, client) =>
     alone(async () => {
       const found = await count(client, { kind, names, start: '' });
@@ -109,7 +109,7 @@ function counting(kind: Kind): Question {
     });
 }
 
-const QUESTIONS: ReadonlyMap<string, Question> = new Map([
+const PUBSUB_SUBCOMMANDS: ReadonlyMap<string, PubsubSubcommand> = new Map([
   ['channels', listing('channel')],
   ['numsub', counting('channel')],
   [
@@ -121,7 +121,7 @@ const QUESTIONS: ReadonlyMap<string, Question> = new Map([
   ],
   ['shardchannels', listing('shard')],
   ['shardnumsub', counting('shard')],
-  ['help', () => answering([...QUESTIONS.keys()].map((name) => `PUBSUB ${name.toUpperCase()}`))],
+  ['help', () => answering([...PUBSUB_SUBCOMMANDS.keys()].map((name) => `PUBSUB ${name.toUpperCase()}`))],
 ]);
 
 export const CHANNELS: Commands = {
@@ -135,10 +135,10 @@ export const CHANNELS: Commands = {
   sunsubscribe: unsubscribing('shard'),
   pubsub: {
     ...withoutKey(-2, ([name = '', ...args], client) => {
-      const question = QUESTIONS.get(name.toLowerCase()) as Question;
-      return question(args, client, name);
+      const subcommand = PUBSUB_SUBCOMMANDS.get(name.toLowerCase()) as PubsubSubcommand;
+      return subcommand(args, client, name);
     }),
-    subcommands: [...QUESTIONS.keys()],
+    subcommands: [...PUBSUB_SUBCOMMANDS.keys()],
   },
 };
 

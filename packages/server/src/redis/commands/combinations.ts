@@ -2,12 +2,12 @@ import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
 import { inAtomicBatch } from '../execution/atomic-batch.ts';
 import { AnswerGathering } from '../execution/gathering.ts';
-import { atOnceOr, changingAll, keyByKey, reading } from '../execution/work.ts';
+import { atomicallyOr, changingAll, keyByKey, reading } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import type { WorkingCopy } from '../execution/working-copy.ts';
 import { type Reply, refusal } from '../protocol/replies.ts';
 import { type Command, type Commands, onKeys, onTwoKeys } from './command.ts';
-import { added } from './hashes.ts';
+import { addFields } from './hashes.ts';
 
 type Kind = 'union' | 'intersection' | 'difference';
 
@@ -29,7 +29,7 @@ export const COMBINATIONS: Commands = {
       const members = source.fields('set');
       if (target.type) target.fields('set');
       if (from === to || !members.has(member)) return Number(members.has(member));
-      yield* added(target, 'set', [member]);
+      yield* addFields(target, 'set', [member]);
       return Number(members.delete(member));
     }),
   ),
@@ -38,10 +38,10 @@ export const COMBINATIONS: Commands = {
 function combining(kind: Kind): Command {
   return onKeys('readonly', (keys, client) => {
     const onCopies = (copies: WorkingCopies): Coroutine<Reply> => combined(client, kind, keys, copies);
-    const atOnce = (): Promise<Reply> => inAtomicBatch(client, keys, onCopies, { isReadOnly: true });
+    const atomically = (): Promise<Reply> => inAtomicBatch(client, keys, onCopies, { isReadOnly: true });
     return {
       keys,
-      run: () => atOnceOr(keys, atOnce, (obstacle) => combinedKeyByKey(client, kind, keys, obstacle)),
+      run: () => atomicallyOr(keys, atomically, (obstacle) => combinedKeyByKey(client, kind, keys, obstacle)),
       onCopies,
       reads: client.keyspace(),
     };
@@ -57,7 +57,7 @@ function storing(kind: Kind): Command {
       const made = client.keyspace().copyOf(undefined, undefined, target.nowMs);
       yield* made.ensureRoomForFields('set', members);
       target.delete();
-      return yield* added(target, 'set', members);
+      return yield* addFields(target, 'set', members);
     }),
   );
   return { ...command, arity: -3 };
@@ -90,7 +90,7 @@ async function combinedKeyByKey(
   const space = client.keyspace();
   const result = new Combination(client, kind);
   try {
-    await space.look(keys[0] as string, (copy) => result.add(copy));
+    await space.inspect(keys[0] as string, (copy) => result.add(copy));
     const workOf = (key: string) => reading(space, key, (copy) => result.add(copy));
     const others = { verb: 'read', keys: keys.slice(1), workOf, combine: () => result.members } as const;
     return await keyByKey(client, others, obstacle);

@@ -35,7 +35,7 @@ function incrementing(space: Keyspace, key: string, by: bigint): CommandWork {
   // A larger step is likely to overflow, so the sum is checked before it is written.
   if (!Number.isSafeInteger(Number(by))) return changing(space, key, onCopy);
   return changing(space, key, onCopy, () =>
-    counted(space, key, Number(by)).catch((thrown: unknown) => {
+    incrementCounter(space, key, Number(by)).catch((thrown: unknown) => {
       if (!hasCode(thrown, 'WRONG_TYPE')) throw thrown;
       // Clients expect another error for a hash than for a text, and the node does not tell them apart.
       return space.update(key, onCopy);
@@ -44,7 +44,7 @@ function incrementing(space: Keyspace, key: string, by: bigint): CommandWork {
 }
 
 /** Adds to a counter of the node, which adds up over all regions. */
-async function counted(space: Keyspace, key: string, by: number): Promise<bigint> {
+async function incrementCounter(space: Keyspace, key: string, by: number): Promise<bigint> {
   const { counter = '0' } = await space.edit(key, { kind: 'increment', by, needsWhole: true });
   const sum = BigInt(counter);
   const wasInteger = fits64Bits(sum - BigInt(by));

@@ -57,7 +57,7 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
   const inOrder = () => runAll(client, works);
   // Without WATCH, no step is needed for a single command, which is atomic anyway, or for commands that name no keys and cannot be in one.
   if (!watched && (works.length <= 1 || (keys.length === 0 && !canBeAtomic)))
-    return works.length > 1 && mayWrite ? space.inParts('multi', NAMES_NO_KEYS, inOrder) : inOrder();
+    return works.length > 1 && mayWrite ? space.runNonAtomic('multi', NAMES_NO_KEYS, inOrder) : inOrder();
   let hasRead = false;
   // The replies stay in memory until the step is committed, so their size is accounted for. Each retry starts a new count.
   let gathering = new AnswerGathering(client);
@@ -77,7 +77,7 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
       thrown instanceof NotAtomic || thrown === NAMES_NO_KEYS || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
     if (!isImpossible || watched || (await space.namespace()).mode === 'strong') throw thrown;
     for (const work of works) await refuseBetweenStores(client, work);
-    return space.inParts('multi', thrown, inOrder);
+    return space.runNonAtomic('multi', thrown, inOrder);
   } finally {
     gathering.end();
   }

@@ -1,4 +1,4 @@
-import { completed, STEP_LENGTH } from '@meridian/core/base/coroutine';
+import { runToCompletion, STEP_LENGTH } from '@meridian/core/base/coroutine';
 import { pausesOf } from '@meridian/core/base/coroutine.testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -19,7 +19,7 @@ describe('a pattern', () => {
         const glob = globOf(start + chosen.map(([part]) => part).join(''));
         const expression = new RegExp(`^${start}${chosen.map(([, source]) => source).join('')}$`);
         const all = ends.map((end) => start + end);
-        expect(completed(glob.matching(all))).toEqual(all.filter((name) => expression.test(name)));
+        expect(runToCompletion(glob.matching(all))).toEqual(all.filter((name) => expression.test(name)));
       }),
       { numRuns: 300 },
     );
@@ -31,6 +31,6 @@ describe('a pattern', () => {
     const pauses = pausesOf(glob.matching([name]));
     // Its 2,001 characters take 63 words of 32 bits.
     expect(pauses / ((63 * name.length) / STEP_LENGTH)).toBeCloseTo(1, 1);
-    expect(completed(glob.matching([name, `${name}b`])).map(({ length }) => length)).toEqual([100_001]);
+    expect(runToCompletion(glob.matching([name, `${name}b`])).map(({ length }) => length)).toEqual([100_001]);
   });
 });

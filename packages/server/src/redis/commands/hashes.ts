@@ -14,18 +14,18 @@ import { decimalOf, integerOf, sumOf } from './numbers.ts';
 export const HASHES: Commands = {
   hset: onKey('write', -4, (space, key, args) => {
     const [names, values] = pairsOf('hset', args);
-    return changing(space, key, (copy) => added(copy, 'hash', names, values));
+    return changing(space, key, (copy) => addFields(copy, 'hash', names, values));
   }),
   hmset: onKey('write', -4, (space, key, args) => {
     const [names, values] = pairsOf('hmset', args);
     return changing(space, key, function* (copy) {
-      yield* added(copy, 'hash', names, values);
+      yield* addFields(copy, 'hash', names, values);
       return OK;
     });
   }),
   hsetnx: onKey('write', 4, (space, key, [name, value]) =>
     changing(space, key, function* (copy) {
-      return copy.fields('hash').has(name) ? 0 : yield* added(copy, 'hash', [name], [value]);
+      return copy.fields('hash').has(name) ? 0 : yield* addFields(copy, 'hash', [name], [value]);
     }),
   ),
   hdel: removing('hash'),
@@ -48,18 +48,18 @@ export const HASHES: Commands = {
       return sum;
     });
   }),
-  hget: looking('hash', 3, (fields, [name]) => fields.get(name) ?? null),
-  hmget: looking('hash', -3, valuesOf),
-  hgetall: looking('hash', 2, (fields) => fields.all()),
-  hkeys: looking('hash', 2, (fields) => fields.names()),
-  hvals: looking('hash', 2, function* (fields) {
+  hget: readingFields('hash', 3, (fields, [name]) => fields.get(name) ?? null),
+  hmget: readingFields('hash', -3, valuesOf),
+  hgetall: readingFields('hash', 2, (fields) => fields.all()),
+  hkeys: readingFields('hash', 2, (fields) => fields.names()),
+  hvals: readingFields('hash', 2, function* (fields) {
     return [...(yield* fields.all()).values()];
   }),
-  hlen: looking('hash', 2, (fields) => fields.size),
-  hexists: looking('hash', 3, (fields, [name]) => Number(fields.has(name))),
-  hstrlen: looking('hash', 3, (fields, [name]) => fields.get(name)?.length ?? 0),
+  hlen: readingFields('hash', 2, (fields) => fields.size),
+  hexists: readingFields('hash', 3, (fields, [name]) => Number(fields.has(name))),
+  hstrlen: readingFields('hash', 3, (fields, [name]) => fields.get(name)?.length ?? 0),
   // One answer has all entries, as Redis does for small hashes.
-  hscan: looking('hash', -3, function* (fields, [cursor, ...words]) {
+  hscan: readingFields('hash', -3, function* (fields, [cursor, ...words]) {
     const { pattern, hasValues } = scanOptionsOf(cursor, words, 'novalues');
     const all = yield* fields.all();
     const names = yield* globOf(pattern).matching([...all.keys()]);
@@ -75,20 +75,20 @@ function valuesOf(fields: WorkingFields, names: readonly string[]): Coroutine<Re
 }
 
 /** A command that only reads a hash or a set. */
-export function looking(
+export function readingFields(
   type: Collection,
   arity: number,
-  look: (fields: WorkingFields, args: readonly [string, ...string[]], space: Keyspace) => Reply | Coroutine<Reply>,
+  read: (fields: WorkingFields, args: readonly [string, ...string[]], space: Keyspace) => Reply | Coroutine<Reply>,
 ): Command {
   return onKey('readonly', arity, (space, key, args) =>
     reading(space, key, function* (copy) {
-      return yield* stepsOf(look(copy.fields(type), args, space));
+      return yield* stepsOf(read(copy.fields(type), args, space));
     }),
   );
 }
 
 /** Sets fields, and returns how many are new. The members of a set have no `values`. */
-export function* added(
+export function* addFields(
   copy: WorkingCopy,
   type: Collection,
   names: readonly string[],
@@ -102,11 +102,11 @@ export function* added(
 }
 
 export function removing(type: Collection): Command {
-  return onKey('write', -3, (space, key, names) => changing(space, key, (copy) => removed(copy, type, names)));
+  return onKey('write', -3, (space, key, names) => changing(space, key, (copy) => removeFields(copy, type, names)));
 }
 
 /** Returns how many were there. */
-export function* removed(copy: WorkingCopy, type: Collection, names: readonly string[]): Coroutine<number> {
+export function* removeFields(copy: WorkingCopy, type: Collection, names: readonly string[]): Coroutine<number> {
   const fields = copy.fields(type);
   let count = 0;
   yield* eachWithPauses(names, (name) => (count += Number(fields.delete(name))));

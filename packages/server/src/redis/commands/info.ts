@@ -51,7 +51,7 @@ const SECTIONS: Readonly<Record<string, (client: Client, usage: StoreUsage) => F
     evicted_keys: 0,
   }),
   Replication: () => ({ role: 'master', connected_slaves: 0 }),
-  CPU: (_client, { mayMonitor }) => (mayMonitor ? processorSeconds() : {}),
+  CPU: (_client, { mayMonitor }) => (mayMonitor ? cpuSeconds() : {}),
   Cluster: () => ({ cluster_enabled: 0 }),
   Keyspace: keyspace,
 };
@@ -105,7 +105,7 @@ function memory(): Fields {
   );
 }
 
-function processorSeconds(): Fields {
+function cpuSeconds(): Fields {
   const { system, user } = process.cpuUsage();
   return { used_cpu_sys: (system / 1e6).toFixed(6), used_cpu_user: (user / 1e6).toFixed(6) };
 }

@@ -140,7 +140,7 @@ export async function allKeys(
 async function* pagesOf(client: Client, prefix: string): AsyncGenerator<readonly ListItem[]> {
   let cursor: string | undefined;
   do {
-    const { service, name, options } = await stillThere(client);
+    const { service, name, options } = await yieldAndRecheckClient(client);
     const page = await service.listing.list(
       name,
       { prefix, cursor, limit: PAGE_KEYS, withBodies: false, withConflicts: false },
@@ -152,7 +152,7 @@ async function* pagesOf(client: Client, prefix: string): AsyncGenerator<readonly
 }
 
 /** For work of many pages: gives other clients a turn, and ends the work if the client has gone, or its token. */
-async function stillThere(client: Client): Promise<Keyspace> {
+async function yieldAndRecheckClient(client: Client): Promise<Keyspace> {
   await new Promise(setImmediate);
   await client.identify();
   if (client.budget.isGone) throw new RedisError('ERR The connection has ended.');
@@ -189,7 +189,7 @@ function flushing(args: readonly string[], client: Client, namespaces: () => rea
 async function deleteAll(client: Client, namespace: string): Promise<void> {
   let cursor: string | undefined;
   do {
-    const { service, options } = await stillThere(client);
+    const { service, options } = await yieldAndRecheckClient(client);
     const page = await service.listing.deletePage(namespace, { prefix: '', cursor, limit: PAGE_KEYS }, options);
     if (page.failure !== undefined) throw page.failure;
     cursor = page.cursor;

@@ -45,7 +45,7 @@ function renaming(client: Client, from: string, to: string): CommandWork {
     space.checkAhead('delete', from);
     return inAtomicBatch(client, [from], onCopies, { replaced: [to] }).catch((thrown: unknown) => {
       if (!(thrown instanceof NotAtomic) || thrown.obstacle === 'placement') throw thrown;
-      return space.inParts('rename', thrown, () =>
+      return space.runNonAtomic('rename', thrown, () =>
         space.budget.withMemory((reserve) => copyAndDelete(space, from, to, reserve)),
       );
     });

@@ -101,7 +101,7 @@ export class ScriptDeletes {
       this.#obstacle = undefined;
       return space.budget.queue.run(eachWithPauses(this.unread, (key) => space.checkAhead('delete', key)));
     };
-    return this.#obstacle ? space.inParts('eval', this.#obstacle, checkRights) : checkRights();
+    return this.#obstacle ? space.runNonAtomic('eval', this.#obstacle, checkRights) : checkRights();
   }
 
   /** Takes the keys out of the step. With true replies, the script may delete fewer than it did with guesses, so those get one more try. */

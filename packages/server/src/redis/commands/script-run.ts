@@ -91,7 +91,7 @@ export function runScript(
     if (bytes > commandBytesMax) throw tooLarge('What a script sends', commandBytesMax);
     let reply: Reply;
     try {
-      const [name, command] = permitted(client, find, words, script.isReadOnly);
+      const [name, command] = permittedCommand(client, find, words, script.isReadOnly);
       const args = words.slice(1);
       if (name === 'select') return yield* respOf(OK, protocol, answerBytesMax);
       const made =
@@ -115,13 +115,13 @@ export function runScript(
  * change the connection's state.
  * @throws RedisError, MeridianError
  */
-function permitted(
+function permittedCommand(
   client: Client,
   find: FindCommand,
   words: readonly string[],
   isReadOnly: boolean,
 ): ReturnType<FindCommand> {
-  const [name, command] = found(client, find, words);
+  const [name, command] = lookUpCommand(client, find, words);
   if (WHOLE_NAMESPACE.has(name))
     throw unsupported('script', `A script cannot send ${quoted(name)}: it works only on keys that it names or lists.`);
   if (name === 'select' && words[1] !== String(client.database))
@@ -134,7 +134,7 @@ function permitted(
 }
 
 /** Looks up a command. The errors for an unknown command and for a wrong number of arguments get the wording that Redis uses in scripts. */
-function found(client: Client, find: FindCommand, words: readonly string[]): ReturnType<FindCommand> {
+function lookUpCommand(client: Client, find: FindCommand, words: readonly string[]): ReturnType<FindCommand> {
   try {
     return find(client, words);
   } catch (thrown) {

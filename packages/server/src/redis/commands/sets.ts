@@ -8,7 +8,7 @@ import { RedisError, type Reply, refusal } from '../protocol/replies.ts';
 import { COMBINATIONS } from './combinations.ts';
 import { type Commands, onKey, syntaxError } from './command.ts';
 import { globOf } from './glob.ts';
-import { added, looking, removed, removing } from './hashes.ts';
+import { addFields, readingFields, removeFields, removing } from './hashes.ts';
 import { scanOptionsOf } from './listings.ts';
 import { integerOf } from './numbers.ts';
 
@@ -16,14 +16,14 @@ const NOT_POSITIVE = 'value is out of range, must be positive';
 
 /** The commands treat a set as a hash whose fields have no values. */
 export const SETS: Commands = {
-  sadd: onKey('write', -3, (space, key, members) => changing(space, key, (copy) => added(copy, 'set', members))),
+  sadd: onKey('write', -3, (space, key, members) => changing(space, key, (copy) => addFields(copy, 'set', members))),
   srem: removing('set'),
   spop: onKey('write', -2, (space, key, args) => {
     const count = countOf(args, NOT_POSITIVE);
     if (count !== undefined && count < 0) throw new RedisError(`ERR ${NOT_POSITIVE}`);
     return drawing(changing, space, key, function* (copy, random) {
       const taken = yield* someOf(yield* copy.fields('set').names(), count ?? 1, random);
-      yield* removed(copy, 'set', taken);
+      yield* removeFields(copy, 'set', taken);
       return count === undefined ? (taken[0] ?? null) : yield* setOf(taken);
     });
   }),
@@ -36,13 +36,15 @@ export const SETS: Commands = {
       return count === undefined ? (chosen[0] ?? null) : chosen;
     });
   }),
-  smembers: looking('set', 2, function* (members) {
+  smembers: readingFields('set', 2, function* (members) {
     return yield* setOf(yield* members.names());
   }),
-  scard: looking('set', 2, (members) => members.size),
-  sismember: looking('set', 3, (members, [member]) => Number(members.has(member))),
-  smismember: looking('set', -3, (members, wanted) => mapWithPauses(wanted, (member) => Number(members.has(member)))),
-  sscan: looking('set', -3, function* (members, [cursor, ...words]) {
+  scard: readingFields('set', 2, (members) => members.size),
+  sismember: readingFields('set', 3, (members, [member]) => Number(members.has(member))),
+  smismember: readingFields('set', -3, (members, wanted) =>
+    mapWithPauses(wanted, (member) => Number(members.has(member))),
+  ),
+  sscan: readingFields('set', -3, function* (members, [cursor, ...words]) {
     return ['0', yield* globOf(scanOptionsOf(cursor, words).pattern).matching(yield* members.names())];
   }),
   ...COMBINATIONS,

@@ -7,26 +7,26 @@ import type { WorkingCopy } from '../execution/working-copy.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { tooLarge } from '../protocol/parser.ts';
-import { type CommandAnswer, OK, RedisError, type Reply, type Single } from '../protocol/replies.ts';
+import { type CommandAnswer, OK, RedisError, type Reply, type SingleReply } from '../protocol/replies.ts';
 import { keyOf, replyOf, storedForm, typeOf, wrongType } from '../protocol/values.ts';
 import { type Command, type Commands, type KeyWork, onKey, onKeys, pairsOf, syntaxError } from './command.ts';
 import { EXPIRY_UNITS, type Expiry, type ExpiryUnit, endOf, expiryOf, integerOf } from './numbers.ts';
 
 export const STRINGS: Commands = {
-  get: onKey('readonly', 2, (space, key) => new Getting(space, key, true)),
-  set: onKey('write', -3, (space, key, args) => new Setting(space, key, args[0], setOptionsOf(args))),
+  get: onKey('readonly', 2, (space, key) => new GetWork(space, key, true)),
+  set: onKey('write', -3, (space, key, args) => new SetWork(space, key, args[0], setOptionsOf(args))),
   setex: onKey(
     'write',
     4,
-    (space, key, [time, value]) => new Setting(space, key, value, { expiry: expiryOf('setex', 'ex', time) }),
+    (space, key, [time, value]) => new SetWork(space, key, value, { expiry: expiryOf('setex', 'ex', time) }),
   ),
   psetex: onKey(
     'write',
     4,
-    (space, key, [time, value]) => new Setting(space, key, value, { expiry: expiryOf('psetex', 'px', time) }),
+    (space, key, [time, value]) => new SetWork(space, key, value, { expiry: expiryOf('psetex', 'px', time) }),
   ),
-  setnx: onKey('write', 3, (space, key, [value]) => new Setting(space, key, value, { only: 'nx', returnsCount: true })),
-  getset: onKey('write', 3, (space, key, [value]) => new Setting(space, key, value, { returnsOld: true })),
+  setnx: onKey('write', 3, (space, key, [value]) => new SetWork(space, key, value, { only: 'nx', returnsCount: true })),
+  getset: onKey('write', 3, (space, key, [value]) => new SetWork(space, key, value, { returnsOld: true })),
   getdel: onKey('write', 2, (space, key) =>
     changing(space, key, (copy) => {
       const text = copy.text();
@@ -40,7 +40,7 @@ export const STRINGS: Commands = {
     return together(client, {
       verb: 'read',
       keys,
-      workOf: (key) => new Getting(space, key, false),
+      workOf: (key) => new GetWork(space, key, false),
       combine: (values) => values,
     });
   }),
@@ -49,7 +49,7 @@ export const STRINGS: Commands = {
     return together(client, {
       verb: 'write',
       keys,
-      workOf: (key, at) => new Setting(space, key, texts[at] as string, NO_OPTIONS),
+      workOf: (key, at) => new SetWork(space, key, texts[at] as string, NO_OPTIONS),
       combine: () => OK,
       atOnce: () => setAll(space, keys, texts),
     });
@@ -62,7 +62,7 @@ export const STRINGS: Commands = {
     }),
   ),
   append: onKey('write', 3, (space, key, [more]) =>
-    changing(space, key, (copy) => replaced(copy, (copy.text() ?? '') + more)),
+    changing(space, key, (copy) => replaceText(copy, (copy.text() ?? '') + more)),
   ),
   strlen: onKey('readonly', 2, (space, key) => reading(space, key, (copy) => copy.length)),
   getrange: onKey('readonly', 4, getRange),
@@ -100,7 +100,7 @@ async function setAll(space: Keyspace, keys: readonly string[], texts: readonly 
 }
 
 /** Unless it `isStrict`, a hash or set counts as no value. This is a class because closures would take a tenth of the time of a `GET`. */
-class Getting implements CommandWork, PlainCommand {
+class GetWork implements CommandWork, PlainCommand {
   readonly keys: readonly [string];
   readonly reads: Keyspace;
   readonly plain: PlainCommand = this;
@@ -125,7 +125,7 @@ class Getting implements CommandWork, PlainCommand {
     return 'get';
   }
 
-  replyTo({ values }: ReadAnswer): Single {
+  replyTo({ values }: ReadAnswer): SingleReply {
     const winner = values[0];
     this.reads.frontEnd.statistics.countRead(winner !== undefined);
     if (winner && typeOf(winner) === 'string') return replyOf(winner.body);
@@ -184,7 +184,7 @@ function checkLength({ frontEnd }: Keyspace, text: string): void {
 }
 
 /** A `SET` in any of its forms. It is a class for the same reason as `Getting`. */
-class Setting implements CommandWork, PlainCommand {
+class SetWork implements CommandWork, PlainCommand {
   readonly keys: readonly [string];
   readonly plain: PlainCommand | undefined;
   readonly #space: Keyspace;
@@ -221,7 +221,7 @@ class Setting implements CommandWork, PlainCommand {
     return { kind: 'put', value: this.#value() };
   }
 
-  replyTo(): Single {
+  replyTo(): SingleReply {
     return OK;
   }
 
@@ -255,7 +255,7 @@ class Setting implements CommandWork, PlainCommand {
       : { body, contentType, ttlSeconds: expiry && expiry.ms / 1_000 };
   }
 
-  #replyIf(isSet: boolean): Single {
+  #replyIf(isSet: boolean): SingleReply {
     if (this.#options.returnsCount) return Number(isSet);
     return isSet ? OK : null;
   }
@@ -267,7 +267,7 @@ function getAndExpire(...[space, key, options]: Parameters<KeyWork>): CommandWor
     const word = (options[at] as string).toLowerCase();
     ttl = ttlOf(ttl, word, word === 'persist' ? null : options[++at]);
   }
-  if (!ttl) return new Getting(space, key, true);
+  if (!ttl) return new GetWork(space, key, true);
   const expiry = ttl.unit && expiryOf('getex', ttl.unit, ttl.time);
   return changing(space, key, (copy) => {
     const text = copy.text();
@@ -277,7 +277,7 @@ function getAndExpire(...[space, key, options]: Parameters<KeyWork>): CommandWor
 }
 
 /** Returns the new length. */
-function replaced(copy: WorkingCopy, text: string): number {
+function replaceText(copy: WorkingCopy, text: string): number {
   copy.setText(text);
   return text.length;
 }
@@ -299,6 +299,6 @@ function setRange(...[space, key, [offset, part]]: Parameters<KeyWork>): Command
     const text = copy.text() ?? '';
     if (part === '') return text.length;
     copy.ensureRoomFor(at + part.length);
-    return replaced(copy, text.slice(0, at).padEnd(at, '\0') + part + text.slice(at + part.length));
+    return replaceText(copy, text.slice(0, at).padEnd(at, '\0') + part + text.slice(at + part.length));
   });
 }

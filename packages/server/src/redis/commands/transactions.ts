@@ -16,7 +16,7 @@ import { executing } from './exec.ts';
 const QUEUED = new StatusReply('QUEUED');
 const ANSWER_QUEUED = answering(QUEUED);
 /** They do not wait for `EXEC`. */
-const AT_ONCE: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
+const RUN_IMMEDIATELY: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
 /** They would change the namespace, the protocol or the kind of replies in the middle of a transaction. */
 const NEVER_QUEUED: ReadonlySet<string> = new Set(
   'auth hello select subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe'.split(' '),
@@ -49,7 +49,7 @@ export function transactions(
     }),
     exec: withoutKey(1, function* (_args, client) {
       const { watched } = client;
-      const { commands, bytes, mayWrite, isAborted } = ended(client, 'EXEC');
+      const { commands, bytes, mayWrite, isAborted } = endTransaction(client, 'EXEC');
       if (isAborted) throw new RedisError('EXECABORT Transaction discarded because of previous errors.');
       const planned: CommandWork[] = [];
       for (const command of commands) {
@@ -64,7 +64,7 @@ export function transactions(
       return { ...work, bytes: bytes + WORK_BYTES * planned.length };
     }),
     discard: withoutKey(1, (_args, client) => {
-      ended(client, 'DISCARD');
+      endTransaction(client, 'DISCARD');
       return answering(OK);
     }),
     watch: {
@@ -92,7 +92,7 @@ export function queued(
   command: readonly string[],
 ): CommandWork | undefined {
   const { frontEnd } = client;
-  if (AT_ONCE.has(name)) return undefined;
+  if (RUN_IMMEDIATELY.has(name)) return undefined;
   if (NEVER_QUEUED.has(name))
     throw unsupported('not queued', `${quoted(name)} cannot be part of a transaction. Send it before MULTI.`);
   if (transaction.isAborted) return ANSWER_QUEUED;
@@ -161,10 +161,10 @@ function kept(word: string): string {
 export function onRefused(client: Client, name: string): void {
   if (!client.transaction) return;
   client.transaction.isAborted = true;
-  if (/^(?:exec|discard)$/i.test(name)) ended(client, name);
+  if (/^(?:exec|discard)$/i.test(name)) endTransaction(client, name);
 }
 
-function ended(client: Client, by: string): MultiTransaction {
+function endTransaction(client: Client, by: string): MultiTransaction {
   const { transaction } = client;
   if (!transaction) throw new RedisError(`ERR ${by} without MULTI`);
   client.transaction = undefined;

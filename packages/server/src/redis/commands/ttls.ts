@@ -17,13 +17,13 @@ export const TTLS: Commands = {
       return Number(wouldExpire);
     }),
   ),
-  ttl: telling(1_000, false),
-  pttl: telling(1, false),
-  expiretime: telling(1_000, true),
-  pexpiretime: telling(1, true),
+  ttl: reportingTtl(1_000, false),
+  pttl: reportingTtl(1, false),
+  expiretime: reportingTtl(1_000, true),
+  pexpiretime: reportingTtl(1, true),
 };
 
-function telling(unitMs: number, isAbsolute: boolean): Command {
+function reportingTtl(unitMs: number, isAbsolute: boolean): Command {
   return onKey('readonly', 2, (space, key) => reading(space, key, (copy) => ttlIn(copy, unitMs, isAbsolute)));
 }
 

@@ -1,7 +1,7 @@
 import { hashedPartOf } from '@meridian/core/base/hash-tag';
 import { OVERDUE, overloaded } from '../../admission/request-queue.ts';
 import type { Client } from '../client.ts';
-import type { Single } from '../protocol/replies.ts';
+import type { SingleReply } from '../protocol/replies.ts';
 import { type CommandRunOutcome, runLengthOf, runTogether } from './command-run.ts';
 import { KeyOrder } from './key-order.ts';
 import { attempt, type CommandWork, type EncodedAnswer } from './work.ts';
@@ -17,7 +17,7 @@ export interface WaitingCommand {
 
 export interface Answering<Command> {
   /** Gives a command that has waited its reply. */
-  answer(command: Command, reply: Single): void;
+  answer(command: Command, reply: SingleReply): void;
   /** Called after one or more calls of `answer`, unless `CommandOrder.begin` has made them. */
   onAnswered(): void;
 }
@@ -152,7 +152,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     if (outcome.kind === 'answered') {
       const { replies } = outcome;
       waiting.splice(0, replies.length).forEach((command, at) => {
-        this.#answering.answer(command, replies[at] as Single);
+        this.#answering.answer(command, replies[at] as SingleReply);
       });
     } else if (outcome.kind === 'cut') {
       for (const command of outcome.before.flatMap((at) => waiting[at] ?? [])) command.beginsRun = true;

@@ -7,14 +7,14 @@ import type { ReadAnswer } from '../../node/service/key-values.ts';
 import { type Outcome, resultOf } from '../../node/service/outcome.ts';
 import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../../node/service/several-keys.ts';
 import type { Client } from '../client.ts';
-import { hasCode, RedisError, Refusal, type Reply, refusal, type Single } from '../protocol/replies.ts';
+import { hasCode, RedisError, Refusal, type Reply, refusal, type SingleReply } from '../protocol/replies.ts';
 import { inAtomicBatch } from './atomic-batch.ts';
 import { AnswerGathering } from './gathering.ts';
 import { type CommandWork, type PlainCommand, runEach } from './work.ts';
 import type { WorkingCopies } from './working-copies.ts';
 
 export type CommandRunOutcome =
-  | { readonly kind: 'answered'; readonly replies: readonly Single[] }
+  | { readonly kind: 'answered'; readonly replies: readonly SingleReply[] }
   /** Nothing was done. The run has to end before each of these commands. */
   | { readonly kind: 'cut'; readonly before: readonly number[] }
   /** Nothing was done, and no part would fare better. */
@@ -58,7 +58,7 @@ export function runTogether(
   works: readonly CommandWork[],
 ): CommandRunOutcome | Promise<CommandRunOutcome> {
   const beganAtMs = client.frontEnd.clock.wallMs();
-  const replies: Single[] = [];
+  const replies: SingleReply[] = [];
   const answered = (): CommandRunOutcome => ({ kind: 'answered', replies });
   const failed = (thrown: unknown): CommandRunOutcome => afterFailure(client, works, thrown, replies.length, beganAtMs);
   try {
@@ -70,7 +70,7 @@ export function runTogether(
 }
 
 /** Fills `replies`. If a command is refused, they end before it. */
-function run(client: Client, works: readonly CommandWork[], replies: Single[]): void | Promise<void> {
+function run(client: Client, works: readonly CommandWork[], replies: SingleReply[]): void | Promise<void> {
   if (!works.every(({ plain }) => plain)) return readAndWrite(client, works, replies);
   const space = client.keyspace();
   const answer = (outcomes: readonly Outcome<ReadAnswer>[], places?: readonly number[]): void =>
@@ -145,7 +145,7 @@ function kindOf(action: StepOperation['action']): string {
   return action === 'get' ? action : action.kind;
 }
 
-async function readAndWrite(client: Client, works: readonly CommandWork[], replies: Single[]): Promise<void> {
+async function readAndWrite(client: Client, works: readonly CommandWork[], replies: SingleReply[]): Promise<void> {
   const space = client.keyspace();
   const written = new Set<string>();
   for (const work of works)
@@ -202,7 +202,7 @@ async function runChanging(
   works: readonly CommandWork[],
   copies: WorkingCopies,
   gathering: AnswerGathering,
-  replies: Single[],
+  replies: SingleReply[],
 ): Promise<Reply> {
   const hasValue = (key: string): boolean => copies.of(key).type !== undefined;
   const present = new Set(works.flatMap(keysOf).filter(hasValue));

@@ -1,7 +1,7 @@
 import type { Coroutine } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
 import { ReplyOutput } from '../protocol/output.ts';
-import { encodeList, isList, type RedisError, type Reply, refusal, type Single } from '../protocol/replies.ts';
+import { encodeList, isList, type RedisError, type Reply, refusal, type SingleReply } from '../protocol/replies.ts';
 
 /** Counts what one answer holds while it is put together: for the limit on answers, and for that on the memory of all connections. */
 export class AnswerGathering {
@@ -39,7 +39,7 @@ export class AnswerGathering {
 }
 
 /** Encodes a list, which then takes no more memory than its bytes. @throws RedisError if it is too long */
-export function* encoded(client: Client, reply: Reply): Coroutine<Single> {
+export function* encoded(client: Client, reply: Reply): Coroutine<SingleReply> {
   if (!isList(reply)) return reply;
   const [output, gathering] = [new ReplyOutput(), new AnswerGathering(client)];
   try {

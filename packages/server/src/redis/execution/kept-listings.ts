@@ -9,13 +9,13 @@ export class KeptListings {
   /** A listing counts as one more than its keys. */
   #room = 2 * LARGE_STEP_KEYS_MAX;
 
-  async of(question: string, list: () => Promise<readonly string[]>): Promise<readonly string[]> {
-    const kept = this.#kept.get(question);
+  async of(query: string, list: () => Promise<readonly string[]>): Promise<readonly string[]> {
+    const kept = this.#kept.get(query);
     if (kept) return kept;
     const keys = await list();
     if (keys.length >= this.#room) return keys;
     this.#room -= keys.length + 1;
-    this.#kept.set(question, keys);
+    this.#kept.set(query, keys);
     return keys;
   }
 }

@@ -1,13 +1,13 @@
 import { appended } from '@meridian/core/base/appended';
 import type { Client } from '../client.ts';
 import { ReplyOutput } from '../protocol/output.ts';
-import { bytesOf, encodeReply, type Single } from '../protocol/replies.ts';
+import { bytesOf, encodeReply, type SingleReply } from '../protocol/replies.ts';
 import { CommandOrder, type WaitingCommand } from './command-order.ts';
 import { attempt, type CommandWork, type EncodedAnswer, isAlone } from './work.ts';
 
 /** The place of a command among the answers. */
-interface Place extends WaitingCommand {
-  reply: Single | undefined;
+interface ReplySlot extends WaitingCommand {
+  reply: SingleReply | undefined;
   /** What the command holds in memory until it is answered. */
   readonly bytes: number;
 }
@@ -21,8 +21,8 @@ export class Pipeline {
   readonly ready = new ReplyOutput();
   readonly #client: Client;
   readonly #onProgress: () => void;
-  readonly #order: CommandOrder<Place>;
-  #places: Place[] = [];
+  readonly #order: CommandOrder<ReplySlot>;
+  #slots: ReplySlot[] = [];
   /** Of running commands, and of answers that wait for earlier ones. */
   #bytes = 0;
   #isAlone = false;
@@ -35,7 +35,7 @@ export class Pipeline {
   constructor(client: Client, onProgress: () => void, onFailure: (thrown: unknown) => void) {
     this.#client = client;
     this.#order = new CommandOrder(client, {
-      answer: (place, reply) => this.#answer(place, reply),
+      answer: (slot, reply) => this.#answer(slot, reply),
       onAnswered: this.#onAnswered,
     });
     this.#onProgress = onProgress;
@@ -47,7 +47,7 @@ export class Pipeline {
   }
 
   get isIdle(): boolean {
-    return this.#places.length === 0;
+    return this.#slots.length === 0;
   }
 
   /** For a pipeline that is not idle, and gets no further commands meanwhile. */
@@ -63,7 +63,7 @@ export class Pipeline {
 
   /** Whether another command may begin. */
   get hasRoom(): boolean {
-    const { length } = this.#places;
+    const { length } = this.#slots;
     const { frontEnd, budget, expectedBytes } = this.#client;
     if (this.#isAlone || length >= frontEnd.limits.pipelinedMax || budget.isSpent) return false;
     return this.heldBytes + length * expectedBytes < frontEnd.limits.connectionBytesMax;
@@ -75,7 +75,7 @@ export class Pipeline {
     const bytes = argumentBytes + (work.bytes ?? 0);
     const mustBeAlone = isAlone(work);
     if (!mustBeAlone && this.#order.mustWait(work, mayFollow)) {
-      this.#order.enqueue(this.#placeFor(work, bytes));
+      this.#order.enqueue(this.#slotFor(work, bytes));
       return;
     }
     // A client that has gone may have sent the same to another node.
@@ -83,13 +83,13 @@ export class Pipeline {
       ? this.#alone(() => (client.budget.isGone ? null : attempt(client, work)))
       : this.#order.start(work);
     if (answer instanceof Promise) {
-      const place = this.#placeFor(work, bytes);
+      const slot = this.#slotFor(work, bytes);
       answer.then((reply) => {
-        this.#answer(place, reply);
+        this.#answer(slot, reply);
         this.#onAnswered();
       }, this.#onFailure);
     } else if (this.isIdle) encodeReply(answer, client.protocol, this.ready);
-    else this.#fill(this.#placeFor(work, 0), answer);
+    else this.#fill(this.#slotFor(work, 0), answer);
   }
 
   begin(): void {
@@ -97,23 +97,23 @@ export class Pipeline {
     this.#advance();
   }
 
-  #placeFor(work: CommandWork, bytes: number): Place {
-    const place = { work, beginsRun: false, waitedMs: 0, reply: undefined, bytes };
-    this.#places = appended(this.#places, place);
+  #slotFor(work: CommandWork, bytes: number): ReplySlot {
+    const slot = { work, beginsRun: false, waitedMs: 0, reply: undefined, bytes };
+    this.#slots = appended(this.#slots, slot);
     this.#bytes += bytes;
-    return place;
+    return slot;
   }
 
-  #answer(place: Place, reply: Single): void {
+  #answer(slot: ReplySlot, reply: SingleReply): void {
     const client = this.#client;
     if (client.budget.isGone) return;
-    this.#fill(place, reply);
+    this.#fill(slot, reply);
     client.expectedBytes = Math.max(bytesOf(reply), client.expectedBytes >>> 1);
   }
 
-  #fill(place: Place, reply: Single): void {
-    place.reply = reply;
-    this.#bytes += bytesOf(reply) - place.bytes;
+  #fill(slot: ReplySlot, reply: SingleReply): void {
+    slot.reply = reply;
+    this.#bytes += bytesOf(reply) - slot.bytes;
   }
 
   readonly #onAnswered = (): void => {
@@ -136,20 +136,20 @@ export class Pipeline {
 
   /** Encodes the answers that no longer wait for an earlier one. */
   #advance(): void {
-    const places = this.#places;
+    const slots = this.#slots;
     let count = 0;
     try {
-      for (let reply = places[0]?.reply; reply !== undefined; reply = places[++count]?.reply) {
+      for (let reply = slots[0]?.reply; reply !== undefined; reply = slots[++count]?.reply) {
         encodeReply(reply, this.#client.protocol, this.ready);
         this.#bytes -= bytesOf(reply);
       }
       if (count === 0) return;
-      places.splice(0, count);
-      if (places.length === 0) {
+      slots.splice(0, count);
+      if (slots.length === 0) {
         this.#isAlone = false;
         this.#onEmpty?.();
       }
-      if (places.length === 1 && this.#onIdle) {
+      if (slots.length === 1 && this.#onIdle) {
         this.#onIdle();
         this.#onIdle = undefined;
       }
@@ -160,7 +160,7 @@ export class Pipeline {
 
   /** Lets go of the answers, once nobody can get them. */
   clear(): void {
-    this.#places.length = 0;
+    this.#slots.length = 0;
     this.#onIdle = undefined;
     while (this.ready.bytes > 0) this.ready.take();
   }

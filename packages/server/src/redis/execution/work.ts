@@ -12,7 +12,7 @@ import {
   RedisError,
   Refusal,
   type Reply,
-  type Single,
+  type SingleReply,
   unsupported,
 } from '../protocol/replies.ts';
 import { inAtomicBatch, mayGoKeyByKey, type OnCopies } from './atomic-batch.ts';
@@ -56,7 +56,7 @@ export interface CommandWork {
 export interface PlainCommand {
   action(): StepOperation['action'];
   /** @throws RedisError */
-  replyTo(answer: ReadAnswer & Partial<WriteAnswer>): Single;
+  replyTo(answer: ReadAnswer & Partial<WriteAnswer>): SingleReply;
 }
 
 const NO_KEYS: readonly string[] = [];
@@ -73,7 +73,7 @@ export function alone(run: () => CommandAnswer): CommandWork {
 export function reading(space: Keyspace, key: string, onCopy: CopyWork): CommandWork {
   return {
     keys: [key],
-    run: () => space.look(key, onCopy),
+    run: () => space.inspect(key, onCopy),
     onCopies: (copies) => onCopy(copies.of(key)),
     reads: space,
   };
@@ -143,7 +143,7 @@ export function together(client: Client, command: ForEachKey): CommandWork {
   const atOnce = command.atOnce ?? ((): Promise<Reply> => inAtomicBatch(client, keys, onCopies, { isReadOnly: true }));
   return {
     keys,
-    run: () => atOnceOr(keys, atOnce, (obstacle) => keyByKey(client, command, obstacle)),
+    run: () => atomicallyOr(keys, atOnce, (obstacle) => keyByKey(client, command, obstacle)),
     onCopies,
     reads: command.verb === 'read' ? client.keyspace() : undefined,
     deletes: command.verb === 'delete',
@@ -152,7 +152,7 @@ export function together(client: Client, command: ForEachKey): CommandWork {
 }
 
 /** Calls `atOnce`, and `otherwise` if that cannot be done in one step. A single key needs no such step. */
-export function atOnceOr(
+export function atomicallyOr(
   keys: readonly string[],
   atOnce: () => Promise<Reply>,
   otherwise: (obstacle?: unknown) => Promise<Reply>,
@@ -169,15 +169,15 @@ export async function keyByKey(
   obstacle: unknown,
 ): Promise<Reply> {
   const space = client.keyspace();
-  function* parts(): Iterable<CommandWork> {
+  function* keyWorks(): Iterable<CommandWork> {
     for (const [at, key] of keys.entries()) yield workOf(key, at);
   }
   await client.budget.queue.run(eachWithPauses(keys, (key) => space.checkAhead(verb, key)));
-  const run = () => runAll(client, parts());
-  const replies = await (obstacle ? space.inParts(COUNTED_AS[verb], obstacle, run) : run());
+  const run = () => runAll(client, keyWorks());
+  const replies = await (obstacle ? space.runNonAtomic(COUNTED_AS[verb], obstacle, run) : run());
   const failure = replies.find((reply) => reply instanceof RedisError);
   if (!failure) return combine(replies);
-  const isUntouched = (reply: Single): boolean =>
+  const isUntouched = (reply: SingleReply): boolean =>
     reply instanceof Refusal && reply.kind !== 'OUTCOME_UNKNOWN' && reply.kind !== 'INTERNAL';
   return verb === 'read' || replies.every(isUntouched) ? failure : partlyDone(failure);
 }
@@ -191,7 +191,7 @@ export function isAlone({ keys, mayPublish }: CommandWork): boolean {
 }
 
 /** An answer whose lists are encoded. */
-export type EncodedAnswer = Single | Promise<Single>;
+export type EncodedAnswer = SingleReply | Promise<SingleReply>;
 
 /** Runs work, encodes its answer if that is a list, and turns its failure into a reply. */
 export function attempt(client: Client, work: CommandWork): EncodedAnswer {
@@ -215,16 +215,16 @@ function finished(client: Client, reply: Reply): EncodedAnswer {
 }
 
 /** So many parts of one command run at once. */
-const AT_ONCE = 64;
+const CONCURRENCY_MAX = 64;
 
 /**
  * Runs the parts of a command or a transaction side by side, but those of each key in order.
  * Once their answers are too long, the others do not begin.
  */
-export async function runAll(client: Client, works: Iterable<CommandWork>): Promise<readonly Single[]> {
+export async function runAll(client: Client, works: Iterable<CommandWork>): Promise<readonly SingleReply[]> {
   const { budget } = client;
   const gathering = new AnswerGathering(client);
-  const counted = (reply: Single): Single => {
+  const counted = (reply: SingleReply): SingleReply => {
     // Nobody counts the memory of a closed connection.
     if (budget.isGone) return null;
     try {
@@ -240,7 +240,7 @@ export async function runAll(client: Client, works: Iterable<CommandWork>): Prom
     return answer instanceof Promise ? answer.then(counted) : counted(answer);
   };
   const order = new KeyOrder();
-  const replies: Single[] = [];
+  const replies: SingleReply[] = [];
   const running: EncodedAnswer[] = [];
   const finish = async (): Promise<void> => {
     for (const answer of running.splice(0)) replies.push(await answer);
@@ -248,7 +248,7 @@ export async function runAll(client: Client, works: Iterable<CommandWork>): Prom
   try {
     for (const work of works) {
       const isApart = isAlone(work) || work.hasScript;
-      if (isApart || running.length === AT_ONCE || budget.isSpent) await finish();
+      if (isApart || running.length === CONCURRENCY_MAX || budget.isSpent) await finish();
       const begin = (): EncodedAnswer => budget.queue.call(() => start(work));
       running.push(isApart ? await begin() : order.run(work.keys as readonly string[], budget.queue, begin));
     }
@@ -270,7 +270,7 @@ export async function runEach(
   works: readonly CommandWork[],
   copies: WorkingCopies,
   gathering: AnswerGathering,
-  replies: Single[] = [],
+  replies: SingleReply[] = [],
   afterEach?: (work: CommandWork) => void,
 ): Promise<Reply> {
   const failed = (thrown: unknown): RedisError => {
@@ -278,7 +278,7 @@ export async function runEach(
     return client.failed(thrown);
   };
   function* add(made: Reply | Coroutine<Reply>): Coroutine<void> {
-    let reply: Single;
+    let reply: SingleReply;
     try {
       reply = yield* encoded(client, yield* stepsOf(made));
     } catch (thrown) {

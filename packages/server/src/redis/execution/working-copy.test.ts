@@ -1,4 +1,4 @@
-import { completed } from '@meridian/core/base/coroutine';
+import { runToCompletion } from '@meridian/core/base/coroutine';
 import { expect, it } from 'vitest';
 import type { SeenValue } from '../../node/service/key-values.ts';
 import { WorkingCopy } from './working-copy.ts';
@@ -10,7 +10,7 @@ function copyOf(read?: SeenValue): WorkingCopy {
 }
 
 function writtenBy(copy: WorkingCopy): unknown {
-  const { mutation } = completed(copy.writes());
+  const { mutation } = runToCompletion(copy.writes());
   return mutation?.kind === 'put' && mutation.value;
 }
 
@@ -42,6 +42,6 @@ it('a TTL that has ended while a script ran is written as the shortest one, whic
   text.setText('a');
   hash.fields('hash').set('a', '1');
   for (const copy of [text, hash]) copy.expire(3_000);
-  expect(completed(text.writes(4_000)).mutation).toMatchObject({ value: { ttlSeconds: 0.001 } });
-  expect(completed(hash.writes(4_000)).edits?.at(-1)).toEqual({ kind: 'touch', ttlMs: 1 });
+  expect(runToCompletion(text.writes(4_000)).mutation).toMatchObject({ value: { ttlSeconds: 0.001 } });
+  expect(runToCompletion(hash.writes(4_000)).edits?.at(-1)).toEqual({ kind: 'touch', ttlMs: 1 });
 });

@@ -89,7 +89,7 @@ export class CommandParser {
   next(isLoggedIn: boolean): readonly string[] | RedisError | undefined {
     if (this.#argumentsLeft === 0) {
       if (!this.#has(1)) return undefined;
-      if (unitAt(this.#text, this.#at) !== STAR) return this.#typedCommand();
+      if (unitAt(this.#text, this.#at) !== STAR) return this.#inlineCommand();
       if (!this.#beginArray()) return undefined;
     }
     for (; this.#argumentsLeft > 0; this.#argumentsLeft--) if (!this.#readArgument(isLoggedIn)) return undefined;
@@ -172,7 +172,7 @@ export class CommandParser {
   }
 
   /** A command in one line. An empty line has no arguments. */
-  #typedCommand(): readonly string[] | undefined {
+  #inlineCommand(): readonly string[] | undefined {
     if (unitAt(this.#text, this.#at) === TLS_HANDSHAKE) throw new ProtocolError('this port does not accept TLS');
     const { lineBytesMax } = this.#limits;
     let end = this.#text.indexOf('\n', this.#at);

@@ -58,15 +58,15 @@ export function isList(reply: Reply): reply is List {
 }
 
 /** A reply that can be encoded in one step. */
-export type Single = Exclude<Reply, List>;
+export type SingleReply = Exclude<Reply, List>;
 
 /** What a reply counts for the limit on answers. */
-export function bytesOf(reply: Single): number {
+export function bytesOf(reply: SingleReply): number {
   if (typeof reply === 'string' || reply instanceof Uint8Array) return reply.length;
   return reply instanceof ReplyOutput ? reply.bytes : 0;
 }
 
-export function encodeReply(reply: Single, protocol: Protocol, output: ReplyOutput): void {
+export function encodeReply(reply: SingleReply, protocol: Protocol, output: ReplyOutput): void {
   if (typeof reply === 'string' && reply.length < LARGE_BYTES) output.add(`$${reply.length}\r\n${reply}\r\n`);
   else if (reply instanceof StatusReply) output.add(reply.encoded);
   else if (typeof reply === 'number' || typeof reply === 'bigint') output.add(`:${reply}\r\n`);

@@ -5,9 +5,9 @@ import type { AnsweredValue } from '../contract/live-key.ts';
 import type { Observer } from '../contract/surroundings.ts';
 import type { BackupKey, BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 
-const KEYS_AT_ONCE = 500;
+const BATCH_KEYS_MAX = 500;
 /** A batch is sent once its values have reached this size, so that its answer stays within the limit. */
-const BYTES_AT_ONCE = 1024 * 1024;
+const BATCH_BYTES_MAX = 1024 * 1024;
 /** A value that ends within this time of a read may be there or not. */
 const SLACK_MS = 1_000;
 
@@ -74,7 +74,7 @@ export async function* batchesOf<Key>(
   let [batch, bytes] = [[] as Key[], 0];
   for await (const key of keys) {
     const size = sizeOf(key);
-    if (batch.length === KEYS_AT_ONCE || (batch.length > 0 && bytes + size > BYTES_AT_ONCE)) {
+    if (batch.length === BATCH_KEYS_MAX || (batch.length > 0 && bytes + size > BATCH_BYTES_MAX)) {
       yield batch;
       [batch, bytes] = [[], 0];
     }

@@ -1,6 +1,6 @@
 import type { StoreId } from '@meridian/core/base/ids';
 
-export type DoubtReason =
+export type RiskReason =
   /** Only older copies have the keys. The later ones may have deleted them, or never got them. */
   | 'older-copy'
   /** Only the copy of a lost disk has the keys. They may have been deleted since. */
@@ -29,7 +29,7 @@ export type DoubtReason =
 
 /** Why a restore of a namespace may be wrong. */
 export interface RestoreRisk {
-  readonly reason: DoubtReason;
+  readonly reason: RiskReason;
   readonly stores: Set<StoreId>;
   /** When the last of these stores was copied. */
   copiedAtMs: number;

@@ -2,17 +2,17 @@ import { Readable } from 'node:stream';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { expect, it, vi } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
-import { Doubts } from '../merge/doubts.ts';
-import type { Break, MergedRows } from '../merge/merged-rows.ts';
+import { RestoreRisks } from '../merge/doubts.ts';
+import type { HistoryBreak, MergedRows } from '../merge/merged-rows.ts';
 import { judgeBreak } from './before-loss.ts';
 
 const BANK = namespaceIdFor('bank', 1);
 
-function rowsOf(hasTransactions: boolean, found?: Break): MergedRows {
+function rowsOf(hasTransactions: boolean, found?: HistoryBreak): MergedRows {
   const rows: MergedRows = stub<MergedRows>({
     breaks: { get: () => found },
     copies: [],
-    doubts: new Doubts(),
+    risks: new RestoreRisks(),
     table: { pages: vi.fn().mockImplementation(() => Readable.from([])) },
     hasTransactions: () => hasTransactions,
     sourceOf: () => rows,
@@ -33,7 +33,7 @@ it.each([
     at: async () => rowsOf(hasTransactions),
     withoutLost: vi.fn(async () => rowsOf(true)),
   };
-  const rows = rowsOf(true, { disks: [], hasGoneOn: false, hasTransactionsLeft: true });
+  const rows = rowsOf(true, { disks: [], isWrittenSinceLoss: false, hasTransactionsLeft: true });
   const isWhatWasLeft = await judgeBreak(rows, stub({ id: BANK }), states, false);
   expect([isWhatWasLeft, states.withoutLost.mock.calls.length]).toEqual(hasTransactions ? [true, 1] : [false, 0]);
 });

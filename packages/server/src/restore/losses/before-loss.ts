@@ -1,9 +1,9 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
-import type { BackupNamespace, Break, MergedRows } from '../merge/merged-rows.ts';
+import type { BackupNamespace, HistoryBreak, MergedRows } from '../merge/merged-rows.ts';
 import type { StorePoint } from '../points/restore-point.ts';
 import { lossesKnownTo } from './lost-disks.ts';
-import { doubtLostWrites, doubtWritesSinceCut } from './mixed-histories.ts';
+import { flagLostWrites, flagWritesSinceCut } from './mixed-histories.ts';
 
 /*
  * A loss may leave parts of transactions, and the last copies of the lost disks do not mend them. So until clients go on with what is left,
@@ -39,20 +39,20 @@ export async function judgeBreak(
   const found = rows.breaks.get(id);
   // Stores remember a loss for longer than the backup keeps the lost disks.
   if (!found) return lossesKnownTo(rows.copies).some(({ namespaces }) => namespaces.includes(id));
-  if (found.hasGoneOn) return true;
-  const before = await wholeBefore(rows, id, found.disks, states);
+  if (found.isWrittenSinceLoss) return true;
+  const before = await consistentStateBefore(rows, id, found.disks, states);
   if (!before) {
     const left = maySplit ? undefined : await states.withoutLost(rows.point);
-    if (left) await keepLeft(rows, left, id, found.disks);
-    else rows.doubts.add(id, 'no-cut-before-loss', found.disks);
+    if (left) await useSurvivingState(rows, left, id, found.disks);
+    else rows.risks.add(id, 'no-cut-before-loss', found.disks);
     return left !== undefined;
   }
   try {
-    await doubtWritesSinceCut(id, rows, before, found.disks);
+    await flagWritesSinceCut(id, rows, before, found.disks);
     const hasGoneOn = before.hasTransactions(id) && (await judgeBreak(before, namespace, states, maySplit));
-    const differs = rows.doubts.has(id, 'lost-since-cut') || rows.doubts.has(id, 'lost-disk');
-    if (maySplit || (!differs && before.sourceOf(id) === before)) rows.doubts.takeOver(before.doubts, id);
-    else goBack(rows, before, id, found.disks);
+    const differs = rows.risks.has(id, 'lost-since-cut') || rows.risks.has(id, 'lost-disk');
+    if (maySplit || (!differs && before.sourceOf(id) === before)) rows.risks.takeOver(before.risks, id);
+    else useStateBeforeLoss(rows, before, id, found.disks);
     return hasGoneOn;
   } finally {
     if (rows.sourceOf(id) === rows) await before.close();
@@ -60,10 +60,10 @@ export async function judgeBreak(
 }
 
 /** The last cut of the lost disks. Their last copies are as good as a cut if the namespace had had no transaction yet. */
-async function wholeBefore(
+async function consistentStateBefore(
   rows: MergedRows,
   id: NamespaceId,
-  disks: Break['disks'],
+  disks: HistoryBreak['disks'],
   states: OtherStates,
 ): Promise<MergedRows | undefined> {
   const isOfLostDisk = (end: StorePoint): boolean =>
@@ -83,20 +83,25 @@ async function wholeBefore(
 }
 
 /** Takes the namespace from `before` the loss of `disks`, and notes that the writes since are left out. */
-function goBack(rows: MergedRows, before: MergedRows, id: NamespaceId, disks: Break['disks']): void {
+function useStateBeforeLoss(rows: MergedRows, before: MergedRows, id: NamespaceId, disks: HistoryBreak['disks']): void {
   rows.takeFrom(before, id);
-  const { doubts, recovered, atMs } = before.sourceOf(id);
-  doubts.takeOver(rows.doubts, id, 'lost-since-cut');
-  doubts.add(id, 'lost-since-cut', disks);
-  doubts.noteCut(id, 'lost-since-cut', atMs);
-  doubts.noteLeftOut(id, 'lost-since-cut');
+  const { risks, recovered, atMs } = before.sourceOf(id);
+  risks.takeOver(rows.risks, id, 'lost-since-cut');
+  risks.add(id, 'lost-since-cut', disks);
+  risks.noteCut(id, 'lost-since-cut', atMs);
+  risks.noteLeftOut(id, 'lost-since-cut');
   if (rows.recovered.has(id)) recovered.add(id);
 }
 
 /** Takes the namespace from what the loss has `left`, and notes that the writes of the lost disks are left out. */
-async function keepLeft(rows: MergedRows, left: MergedRows, id: NamespaceId, disks: Break['disks']): Promise<void> {
+async function useSurvivingState(
+  rows: MergedRows,
+  left: MergedRows,
+  id: NamespaceId,
+  disks: HistoryBreak['disks'],
+): Promise<void> {
   rows.takeFrom(left, id);
-  left.doubts.takeOver(rows.doubts, id, 'lost-disk-damaged');
-  await doubtLostWrites(id, left, rows, disks);
-  left.doubts.noteLeftOut(id, 'no-cut-before-loss');
+  left.risks.takeOver(rows.risks, id, 'lost-disk-damaged');
+  await flagLostWrites(id, left, rows, disks);
+  left.risks.noteLeftOut(id, 'no-cut-before-loss');
 }

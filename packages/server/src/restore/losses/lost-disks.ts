@@ -15,7 +15,7 @@ import type { Replicas } from '../merge/replica-map.ts';
 import { mergedBytes } from '../merge/row-table.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
 import { lastPoints, type StorePoint } from '../points/restore-point.ts';
-import { doubtMixedHistories } from './mixed-histories.ts';
+import { flagMixedHistories } from './mixed-histories.ts';
 
 /*
  * If the only replica of a key loses its disk, or a majority does, the next copies lack writes that were never deleted. They must not hide
@@ -100,23 +100,23 @@ export async function recoverLost(
       return removed !== undefined && (removed.isOwn || !loss.stores.includes(copy.point.store));
     };
     if (definition.mode === 'strong' && wasThere && before.hasKeyWith(wereLost))
-      await doubtMixedHistories(id, rows, lost, loss.mark, isLost);
+      await flagMixedHistories(id, rows, lost, loss.mark, isLost);
     const damaged = lost.copies.filter(({ damagedUpTo }) => damagedUpTo > 0);
-    if (damaged.length > 0) rows.doubts.add(id, 'lost-disk-damaged', damaged);
+    if (damaged.length > 0) rows.risks.add(id, 'lost-disk-damaged', damaged);
     const mayLeaveOut = !mayMix && (await showsCluster(rows, id));
-    if (mayLeaveOut && rows.doubts.has(id, 'written-since-loss')) {
-      rows.doubts.noteLeftOut(id, 'written-since-loss');
+    if (mayLeaveOut && rows.risks.has(id, 'written-since-loss')) {
+      rows.risks.noteLeftOut(id, 'written-since-loss');
       continue;
     }
     // Leaving single keys out could cut a transaction. `read/cut-points.ts` goes back to before the loss instead.
     const leavesKeysOut = mayLeaveOut && !rows.hasTransactions(id) && !lost.hasTransactions(id);
     recovered += await recoverIn(id, rows, lost, isLost, (key, row) => {
       if (![...since.of(key).keys()].some(mayHaveDeleted) || !rows.hasValue(row)) return true;
-      rows.doubt('lost-disk', key, lost.copies);
+      rows.flagRisk('lost-disk', key, lost.copies);
       return !leavesKeysOut;
     });
-    if (leavesKeysOut) rows.doubts.noteLeftOut(id, 'lost-disk');
-    rows.doubts.takeOver(lost.doubts, id);
+    if (leavesKeysOut) rows.risks.noteLeftOut(id, 'lost-disk');
+    rows.risks.takeOver(lost.risks, id);
   }
   return recovered;
 }

@@ -9,7 +9,7 @@ import type { StoreCopy } from '../merge/store-copy.ts';
  */
 
 /** Notes the break, and a doubt if each history has a write among the wanted keys that the other lacks. Call it before they are merged. */
-export async function doubtMixedHistories(
+export async function flagMixedHistories(
   id: NamespaceId,
   rows: MergedRows,
   lost: MergedRows,
@@ -19,36 +19,37 @@ export async function doubtMixedHistories(
   // The new disks may have been copied before the loss was found.
   const gone = lost.copies.filter(({ point }) => !rows.point.some((present) => present.id === point.id));
   const disks = gone.length > 0 ? gone : lost.copies;
-  const hasGoneOn = rows.breaks.get(id)?.hasGoneOn || (await isWrittenSince(id, rows, lost, mark));
-  if (!rows.breaks.has(id)) rows.breaks.set(id, { disks, hasGoneOn, hasTransactionsLeft: rows.hasTransactions(id) });
-  if (!hasGoneOn) return;
+  const isWrittenSinceLoss = rows.breaks.get(id)?.isWrittenSinceLoss || (await isWrittenSince(id, rows, lost, mark));
+  if (!rows.breaks.has(id))
+    rows.breaks.set(id, { disks, isWrittenSinceLoss, hasTransactionsLeft: rows.hasTransactions(id) });
+  if (!isWrittenSinceLoss) return;
   for await (const { key } of newerWrites(id, lost, rows, rows.atMs))
-    if (isLost(key)) rows.doubt('written-since-loss', key, disks);
+    if (isLost(key)) rows.flagRisk('written-since-loss', key, disks);
 }
 
 /**
  * The lost disks and the others were last copied at different moments, so the history before a loss is whole only up to its last cut.
  * Notes a doubt for each key that `rows` has in another state.
  */
-export async function doubtWritesSinceCut(
+export async function flagWritesSinceCut(
   id: NamespaceId,
   rows: MergedRows,
   atCut: MergedRows,
   disks: readonly StoreCopy[],
 ): Promise<void> {
   for (const writes of [newerWrites(id, rows, atCut, rows.atMs), newerWrites(id, atCut, rows, rows.atMs)])
-    for await (const { key } of writes) rows.doubt('lost-since-cut', key, disks);
-  rows.doubts.noteCut(id, 'lost-since-cut', atCut.atMs);
+    for await (const { key } of writes) rows.flagRisk('lost-since-cut', key, disks);
+  rows.risks.noteCut(id, 'lost-since-cut', atCut.atMs);
 }
 
 /** Notes a doubt in `left` for each key to which the lost `disks` have added a write in `mixed`. */
-export async function doubtLostWrites(
+export async function flagLostWrites(
   id: NamespaceId,
   left: MergedRows,
   mixed: MergedRows,
   disks: readonly StoreCopy[],
 ): Promise<void> {
-  for await (const { key } of newerWrites(id, mixed, left, left.atMs)) left.doubt('no-cut-before-loss', key, disks);
+  for await (const { key } of newerWrites(id, mixed, left, left.atMs)) left.flagRisk('no-cut-before-loss', key, disks);
 }
 
 /** Accepting a loss raises all further versions above its mark. */

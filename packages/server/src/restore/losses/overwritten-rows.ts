@@ -42,8 +42,9 @@ export async function noteOverwritten(
       if (count > 0) count -= await dropSeen(unseen, backup, around, loss);
     for (const id of ids) {
       for await (const page of unseen.pages(id))
-        for (const [key] of page) rows.doubt('overwritten-since-loss', key, rows.breaks.get(id)?.disks ?? lost.copies);
-      rows.doubts.noteLeftOut(id, 'overwritten-since-loss');
+        for (const [key] of page)
+          rows.flagRisk('overwritten-since-loss', key, rows.breaks.get(id)?.disks ?? lost.copies);
+      rows.risks.noteLeftOut(id, 'overwritten-since-loss');
     }
   } finally {
     await unseen.close();

@@ -1,5 +1,5 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
-import type { DoubtReason, RestoreRisk } from '../contract/doubt.ts';
+import type { RestoreRisk, RiskReason } from '../contract/doubt.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 const EXAMPLES_MAX = 3;
@@ -7,7 +7,7 @@ const EXAMPLES_MAX = 3;
 const REMEMBERED_MAX = 10_000;
 
 /** The doubts about each namespace of a backup. */
-export class Doubts {
+export class RestoreRisks {
   readonly #byNamespace = new Map<NamespaceId, RestoreRisk[]>();
   readonly #counted = new Map<RestoreRisk, Set<string>>();
 
@@ -15,46 +15,46 @@ export class Doubts {
     return this.#byNamespace.get(id) ?? [];
   }
 
-  add(id: NamespaceId, reason: DoubtReason, copies: readonly StoreCopy[] = [], key?: string): void {
-    let doubt = this.about(id).find((one) => one.reason === reason);
-    if (!doubt) {
-      doubt = { reason, stores: new Set(), copiedAtMs: 0, keys: 0, examples: [] };
-      this.#byNamespace.set(id, [...this.about(id), doubt]);
+  add(id: NamespaceId, reason: RiskReason, copies: readonly StoreCopy[] = [], key?: string): void {
+    let risk = this.about(id).find((one) => one.reason === reason);
+    if (!risk) {
+      risk = { reason, stores: new Set(), copiedAtMs: 0, keys: 0, examples: [] };
+      this.#byNamespace.set(id, [...this.about(id), risk]);
     }
     for (const { point } of copies) {
-      doubt.stores.add(point.id);
-      doubt.copiedAtMs = Math.max(doubt.copiedAtMs, point.atMs);
+      risk.stores.add(point.id);
+      risk.copiedAtMs = Math.max(risk.copiedAtMs, point.atMs);
     }
-    if (key !== undefined) this.#count(doubt, key);
+    if (key !== undefined) this.#count(risk, key);
   }
 
-  #count(doubt: RestoreRisk, key: string): void {
-    const counted = this.#counted.get(doubt) ?? new Set();
+  #count(risk: RestoreRisk, key: string): void {
+    const counted = this.#counted.get(risk) ?? new Set();
     if (counted.has(key)) return;
-    if (counted.size < REMEMBERED_MAX) this.#counted.set(doubt, counted.add(key));
-    if (++doubt.keys <= EXAMPLES_MAX) doubt.examples.push(key);
+    if (counted.size < REMEMBERED_MAX) this.#counted.set(risk, counted.add(key));
+    if (++risk.keys <= EXAMPLES_MAX) risk.examples.push(key);
   }
 
-  noteCut(id: NamespaceId, reason: DoubtReason, atMs: number): void {
-    for (const doubt of this.about(id)) if (doubt.reason === reason) doubt.cutAtMs = atMs;
+  noteCut(id: NamespaceId, reason: RiskReason, atMs: number): void {
+    for (const risk of this.about(id)) if (risk.reason === reason) risk.cutAtMs = atMs;
   }
 
-  has(id: NamespaceId, reason: DoubtReason): boolean {
-    return this.about(id).some((doubt) => doubt.reason === reason);
+  has(id: NamespaceId, reason: RiskReason): boolean {
+    return this.about(id).some((risk) => risk.reason === reason);
   }
 
-  leavesOut(id: NamespaceId, reason: DoubtReason): boolean {
-    return this.about(id).some((doubt) => doubt.reason === reason && doubt.isLeftOut);
+  leavesOut(id: NamespaceId, reason: RiskReason): boolean {
+    return this.about(id).some((risk) => risk.reason === reason && risk.isLeftOut);
   }
 
-  noteLeftOut(id: NamespaceId, reason: DoubtReason): void {
-    for (const doubt of this.about(id)) if (doubt.reason === reason) doubt.isLeftOut = true;
+  noteLeftOut(id: NamespaceId, reason: RiskReason): void {
+    for (const risk of this.about(id)) if (risk.reason === reason) risk.isLeftOut = true;
   }
 
   /** With a `reason`, it takes only those doubts. */
-  takeOver(other: Doubts, id: NamespaceId, reason?: DoubtReason): void {
-    const taken = other.about(id).filter((doubt) => !reason || doubt.reason === reason);
+  takeOver(other: RestoreRisks, id: NamespaceId, reason?: RiskReason): void {
+    const taken = other.about(id).filter((risk) => !reason || risk.reason === reason);
     this.#byNamespace.set(id, [...this.about(id), ...taken]);
-    for (const doubt of taken) this.#counted.set(doubt, other.#counted.get(doubt) ?? new Set());
+    for (const risk of taken) this.#counted.set(risk, other.#counted.get(risk) ?? new Set());
   }
 }

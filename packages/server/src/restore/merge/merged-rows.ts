@@ -37,13 +37,13 @@ import { isReadable } from '@meridian/core/replication/stored-record';
 import { decompress } from '../../adapters/compression/codings.ts';
 import { type BackupRow, isTransacted } from '../../node/backup/segment.ts';
 import type { Backup } from '../../ports/backup-target.ts';
-import type { DoubtReason } from '../contract/doubt.ts';
+import type { RiskReason } from '../contract/doubt.ts';
 import type { Caveat } from '../contract/surroundings.ts';
 import { readSegments } from '../points/read-segments.ts';
 import type { StorePoint } from '../points/restore-point.ts';
-import { Doubts } from './doubts.ts';
+import { RestoreRisks } from './doubts.ts';
 import { ReplicaMap, Rings } from './replica-map.ts';
-import { type CopiedRow, mergedBytes, ROWS_AT_ONCE, RowTable } from './row-table.ts';
+import { BATCH_ROWS_MAX, type CopiedRow, mergedBytes, RowTable } from './row-table.ts';
 import { StoreCopy } from './store-copy.ts';
 
 /** The rows of many small segments are merged in one step. */
@@ -84,10 +84,10 @@ export interface BackupNamespace {
 }
 
 /** A loss of disks that had a majority for some keys of a strong namespace. */
-export interface Break {
+export interface HistoryBreak {
   readonly disks: readonly StoreCopy[];
   /** Whether clients have written to the namespace since. */
-  readonly hasGoneOn: boolean;
+  readonly isWrittenSinceLoss: boolean;
   /** Whether the namespace shows any transaction without the lost disks. */
   readonly hasTransactionsLeft: boolean;
 }
@@ -102,8 +102,8 @@ export class MergedRows {
   /** The namespaces of which some rows were taken from lost disks. */
   readonly recovered = new Set<NamespaceId>();
   /** The latest one of each namespace. */
-  readonly breaks = new Map<NamespaceId, Break>();
-  readonly doubts = new Doubts();
+  readonly breaks = new Map<NamespaceId, HistoryBreak>();
+  readonly risks = new RestoreRisks();
   /** What a loss has done to the namespaces that were checked. The result of a restore repeats it. */
   readonly caveats: Caveat[] = [];
   readonly #rings = new Rings();
@@ -178,7 +178,7 @@ export class MergedRows {
       }
       // A row keeps its whole segment in memory.
       waitingBytes += kept[0]?.record.buffer.byteLength ?? 0;
-      if (waiting.length >= ROWS_AT_ONCE || waitingBytes >= WAITING_BYTES_MAX) {
+      if (waiting.length >= BATCH_ROWS_MAX || waitingBytes >= WAITING_BYTES_MAX) {
         await this.table.merge(number, waiting.splice(0));
         waitingBytes = 0;
       }
@@ -207,9 +207,9 @@ export class MergedRows {
   }
 
   /** Notes a doubt about a key, if it is wanted. One about a `row` that may have been deleted matters only if that has a value. */
-  doubt(reason: DoubtReason, key: RecordKey, copies: readonly StoreCopy[], row?: Uint8Array): void {
+  flagRisk(reason: RiskReason, key: RecordKey, copies: readonly StoreCopy[], row?: Uint8Array): void {
     if (row && !this.hasValue(row)) return;
-    if (this.isWanted(key)) this.doubts.add(namespaceIdOf(key), reason, copies, plainKeyOf(key));
+    if (this.isWanted(key)) this.risks.add(namespaceIdOf(key), reason, copies, plainKeyOf(key));
   }
 
   hasValue(row: Uint8Array): boolean {
@@ -226,7 +226,7 @@ export class MergedRows {
     if (keys.length === 0) return;
     const found = await Promise.all(this.copies.map((_copy, number) => this.table.holdings(number, keys)));
     for (const [at, key] of keys.entries())
-      if (!found.some((holdings) => 'atMs' in (holdings[at] ?? {}))) this.doubt('damaged-records', key, []);
+      if (!found.some((holdings) => 'atMs' in (holdings[at] ?? {}))) this.flagRisk('damaged-records', key, []);
   }
 
   async replicaMap(id: NamespaceId, copies: readonly StoreCopy[] = this.copies): Promise<ReplicaMap> {

@@ -66,7 +66,7 @@ export async function dropOutdated(rows: MergedRows): Promise<void> {
         if (lostBy) lostBy.lacksValues = true;
         if (left !== row) changed.set(key, left);
         if (left && isInDoubt)
-          rows.doubt(
+          rows.flagRisk(
             'older-copy',
             key,
             copies.filter((copy) => holdings.get(copy)),

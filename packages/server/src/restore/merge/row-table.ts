@@ -12,7 +12,7 @@ import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-c
 import { mergeRecords } from '@meridian/core/record/merge/merge';
 import { LevelHandle } from '../../adapters/leveldb/level-handle.ts';
 
-export const ROWS_AT_ONCE = 2_000;
+export const BATCH_ROWS_MAX = 2_000;
 /** With larger buffers and files than by default, LevelDB writes each row fewer times. */
 const LEVEL_OPTIONS = { writeBufferSize: 32 * 1024 * 1024, maxFileSize: 16 * 1024 * 1024 };
 
@@ -51,8 +51,8 @@ export class RowTable {
 
   /** Merges rows of the copy with this number into the table, as a replica would. */
   async merge(copy: number, all: readonly CopiedRow[]): Promise<void> {
-    for (let from = 0; from < all.length; from += ROWS_AT_ONCE) {
-      const rows = all.slice(from, from + ROWS_AT_ONCE);
+    for (let from = 0; from < all.length; from += BATCH_ROWS_MAX) {
+      const rows = all.slice(from, from + BATCH_ROWS_MAX);
       const found = await this.get(rows.map(({ key }) => key));
       const changed = new Map<string, Uint8Array | undefined>();
       const encoded = new Map<CopyHolding, Uint8Array>();
@@ -92,7 +92,7 @@ export class RowTable {
   async *pages(id: NamespaceId): AsyncGenerator<readonly KeyedRow[]> {
     for (let from: string = recordKey(id, ''); ; ) {
       const [cursor] = this.#level.cursors({ gte: from, lt: endOfNamespace(id) });
-      const page = (await cursor.nextv(ROWS_AT_ONCE).finally(() => cursor.close())) as [RecordKey, Buffer][];
+      const page = (await cursor.nextv(BATCH_ROWS_MAX).finally(() => cursor.close())) as [RecordKey, Buffer][];
       const last = page.at(-1);
       if (!last) return;
       yield page;

@@ -44,9 +44,9 @@ export async function planOrAdvise(
 ): Promise<RestorePlan> {
   await context.cluster?.checkWriters?.();
   // Whether another time works does not depend on the keys that the cluster has. The next run tells of those.
-  const elsewhen = wanted.kind === 'all' && !wanted.resumes ? { ...wanted, replaces: true } : wanted;
+  const wantedAtOtherTime = wanted.kind === 'all' && !wanted.resumes ? { ...wanted, replaces: true } : wanted;
   return readOrAdvise(source, context.observer, (from, observer) =>
-    planRestore(from, from === source ? wanted : elsewhen, { ...context, observer }),
+    planRestore(from, from === source ? wanted : wantedAtOtherTime, { ...context, observer }),
   );
 }
 
@@ -133,12 +133,12 @@ async function waysToReplaced(
 function trying(
   attempt: Attempt<Read>,
   observer: Observer,
-  leadsOf?: (warning: Warning) => CandidateRestorePoints | undefined,
+  candidatesOf?: (warning: Warning) => CandidateRestorePoints | undefined,
 ): Try {
   return async (source) => {
     let leads: CandidateRestorePoints | undefined;
     const warn = async (warning: Warning): Promise<void> => {
-      leads ??= leadsOf?.(warning);
+      leads ??= candidatesOf?.(warning);
     };
     try {
       const { rows, namespaces = [] } = await attempt(source, { ...observer, warn });

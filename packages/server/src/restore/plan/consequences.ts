@@ -3,36 +3,36 @@ import type { BackupNamespace } from '../merge/merged-rows.ts';
 
 /* What a restore does to clients that go on working. No restore can prevent it, so the operator learns of it before the first change. */
 
-type Way =
+type RestoreMode =
   | { readonly kind: 'none' | 'all' | 'namespace' | 'copy' }
   | { readonly kind: 'keys'; readonly prefix: string; readonly replace: boolean };
 type Namespaces = readonly { readonly from: BackupNamespace }[];
 
 /** Without a `condition`, the result has only what the backup can tell. */
 export function consequencesOf(
-  way: Way,
+  mode: RestoreMode,
   namespaces: Namespaces,
   condition: ClusterCondition | undefined,
 ): readonly Warning[] {
-  const warnings = [...awayWarnings(way, namespaces, condition?.away ?? [])];
+  const warnings = [...awayWarnings(mode, namespaces, condition?.away ?? [])];
   const nodes = condition?.earlierNodes ?? [];
-  if (nodes.length > 0 && (namespaces.some(isStrong) || way.kind === 'keys'))
+  if (nodes.length > 0 && (namespaces.some(isStrong) || mode.kind === 'keys'))
     warnings.push({ kind: 'earlier-nodes', nodes });
   return warnings;
 }
 
 /** A lock is a key with a TTL in a strong namespace. Without such keys, there is nothing to warn of. */
 export async function lockWarnings(
-  way: Way,
+  mode: RestoreMode,
   namespaces: readonly (Namespaces[number] & { readonly expiring: number })[],
   cluster: Pick<RestoreCluster, 'settingsOf' | 'hasKeysWithTtl'> | undefined,
 ): Promise<readonly Warning[]> {
-  if (way.kind === 'copy') return [];
+  if (mode.kind === 'copy') return [];
   const held: string[] = [];
-  for (const name of way.kind !== 'keys' || way.replace ? namesOf(namespaces) : []) {
+  for (const name of mode.kind !== 'keys' || mode.replace ? namesOf(namespaces) : []) {
     if ((await cluster?.settingsOf(name))?.mode !== 'strong') continue;
     // A namespace that cannot be listed may be the very reason for the restore.
-    if (await cluster?.hasKeysWithTtl(name, way.kind === 'keys' ? way.prefix : '').catch(() => true)) held.push(name);
+    if (await cluster?.hasKeysWithTtl(name, mode.kind === 'keys' ? mode.prefix : '').catch(() => true)) held.push(name);
   }
   const former = namesOf(namespaces.filter((one) => isStrong(one) && one.expiring > 0));
   const warnings = [
@@ -43,9 +43,9 @@ export async function lockWarnings(
 }
 
 /** A new namespace means nothing to those who are away: their clients do not use it. */
-export function awayWarnings(way: Way, namespaces: Namespaces, away: readonly string[]): readonly Warning[] {
-  if (away.length === 0 || namespaces.length === 0 || way.kind === 'copy') return [];
-  return [{ kind: 'away', away, namespaces: namesOf(namespaces), isReplaced: way.kind !== 'keys' }];
+export function awayWarnings(mode: RestoreMode, namespaces: Namespaces, away: readonly string[]): readonly Warning[] {
+  if (away.length === 0 || namespaces.length === 0 || mode.kind === 'copy') return [];
+  return [{ kind: 'away', away, namespaces: namesOf(namespaces), isReplaced: mode.kind !== 'keys' }];
 }
 
 const isStrong = ({ from }: Namespaces[number]): boolean => from.definition.mode === 'strong';

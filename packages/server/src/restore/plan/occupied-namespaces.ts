@@ -13,7 +13,7 @@ import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
  */
 
 /** What may be done with namespaces that have keys. */
-export interface WithOccupied {
+export interface OccupiedPolicy {
   /** Those that were restored from this backup are skipped. */
   readonly resumes?: boolean;
   /** Those that are not skipped are replaced. */
@@ -23,7 +23,7 @@ export interface WithOccupied {
 }
 
 /** The id of each namespace that has keys, by its name. @throws RestoreRefused if there is one, and nothing may be done with it */
-export async function occupiedIn(cluster: RestoreCluster, may: WithOccupied): Promise<ReadonlyMap<string, string>> {
+export async function occupiedIn(cluster: RestoreCluster, may: OccupiedPolicy): Promise<ReadonlyMap<string, string>> {
   const ids = new Map<string, string>();
   for (const name of await cluster.namespaceNames())
     if (await cluster.hasKeys(name).catch(unreadable(name))) ids.set(name, await cluster.namespaceId(name));
@@ -48,7 +48,7 @@ const unreadable =
 export async function foundRestored(
   from: BackupNamespace,
   liveId: string,
-  { replaces, isMomentFixed }: WithOccupied,
+  { replaces, isMomentFixed }: OccupiedPolicy,
   reading: Reading,
 ): Promise<{ readonly otherKeys: number } | undefined> {
   if (isFirst(from.name, liveId) && (isMomentFixed || !replaces)) return undefined;

@@ -10,7 +10,7 @@ import type { RestoreCluster } from '../contract/surroundings.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 import { type BackupSource, ensureMoment, type ReadBackup, readBackup } from '../read/read-backup.ts';
 import { consequencesOf, lockWarnings } from './consequences.ts';
-import { foundRestored, occupiedIn, type WithOccupied } from './occupied-namespaces.ts';
+import { foundRestored, type OccupiedPolicy, occupiedIn } from './occupied-namespaces.ts';
 import type { PlanContext, PlannedNamespace, RestorePlan, Skipped, WantedRestore } from './restore-plan.ts';
 import { fittedPlacement, newRegions, type Regions, restoredSettings, settingChanges } from './restored-settings.ts';
 import { checkSplit } from './split-transactions.ts';
@@ -155,7 +155,7 @@ function ensureFits(placement: Placement, regions: Regions): void {
 }
 
 async function chosenOfAll(
-  may: WithOccupied,
+  may: OccupiedPolicy,
   { rows, isHeld }: ReadBackup,
   occupied: ReadonlyMap<string, string>,
   cluster: RestoreCluster | undefined,

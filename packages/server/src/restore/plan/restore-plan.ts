@@ -2,7 +2,7 @@ import type { AccessDefinition } from '@meridian/core/cluster/definitions/access
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import type { Observer, RestoreCluster } from '../contract/surroundings.ts';
 import type { BackupNamespace, MergedRows, NamespaceSize } from '../merge/merged-rows.ts';
-import type { WithOccupied } from './occupied-namespaces.ts';
+import type { OccupiedPolicy } from './occupied-namespaces.ts';
 import type { SettingChange } from './restored-settings.ts';
 
 /** What is to be restored, and where to. */
@@ -10,7 +10,7 @@ export type WantedRestore =
   /** No keys, because only roles and tokens are wanted. */
   | { readonly kind: 'none' }
   /** All namespaces, by default only into a cluster without keys. */
-  | ({ readonly kind: 'all' } & WithOccupied)
+  | ({ readonly kind: 'all' } & OccupiedPolicy)
   /** One namespace, in the place of the live one if there is one. */
   | { readonly kind: 'namespace'; readonly namespace: string }
   /** The keys with this prefix, into a new namespace with the name `as`. */

@@ -68,7 +68,7 @@ export async function ofOneWriter(
     if (excluded.has(first) || without.includes(storeNameOf(store))) return undefined;
     if (resolved.some(({ branch }) => branch.includes(first))) return undefined;
     // A branch that begins with the report of a conflict is that of the writer that was there first. It may have been idle since.
-    const branch = [...log.branchOf(first), ...(first.rival ? log.lineOf(first.parent) : [])];
+    const branch = [...log.branchOf(first), ...(first.rival ? log.ancestryOf(first.parent) : [])];
     // Segments that two writers have mixed count for both.
     const inMixed = branch.filter(({ after }) => mixed.some((place) => copyKey(place) === copyKey(after)));
     const own = [...segmentsOf(branch), ...segments.filter((one) => inMixed.some(({ after }) => isAfter(one, after)))];

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { CodedBackup } from '../../adapters/backup/coded-backup.ts';
 import { listBackup } from '../../node/backup/listing.ts';
-import { needlessOriginals, writePack } from '../../node/backup/pack-segments.ts';
+import { redundantOriginals, writePack } from '../../node/backup/pack-segments.ts';
 import type { Observer } from '../contract/surroundings.ts';
 import { verifyBackup } from '../manage/verify-backup.ts';
 import { readBackup } from '../read/read-backup.ts';
@@ -87,7 +87,7 @@ it('a segment that another node wrote during the time of a pack stays, and is re
   await writePack(target, (await listBackup(target)).segments);
   await write('b', 1, 2, 2);
   const [pack] = (await listBackup(target)).segments;
-  for (const { object } of await needlessOriginals(target, pack!)) await target.remove(object.name);
+  for (const { object } of await redundantOriginals(target, pack!)) await target.remove(object.name);
   expect(target.objects.size).toBe(2);
   expect(await read(backup, AT_MS + 3)).toEqual({ keys: ['a', 'b'], isBroken: false });
 });

@@ -1,5 +1,5 @@
 import { type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
-import { needlessSince } from '@meridian/core/protocol/backup-names';
+import { obsoleteSegments } from '@meridian/core/protocol/backup-names';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Segment } from '../../node/backup/listing.ts';
@@ -97,7 +97,7 @@ describe('what is pruned', () => {
   it('is needed by no moment that is kept', () => {
     fc.assert(
       fc.property(backups, fc.nat(50), (segments, fromMs) => {
-        const needless = needlessSince(segments, fromMs);
+        const needless = obsoleteSegments(segments, fromMs);
         const left = segments.filter((one) => !needless.includes(one));
         const stateAt = (of: readonly Segment[], timeMs: number) =>
           new Map(pointAt(of, timeMs).map((point) => [point.store, point]));
@@ -113,7 +113,7 @@ describe('what is pruned', () => {
   it('leaves whole copies if it is cut off', () => {
     fc.assert(
       fc.property(backups, fc.nat(50), fc.nat(8), (segments, fromMs, count) => {
-        const removed = needlessSince(segments, fromMs).slice(0, count);
+        const removed = obsoleteSegments(segments, fromMs).slice(0, count);
         const left = segments.filter((one) => !removed.includes(one));
         for (let timeMs = 0; timeMs <= 50; timeMs++) expect(pointAt(left, timeMs).every(isWhole)).toBe(true);
       }),
@@ -122,13 +122,13 @@ describe('what is pruned', () => {
 
   it('is no copy that another node may be making', () => {
     const two = [...SEGMENTS, segment('us.a', 40, 0, 6, 42, false), segment('us.a', 41, 0, 7, 43)];
-    expect(needlessSince(two, 35).map(({ copy }) => copy)).not.toContain(40);
+    expect(obsoleteSegments(two, 35).map(({ copy }) => copy)).not.toContain(40);
   });
 
   it('is the rest', () => {
     const old = [...SEGMENTS, segment('us.a', 30, 4, 6, 32), segment('us.a', 50, 0, 6, 51)];
-    expect(needlessSince(old, 52).map(({ copy }) => copy)).toEqual([30, 30, 10, 10, 10]);
-    expect(needlessSince(old, 40).map(({ copy }) => copy)).toEqual([10, 10, 10]);
-    expect(needlessSince(old, 20)).toEqual([]);
+    expect(obsoleteSegments(old, 52).map(({ copy }) => copy)).toEqual([30, 30, 10, 10, 10]);
+    expect(obsoleteSegments(old, 40).map(({ copy }) => copy)).toEqual([10, 10, 10]);
+    expect(obsoleteSegments(old, 20)).toEqual([]);
   });
 });

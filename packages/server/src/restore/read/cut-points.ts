@@ -64,7 +64,7 @@ export async function takeFromCuts(
       const { id, name: namespace } = wanted;
       if (!atCut || !taken.some((one) => one.id === id)) {
         warnings.push({ kind: 'no-cut', namespace });
-        rows.doubts.add(id, 'no-cut');
+        rows.risks.add(id, 'no-cut');
         continue;
       }
       rows.takeFrom(atCut, id);
@@ -72,8 +72,8 @@ export async function takeFromCuts(
       if (rows.atMs - atCut.atMs <= BEHIND_MS_MAX) continue;
       const source = atCut.sourceOf(id);
       warnings.push({ kind: 'cut-behind', namespace, atMs: source.atMs });
-      await doubtChanges(rows, atCut, id);
-      source.doubts.noteCut(id, 'cut-behind', atCut.atMs);
+      await flagChanges(rows, atCut, id);
+      source.risks.noteCut(id, 'cut-behind', atCut.atMs);
     }
   }
   return warnings;
@@ -112,7 +112,7 @@ async function wholeIn(atCut: MergedRows, namespaces: readonly BackupNamespace[]
 }
 
 /** Notes the keys that the copies have in another state than an old cut. */
-async function doubtChanges(rows: MergedRows, atCut: MergedRows, id: NamespaceId): Promise<void> {
+async function flagChanges(rows: MergedRows, atCut: MergedRows, id: NamespaceId): Promise<void> {
   const versionOf = (row: Uint8Array | undefined): number | undefined => {
     const stored = row && decodeRegister(row).accepted?.value;
     const value = stored?.markers?.intent?.next ?? stored;
@@ -127,7 +127,7 @@ async function doubtChanges(rows: MergedRows, atCut: MergedRows, id: NamespaceId
       // The second round looks only for the keys that were removed.
       for (const [at, [key, row]] of page.entries())
         if ((one === rows || !found[at]) && versionOf(row) !== versionOf(found[at]))
-          atCut.sourceOf(id).doubt('cut-behind', key, []);
+          atCut.sourceOf(id).flagRisk('cut-behind', key, []);
     }
 }
 

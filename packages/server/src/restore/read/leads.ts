@@ -1,12 +1,12 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf, HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../../node/backup/listing.ts';
-import type { DoubtReason, RestoreRisk } from '../contract/doubt.ts';
+import type { RestoreRisk, RiskReason } from '../contract/doubt.ts';
 import type { CandidateRestorePoints } from '../contract/restore-errors.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import type { StorePoint } from '../points/restore-point.ts';
 
-const OF_LOSS = new Set<DoubtReason>([
+const OF_LOSS = new Set<RiskReason>([
   'lost-disk',
   'lost-disk-damaged',
   'written-since-loss',
@@ -45,14 +45,14 @@ export function sampledTimes(segments: readonly Segment[]): readonly number[] {
 }
 
 /** Guesses what may work in place of `rows`. `alternatives.ts` tries it. `uncopied` are the stores for whose keys it is refused. */
-export function leadsFrom(
+export function candidatesFrom(
   rows: MergedRows,
-  doubts: readonly RestoreRisk[],
+  risks: readonly RestoreRisk[],
   segments: readonly Segment[],
   uncopied: readonly StoreName[] = [],
 ): CandidateRestorePoints {
   // The other stores may have ended their part of a cut a little after the copies that a doubt is about.
-  const ofDoubts = doubts.flatMap(
+  const ofRisks = risks.flatMap(
     ({ cutAtMs, copiedAtMs }) => cutAtMs ?? (copiedAtMs > 0 ? [copiedAtMs + HOLD_MS_MAX, copiedAtMs] : []),
   );
   const beforeDamage = rows.copies.flatMap(
@@ -65,7 +65,7 @@ export function leadsFrom(
     damagedUpTo > 0 && intactUntilMs === 0 ? beginningOf(point) : [],
   );
   const times = [
-    ...ofDoubts,
+    ...ofRisks,
     ...beforeDamage,
     Math.min(...ofUseless) - 1,
     rows.earliestAtMs,
@@ -73,7 +73,7 @@ export function leadsFrom(
     Math.max(...beginnings) - 1,
   ];
   // Without the last disk of a store, the one before it would be taken for the lost one.
-  const lost = doubts.filter(({ reason }) => OF_LOSS.has(reason)).flatMap(({ stores }) => [...stores].map(storeNameOf));
+  const lost = risks.filter(({ reason }) => OF_LOSS.has(reason)).flatMap(({ stores }) => [...stores].map(storeNameOf));
   const disks = segments.filter(({ store, atMs }) => atMs <= rows.atMs && lost.includes(storeNameOf(store)));
   // They may have ended the same backup a moment later, long before all stores were copied again.
   const ofUncopied = segments.filter(({ store }) => uncopied.includes(storeNameOf(store)));
@@ -82,7 +82,7 @@ export function leadsFrom(
     laterMs: [ofUncopied, segments].flatMap((some) => timesAfter(rows.atMs, some)),
     sampledMs: sampledTimes(segments),
     lostDisks: [...new Set(disks.map(({ store }) => store))].filter((id) => !rows.point.some((one) => one.id === id)),
-    newDisks: doubts
+    newDisks: risks
       .flatMap(({ reason, stores }) => (reason === 'replaced-disk' ? [...stores] : []))
       .flatMap((id) => disksAfter(id, segments)),
   };

@@ -110,7 +110,7 @@ export async function settle(reading: BackupReading, rows: MergedRows): Promise<
       await lost.close();
     });
   }
-  await doubtPartlyCopied(rows);
+  await flagPartlyCopied(rows);
   return warnings;
 }
 
@@ -137,13 +137,13 @@ async function dropOutlived(
  * An older copy usually lacks only later writes. But a restore writes all keys into a new namespace, so a copy that was made before the
  * restore finished lacks even the oldest keys. A namespace without a `versionBase` was never restored.
  */
-async function doubtPartlyCopied(rows: MergedRows): Promise<void> {
+async function flagPartlyCopied(rows: MergedRows): Promise<void> {
   const copies = [...rows.copies, ...rows.standIns];
   for (const { id, definition } of await rows.namespaces()) {
     if (definition.versionBase === undefined) continue;
     const since = copies.filter(({ namespaces }) => namespaces.has(id));
     const before = copies.filter((copy) => !since.includes(copy));
-    if (before.length > 0 && !(await rows.hasEveryKey(id, since))) rows.doubts.add(id, 'copied-before', before);
+    if (before.length > 0 && !(await rows.hasEveryKey(id, since))) rows.risks.add(id, 'copied-before', before);
   }
 }
 
@@ -156,11 +156,11 @@ async function settleAmongCopies({ backup, segments }: BackupReading, rows: Merg
 /** The latest loss before `last`. Several stores may tell of it, each with its own namespaces. */
 function latestOf(losses: readonly KnownLoss[], last?: KnownLoss): KnownLoss | undefined {
   const mark = Math.max(...losses.map((one) => one.mark).filter((one) => !last || one < last.mark));
-  const told = losses.filter((one) => one.mark === mark);
-  if (told.length === 0) return undefined;
+  const reports = losses.filter((one) => one.mark === mark);
+  if (reports.length === 0) return undefined;
   return {
     mark,
-    stores: [...new Set(told.flatMap(({ stores }) => stores))],
-    namespaces: told.flatMap(({ namespaces }) => namespaces),
+    stores: [...new Set(reports.flatMap(({ stores }) => stores))],
+    namespaces: reports.flatMap(({ namespaces }) => namespaces),
   };
 }

@@ -524,7 +524,7 @@ describe('a copy from before a namespace was there', () => {
     }
     const { rows } = await readBackup({ backup, nowMs: hour(3), scratchFolder: tmpdir() }, () => true, observerOf());
     await rows.close();
-    expect(rows.doubts.about(namespaceIdFor('shop', 2)).flatMap((doubt) => [...doubt.stores])).toEqual(stores);
+    expect(rows.risks.about(namespaceIdFor('shop', 2)).flatMap((doubt) => [...doubt.stores])).toEqual(stores);
   });
 });
 

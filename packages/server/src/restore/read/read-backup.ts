@@ -5,7 +5,7 @@ import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { incompleteIn, isCovered, settingsOf } from '../../node/backup/copy-notes.ts';
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
-import type { DoubtReason, RestoreRisk } from '../contract/doubt.ts';
+import type { RestoreRisk, RiskReason } from '../contract/doubt.ts';
 import { type RestoreRefusal, RestoreRefused } from '../contract/restore-errors.ts';
 import type { Caveat, Observer, Warning } from '../contract/surroundings.ts';
 import type { BackupNamespace, MergedRows, Wants } from '../merge/merged-rows.ts';
@@ -23,7 +23,7 @@ import {
   undoneAmong,
 } from './chosen-copies.ts';
 import { takeFromCuts } from './cut-points.ts';
-import { leadsFrom, sampledTimes, timesAfter } from './leads.ts';
+import { candidatesFrom, sampledTimes, timesAfter } from './leads.ts';
 import { incompleteWarnings, warnOfLostRows } from './lost-rows.ts';
 import { addCopies, addEarlierCopies, type BackupReading, settle, withMerged } from './merge-copies.ts';
 import { noteReplacedDisks } from './replaced-disks.ts';
@@ -43,7 +43,7 @@ import { noteReplacedDisks } from './replaced-disks.ts';
 const BEHIND_MS_MAX = 60_000;
 /** An object that is dated further ahead than this was written by a node with a wrong clock. It would hide all later ones. */
 const AHEAD_MS_MAX = 5 * 60_000;
-const OF_TRANSACTIONS = new Set<DoubtReason>(['no-cut', 'no-cut-before-loss', 'lost-since-cut']);
+const OF_TRANSACTIONS = new Set<RiskReason>(['no-cut', 'no-cut-before-loss', 'lost-since-cut']);
 
 /** A backup, and what is to be read of it. */
 export interface BackupSource {
@@ -160,8 +160,8 @@ async function finish(reading: BackupReading, rows: MergedRows, listing: BackupL
   ];
   if (putBack.length > 0)
     for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
-      rows.sourceOf(id).doubts.add(id, 'disks-put-back', putBack);
-  const takesLost = (id: NamespaceId): boolean => !rows.sourceOf(id).doubts.leavesOut(id, 'no-cut-before-loss');
+      rows.sourceOf(id).risks.add(id, 'disks-put-back', putBack);
+  const takesLost = (id: NamespaceId): boolean => !rows.sourceOf(id).risks.leavesOut(id, 'no-cut-before-loss');
   return [...([...rows.recovered].some(takesLost) ? ofLosses : []), ...ofCuts, ...incompleteWarnings(rows)];
 }
 
@@ -238,7 +238,7 @@ async function judged(
   const unsure = (refusal: RestoreRefusal, doubts: readonly RestoreRisk[] = []): RestoreRefused =>
     new RestoreRefused(
       refusal,
-      leadsFrom(rows, doubts, listing.segments, refusal.kind === 'not-copied' ? lacking : []),
+      candidatesFrom(rows, doubts, listing.segments, refusal.kind === 'not-copied' ? lacking : []),
     );
   const check = async (from: BackupNamespace): Promise<boolean> => {
     const { id, name: namespace } = from;
@@ -251,7 +251,7 @@ async function judged(
       );
     }
     if (hasEveryKey) await warnOfLostRows(source, rows, from);
-    const all = rows.sourceOf(id).doubts.about(id);
+    const all = rows.sourceOf(id).risks.about(id);
     const doubts = all.filter(({ reason, isLeftOut }) => !isLeftOut && !(isOneKey && OF_TRANSACTIONS.has(reason)));
     const leftOut = all.filter(({ isLeftOut }) => isLeftOut);
     if (leftOut.length > 0) {
@@ -259,7 +259,7 @@ async function judged(
         kind: 'left-out',
         namespace,
         doubts: leftOut,
-        leads: leadsFrom(rows, leftOut, listing.segments),
+        leads: candidatesFrom(rows, leftOut, listing.segments),
       };
       rows.caveats.push(caveat);
       await observer.warn(caveat);
@@ -283,7 +283,7 @@ async function judged(
     throw new RestoreRefused(absent);
   };
   const checkAccess = (): void => {
-    if ((areTooFew && !mayLack) || (rows.doubts.about(CATALOG_NAMESPACE).length > 0 && !allowsMissing))
+    if ((areTooFew && !mayLack) || (rows.risks.about(CATALOG_NAMESPACE).length > 0 && !allowsMissing))
       throw unsure({ kind: 'access-in-doubt' });
   };
   return { rows, named, isHeld, check, checkAccess };

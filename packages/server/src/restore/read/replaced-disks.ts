@@ -76,8 +76,8 @@ async function noteIn(
       // Values are compared, because a restore that has brought the key back wrote it under another dot.
       const [without, including] = [shown(found[at]), shown(mergedBytes(found[at], row))];
       if (without.size !== including.size || [...including].some((value) => !without.has(value)))
-        rows.doubt('replaced-disk', key, replaced.copies);
+        rows.flagRisk('replaced-disk', key, replaced.copies);
     }
   }
-  rows.doubts.noteLeftOut(id, 'replaced-disk');
+  rows.risks.noteLeftOut(id, 'replaced-disk');
 }

@@ -1,6 +1,6 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import { encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
-import { inFittingParts } from '../../bulk/fitting-parts.ts';
+import { sendSplittingIfTooLarge } from '../../bulk/fitting-parts.ts';
 import { sendChunks } from '../../bulk/send-chunks.ts';
 import type { BackupKey } from '../merge/merged-rows.ts';
 
@@ -24,7 +24,7 @@ export async function sendKeys(
   const chunks = chunksOf(keys);
   const stop = await sendChunks(chunks, {
     async send(records) {
-      for (const counts of await inFittingParts(records, async (part) => [await write(part)])) {
+      for (const counts of await sendSplittingIfTooLarge(records, async (part) => [await write(part)])) {
         postponed += counts.postponed ?? 0;
         sum.written += counts.written;
         sum.kept += counts.kept;

@@ -15,7 +15,7 @@ export function continuedLayout<Region extends PlacedRegion>(
     const present = new Map(former?.stores.map((store) => [store.name, store]));
     const stores = region.stores.map((store): LayoutStore => {
       const known = present.get(store.name);
-      if (!known || !isAlike(known, store)) return { ...store, joined: next };
+      if (!known || !hasSameWeight(known, store)) return { ...store, joined: next };
       return known.zone === store.zone ? known : { ...known, zone: store.zone };
     });
     const staying = new Set(stores.filter(({ joined }) => joined !== next).map(({ name }) => name));
@@ -44,6 +44,6 @@ export function nextVersion(regions: readonly PlacedRegion[]): number {
  * Whether a request leaves the weight of the existing store `known` unchanged: both its capacity and its tuning factor, `correction`. A
  * request that omits the factor keeps the existing one.
  */
-function isAlike(known: LayoutStore, { capacity, correction = known.correction }: LayoutStore): boolean {
+function hasSameWeight(known: LayoutStore, { capacity, correction = known.correction }: LayoutStore): boolean {
   return known.capacity === capacity && (known.correction ?? 1) === (correction ?? 1);
 }

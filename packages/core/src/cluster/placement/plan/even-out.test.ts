@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { completed } from '../../../base/coroutine.ts';
+import { runToCompletion } from '../../../base/coroutine.ts';
 import { testHash } from '../hash.testing.ts';
 import { type LayoutRegion, layoutFingerprint } from '../layout.ts';
 import { ALL_PARTITIONS } from '../partition.ts';
@@ -30,13 +30,13 @@ function regionWith(capacities: readonly number[]): LayoutRegion {
 }
 
 function evened(table: PlacementTable, group: PlacementGroup): readonly LayoutRegion[] {
-  return completed(evenedRegions(table, [group], testHash));
+  return runToCompletion(evenedRegions(table, [group], testHash));
 }
 
 /** How far the fullest and the emptiest store are from their shares. */
 function unevenness(table: PlacementTable, group: PlacementGroup): number {
   const [region] = table.layout.regions;
-  const stores = completed(balanceOf(table, [group])).get(region!.name)?.stores ?? [];
+  const stores = runToCompletion(balanceOf(table, [group])).get(region!.name)?.stores ?? [];
   const total = stores.reduce((sum, { bytes }) => sum + bytes, 0);
   const capacities = region!.stores.reduce((sum, { capacity }) => sum + capacity, 0);
   const shares = region!.stores.map(({ capacity }) => (total * capacity) / capacities);

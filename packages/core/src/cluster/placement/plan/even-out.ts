@@ -36,7 +36,11 @@ export function* evenedRegions(
   const present = table.layout.regions;
   let last = attemptsOf(present, yield* balanceOf(table, groups));
   const best = new Map<RegionName, Attempt>(last.map((one) => [one.region.name, one]));
-  for (let round = 0; round < ROUNDS_MAX && [...best.values()].some(({ off }) => off > EVEN_WITHIN); round++) {
+  for (
+    let round = 0;
+    round < ROUNDS_MAX && [...best.values()].some(({ off: maxDeviation }) => maxDeviation > EVEN_WITHIN);
+    round++
+  ) {
     const regions = last.map((one) => {
       const found = best.get(one.region.name);
       return found && found.off <= EVEN_WITHIN ? found.region : corrected(one);

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runs } from '../../../../../../test/support/runs.ts';
-import { completed } from '../../../base/coroutine.ts';
+import { runToCompletion } from '../../../base/coroutine.ts';
 import type { StoreName } from '../../../base/ids.ts';
 import { testHash } from '../hash.testing.ts';
 import type { Placement } from '../layout.ts';
@@ -32,14 +32,14 @@ describe('the plan of any layout', () => {
             return regionOf(name, [...first.slice(0, stay), ...names(name, come, 2)], left);
           }),
         );
-        const continued = completed(before.continuedBy(after.layout, testHash));
+        const continued = runToCompletion(before.continuedBy(after.layout, testHash));
         for (let partition = 0; partition < PARTITIONS; partition++)
           expect(continued.replicas(placement, partition as Partition)).toEqual(
             after.replicas(placement, partition as Partition),
           );
         const namespaces = [{ name: 'default', placement, usage: { keys: 1e6, bytes: 1e8 } }];
         const measuredAt = 'us-10' as StoreName;
-        const outcome = completed(planLayout({ before, after, namespaces, measuredAt, isLost: () => false }));
+        const outcome = runToCompletion(planLayout({ before, after, namespaces, measuredAt, isLost: () => false }));
         const partitions = Array.from({ length: PARTITIONS }, (_none, at) => at as Partition);
         if ('problem' in outcome) throw new Error(outcome.problem);
         const { moves, regions: balance } = outcome.plan;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { completed } from '../../../base/coroutine.ts';
+import { runToCompletion } from '../../../base/coroutine.ts';
 import type { StoreName } from '../../../base/ids.ts';
 import { PARTITIONS } from '../partition.ts';
 import type { PlacementTable } from '../placement-table.ts';
@@ -20,7 +20,9 @@ function outcome(
   namespaces: readonly MeasuredNamespace[] = [everywhere],
   lost?: string,
 ) {
-  return completed(planLayout({ before, after, namespaces, measuredAt: US_1, isLost: (store) => store === lost }));
+  return runToCompletion(
+    planLayout({ before, after, namespaces, measuredAt: US_1, isLost: (store) => store === lost }),
+  );
 }
 
 function planned(...args: Parameters<typeof outcome>): LayoutPlan {

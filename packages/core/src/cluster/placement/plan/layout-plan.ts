@@ -7,12 +7,12 @@ import type { PlacementTable } from '../placement-table.ts';
 import {
   addSize,
   type MeasuredNamespace,
-  NOTHING,
   type PlacementGroup,
   placementGroups,
   plus,
   rounded,
   type Size,
+  ZERO_SIZE,
 } from './placement-groups.ts';
 import { balanceOf, type RegionBalance } from './store-balance.ts';
 import { type ZoneLoss, zoneLosses } from './zone-losses.ts';
@@ -46,7 +46,7 @@ export interface Move extends Size {
 }
 
 /** A group of partitions that have fewer replicas after the change. During the change, all old replicas are kept. */
-export interface ThinnerRedundancy {
+export interface ReducedRedundancy {
   readonly namespaces: readonly string[];
   readonly partitions: number;
   readonly replicasBefore: number;
@@ -66,7 +66,7 @@ export interface LayoutPlan {
     readonly keysPerSecond: number;
     readonly bytesPerSecond: number;
   };
-  readonly thinner: readonly ThinnerRedundancy[];
+  readonly thinner: readonly ReducedRedundancy[];
   readonly regions: readonly {
     readonly name: RegionName;
     /** The region's balance before the change. `undefined` if the region is new. */
@@ -101,7 +101,7 @@ export function* planLayout(
   const plan = {
     moves: movesOf(changes),
     refill: refillOf(isSame ? [] : changes),
-    thinner: thinnerOf(changes),
+    thinner: reducedRedundancyOf(changes),
     regions: [...names].map((name) => ({ name, before: balanceBefore.get(name), after: balanceAfter.get(name) })),
     zones: zoneLosses(after, groups),
     spread: namespaces.filter((namespace) => isSpread(before, after, namespace)).map(({ name }) => name),
@@ -189,7 +189,7 @@ function movesOf(changes: readonly PartitionChange[]): readonly Move[] {
       const near = before.filter(({ region }) => region === to.region);
       const from = pick(near.length > 0 ? near : before, partition);
       const link = `${from.store} ${to.store}`;
-      const move = moves.get(link) ?? { from, to, partitions: new Set(), size: NOTHING };
+      const move = moves.get(link) ?? { from, to, partitions: new Set(), size: ZERO_SIZE };
       move.partitions.add(partition);
       move.size = plus(move.size, group.partition);
       moves.set(link, move);
@@ -214,7 +214,7 @@ function refillOf(changes: readonly PartitionChange[]): LayoutPlan['refill'] {
   const seconds = sizes.map(({ keys, bytes }) =>
     Math.max(keys / BOOTSTRAP_KEYS_PER_SECOND, bytes / BOOTSTRAP_BYTES_PER_SECOND),
   );
-  const total = sizes.reduce(plus, NOTHING);
+  const total = sizes.reduce(plus, ZERO_SIZE);
   return {
     ...rounded(total),
     seconds: Math.ceil(Math.max(0, ...seconds)),
@@ -223,7 +223,7 @@ function refillOf(changes: readonly PartitionChange[]): LayoutPlan['refill'] {
   };
 }
 
-function thinnerOf(changes: readonly PartitionChange[]): readonly ThinnerRedundancy[] {
+function reducedRedundancyOf(changes: readonly PartitionChange[]): readonly ReducedRedundancy[] {
   const thinner = changes.filter(({ before, after }) => after.length < before.length);
   const alike = Map.groupBy(thinner, ({ group, before, after }) =>
     JSON.stringify([group.placement, before.length, after.length]),

@@ -30,7 +30,7 @@ export interface PlacementGroup {
   readonly partition: Size;
 }
 
-export const NOTHING: Size = { keys: 0, bytes: 0 };
+export const ZERO_SIZE: Size = { keys: 0, bytes: 0 };
 
 /**
  * Groups namespaces by placement, and estimates how much data each group has in one partition. The estimate is taken from a single store,
@@ -50,8 +50,8 @@ export function* placementGroups(
     const held = partitions.filter((partition) => table.hosts(measuredAt, placement, partition)).length;
     const isKnown = ({ usage }: MeasuredNamespace) => held > 0 && usage !== undefined;
     uncounted.push(...members.filter((member) => !isKnown(member)).map(({ name }) => name));
-    const total = members.filter(isKnown).reduce((sum, { usage = NOTHING }) => plus(sum, usage), NOTHING);
-    const partition = held === 0 ? NOTHING : { keys: total.keys / held, bytes: total.bytes / held };
+    const total = members.filter(isKnown).reduce((sum, { usage = ZERO_SIZE }) => plus(sum, usage), ZERO_SIZE);
+    const partition = held === 0 ? ZERO_SIZE : { keys: total.keys / held, bytes: total.bytes / held };
     groups.push({ placement, names: members.map(({ name }) => name), partitions, partition });
     yield;
   }

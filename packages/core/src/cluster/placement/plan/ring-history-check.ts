@@ -2,7 +2,7 @@ import type { LayoutStore, PlacedRegion } from '../layout.ts';
 import { nextVersion } from './continued-layout.ts';
 
 /** A period in which a store is in a region with one capacity: from the layout version `joined` up to, but not including, `left`. */
-interface Stay {
+interface MembershipPeriod {
   readonly name: string;
   readonly capacity: number;
   readonly correction: number;
@@ -15,18 +15,20 @@ interface Stay {
  * joined, or a store that is listed twice for the same layout version.
  */
 export function problemOfRegions(regions: readonly PlacedRegion[]): string | undefined {
-  const region = firstTwice(regions.map(({ name }) => name));
+  const region = firstDuplicate(regions.map(({ name }) => name));
   if (region !== undefined) return `Two regions have the name ${region}.`;
-  const store = firstTwice(regions.flatMap(({ stores }) => stores.map(({ name }) => name)));
+  const store = firstDuplicate(regions.flatMap(({ stores }) => stores.map(({ name }) => name)));
   if (store !== undefined) return `Two stores have the name ${store}.`;
   for (const at of regions) {
-    const stays = staysOf(at);
-    const byName = Map.groupBy(stays, ({ name }) => name);
-    for (const stay of stays) {
-      if (stay.left <= stay.joined) return `The store ${stay.name} must leave in a later version than it joined.`;
-      const overlapping = byName.get(stay.name)?.filter(({ joined, left }) => stay.joined < left && joined < stay.left);
+    const periods = periodsOf(at);
+    const byName = Map.groupBy(periods, ({ name }) => name);
+    for (const period of periods) {
+      if (period.left <= period.joined) return `The store ${period.name} must leave in a later version than it joined.`;
+      const overlapping = byName
+        .get(period.name)
+        ?.filter(({ joined, left }) => period.joined < left && joined < period.left);
       if (overlapping && overlapping.length > 1)
-        return `${at.name} has the store ${stay.name} twice in one version. Its "joined" must say when it rejoined.`;
+        return `${at.name} has the store ${period.name} twice in one version. Its "joined" must say when it rejoined.`;
     }
   }
   return undefined;
@@ -43,18 +45,22 @@ export function problemsOfHistory(before: readonly PlacedRegion[], after: readon
   const next = nextVersion(before);
   return after.flatMap((region) => {
     const former = before.find(({ name }) => name === region.name);
-    return former ? problemsOfRegion(staysOf(former), staysOf(region), next) : problemsOfNewRegion(region);
+    return former ? problemsOfRegion(periodsOf(former), periodsOf(region), next) : problemsOfNewRegion(region);
   });
 }
 
 function problemsOfNewRegion(region: PlacedRegion): readonly string[] {
-  const stays = staysOf(region);
-  if (stays.every(({ joined, left }) => joined === stays[0]?.joined && left === Infinity)) return [];
+  const periods = periodsOf(region);
+  if (periods.every(({ joined, left }) => joined === periods[0]?.joined && left === Infinity)) return [];
   return [`The region ${region.name} is new: give all its stores the same "joined", and no "formerStores".`];
 }
 
-function problemsOfRegion(before: readonly Stay[], after: readonly Stay[], next: number): readonly string[] {
-  const isKept = (old: Stay) => after.some((stay) => isSameStay(old, stay, next));
+function problemsOfRegion(
+  before: readonly MembershipPeriod[],
+  after: readonly MembershipPeriod[],
+  next: number,
+): readonly string[] {
+  const isKept = (old: MembershipPeriod) => after.some((period) => isSamePeriod(old, period, next));
   const lost = before.filter((old) => !isKept(old));
   const missing = lost.map((old) => {
     const left = old.left === Infinity ? next : old.left;
@@ -65,10 +71,10 @@ function problemsOfRegion(before: readonly Stay[], after: readonly Stay[], next:
       ? `The store ${old.name} has another "capacity" or "joined": add ${entry} to "formerStores", and give it "joined: ${next}".`
       : `The store ${old.name} is missing: add ${entry} to "formerStores".`;
   });
-  const isNew = (stay: Stay) =>
-    stay.joined !== next &&
-    !before.some((old) => isSameStay(old, stay, next)) &&
-    !lost.some(({ name }) => name === stay.name);
+  const isNew = (period: MembershipPeriod) =>
+    period.joined !== next &&
+    !before.some((old) => isSamePeriod(old, period, next)) &&
+    !lost.some(({ name }) => name === period.name);
   return [...missing, ...after.filter(isNew).map(({ name }) => `The store ${name} is new: give it "joined: ${next}".`)];
 }
 
@@ -76,27 +82,30 @@ function problemsOfRegion(before: readonly Stay[], after: readonly Stay[], next:
  * Whether two entries describe the same period of a store's membership: `old` in the present layout, and `stay` in the new one. They must
  * be equal, except that the new layout may remove a current member in its own version, `next`.
  */
-function isSameStay(old: Stay, stay: Stay, next: number): boolean {
+function isSamePeriod(old: MembershipPeriod, period: MembershipPeriod, next: number): boolean {
   const isSameStart =
-    old.name === stay.name &&
-    old.capacity === stay.capacity &&
-    old.correction === stay.correction &&
-    old.joined === stay.joined;
-  return isSameStart && (old.left === stay.left || (old.left === Infinity && stay.left === next));
+    old.name === period.name &&
+    old.capacity === period.capacity &&
+    old.correction === period.correction &&
+    old.joined === period.joined;
+  return isSameStart && (old.left === period.left || (old.left === Infinity && period.left === next));
 }
 
-function staysOf({ stores, formerStores = [] }: PlacedRegion): readonly Stay[] {
-  const stayOf = ({ name, capacity, correction = 1, joined = 1 }: LayoutStore, left: number): Stay => ({
+function periodsOf({ stores, formerStores = [] }: PlacedRegion): readonly MembershipPeriod[] {
+  const periodOf = ({ name, capacity, correction = 1, joined = 1 }: LayoutStore, left: number): MembershipPeriod => ({
     name,
     capacity,
     correction,
     joined,
     left,
   });
-  return [...stores.map((store) => stayOf(store, Infinity)), ...formerStores.map((store) => stayOf(store, store.left))];
+  return [
+    ...stores.map((store) => periodOf(store, Infinity)),
+    ...formerStores.map((store) => periodOf(store, store.left)),
+  ];
 }
 
-function firstTwice(names: readonly string[]): string | undefined {
+function firstDuplicate(names: readonly string[]): string | undefined {
   const seen = new Set<string>();
   return names.find((name) => seen.size === seen.add(name).size);
 }

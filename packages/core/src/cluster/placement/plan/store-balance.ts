@@ -1,7 +1,7 @@
 import type { Coroutine } from '../../../base/coroutine.ts';
 import type { RegionName, StoreName } from '../../../base/ids.ts';
 import type { PlacementTable } from '../placement-table.ts';
-import { addSize, NOTHING, type PlacementGroup, rounded, type Size } from './placement-groups.ts';
+import { addSize, type PlacementGroup, rounded, type Size, ZERO_SIZE } from './placement-groups.ts';
 
 export interface StoreLoad extends Size {
   readonly name: StoreName;
@@ -24,7 +24,7 @@ export function* balanceOf(
       for (const { store } of table.replicas(placement, partition)) addSize(loads, store, size);
     yield;
   }
-  const loadOf = (store: StoreName): Size => loads.get(store) ?? NOTHING;
+  const loadOf = (store: StoreName): Size => loads.get(store) ?? ZERO_SIZE;
   return new Map(
     table.layout.regions.map(({ name: region, stores }) => {
       const capacity = stores.reduce((sum, store) => sum + store.capacity, 0);

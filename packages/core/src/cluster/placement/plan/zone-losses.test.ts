@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { ALL_PARTITIONS } from '../partition.ts';
 import { regionOf, tableOf } from './layout.testing.ts';
-import { NOTHING } from './placement-groups.ts';
+import { ZERO_SIZE } from './placement-groups.ts';
 import { zoneLosses } from './zone-losses.ts';
 
 it('says for each zone which namespaces become slower without it, lose their majority, or lose all replicas', () => {
@@ -13,7 +13,7 @@ it('says for each zone which namespaces become slower without it, lose their maj
     names: [name],
     placement,
     partitions: ALL_PARTITIONS,
-    partition: NOTHING,
+    partition: ZERO_SIZE,
   }));
   expect(zoneLosses(table, groups)).toEqual([
     {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { expect, it } from 'vitest';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
-import { hasRecordBehind, wholeChanges } from './log-records.ts';
+import { hasIntactRecordAfter, intactChanges } from './log-records.ts';
 
 it('reads changes across the blocks of a log, and tells a torn end from damage before it', async () => {
   const level = new ClassicLevel(temporaryFolder());
@@ -15,10 +15,10 @@ it('reads changes across the blocks of a log, and tells a torn end from damage b
     join(level.location, readdirSync(level.location).find((name) => name.endsWith('.log')) ?? ''),
   );
   const read = (log: Buffer) => {
-    const { changes, end } = wholeChanges(log);
+    const { changes, end } = intactChanges(log);
     return {
       whole: changes.filter((change, at) => String(change).endsWith(values[at]!)).length,
-      isDamaged: hasRecordBehind(log, end),
+      isDamaged: hasIntactRecordAfter(log, end),
     };
   };
   expect(read(bytes)).toEqual({ whole: 3, isDamaged: false });

@@ -11,7 +11,7 @@ const TYPE = { full: 1, last: 4 } as const;
  * Returns the changes (write batches or manifest edits) up to the first damaged one, and the offset at which they end. One change may be
  * split over several records.
  */
-export function wholeChanges(bytes: Buffer): { readonly changes: readonly Buffer[]; readonly end: number } {
+export function intactChanges(bytes: Buffer): { readonly changes: readonly Buffer[]; readonly end: number } {
   const changes: Buffer[] = [];
   let pieces: Buffer[] = [];
   let end = 0;
@@ -26,7 +26,7 @@ export function wholeChanges(bytes: Buffer): { readonly changes: readonly Buffer
 }
 
 /** Whether an intact record follows the first damaged one. If so, the file is corrupt. If not, it may only have a torn, unsynced end. */
-export function hasRecordBehind(bytes: Buffer, end: number): boolean {
+export function hasIntactRecordAfter(bytes: Buffer, end: number): boolean {
   let damagedAt = end;
   for (let record = recordAt(bytes, end); record; record = recordAt(bytes, record.end)) damagedAt = record.end;
   for (let behind = damagedAt + 1; behind < bytes.length; behind++) if (recordAt(bytes, behind)) return true;

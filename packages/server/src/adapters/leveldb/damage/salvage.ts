@@ -4,8 +4,8 @@ import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@merid
 import { type KeySpan, PROTOCOL_NOTE, SALVAGE_NOTE, type Salvage, salvageIn } from '../../../ports/store.ts';
 import type { StoreState } from '../../commit-batch.ts';
 import { Database, type DatabaseLimits, UnknownFormat } from '../database.ts';
-import { outliveBirth, syncDirectories } from '../directory/store-directory.ts';
-import { CommitLog, entriesLeftIn, SEGMENT_FILES } from '../log/commit-log.ts';
+import { syncDirectories, touchAfterCreation } from '../directory/store-directory.ts';
+import { CommitLog, SEGMENT_FILES, salvageEntriesIn } from '../log/commit-log.ts';
 import type { LogEntry } from '../log/log-entry.ts';
 import { PendingRows } from '../memtable/pending-rows.ts';
 import { emptyState } from '../migration/migrate-from-lmdb.ts';
@@ -30,7 +30,7 @@ import {
 import { type RoomCheck, RowWriter, writeRows } from '../write-rows.ts';
 import { type DamagedFile, DamageFound } from './damaged-file.ts';
 import { type DamageSurvey, survey } from './survey.ts';
-import { wholeEntries } from './whole-entries.ts';
+import { intactEntries } from './whole-entries.ts';
 
 export interface SalvageOptions {
   /** The folder with the damaged files, which is only read. */
@@ -65,14 +65,14 @@ export interface Salvaged {
 export async function salvage(options: SalvageOptions): Promise<Salvaged> {
   const { from, to, hasRoomFor } = options;
   const found = await survey(join(from, ROWS_FOLDER), options.known);
-  const source = new Remains(found);
+  const source = new CorruptStoreReader(found);
   const state = await source.readState(from);
   const id = options.idAfter(state.formerId);
   await rm(to, { recursive: true, force: true });
   await mkdir(to, 0o700);
   const log = await CommitLog.create(to, options.segmentBytes, options.logSalt);
   await log.close();
-  await outliveBirth(join(to, SEGMENT_FILES[0]));
+  await touchAfterCreation(join(to, SEGMENT_FILES[0]));
   const database = await Database.open(join(to, ROWS_FOLDER), options.limits, true);
   try {
     await database.raiseFormat(state.format ?? formatWithoutHead(state, options));
@@ -85,12 +85,12 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
     const note: Salvage = { stage: 'salvaged', files, lost, formerIds };
     const notes = new Map([...state.notes, [SALVAGE_NOTE, JSON.stringify(note)]]);
     const rows = new PendingRows(emptyState(id));
-    rows.take({ rows: [], removed: [], after: { ...emptyState(id), sequence, notes } });
+    rows.addCommit({ rows: [], removed: [], after: { ...emptyState(id), sequence, notes } });
     await writeRows(database, rows, { logNumber: 0, logSalt: log.salt, logBytes: log.bytesMin }, hasRoomFor, false);
     if (state.isFinal) await database.setFinal();
     await syncDirectories(join(to, ROWS_FOLDER), to);
     const whole = found.tables.filter(({ path }) => !files.includes(basename(path)));
-    const copiedTables = source.hasLeftOut ? [] : whole.map(({ path }) => basename(path));
+    const copiedTables = source.hasSkippedEntries ? [] : whole.map(({ path }) => basename(path));
     return { files, records: database.records, copiedTables };
   } finally {
     await database.close();
@@ -101,13 +101,13 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
  * Keeps the way back to the previous release open, unless the upgrade was finished. If the note about that is lost too, the node learns it
  * from its peers, which refuse the previous release after a finished upgrade. The only store has nobody to ask, so it assumes the worst.
  */
-function formatWithoutHead({ notes }: StateLeft, { hasOtherStores }: SalvageOptions): number {
+function formatWithoutHead({ notes }: RecoveredState, { hasOtherStores }: SalvageOptions): number {
   const { needed } = JSON.parse(notes.get(PROTOCOL_NOTE) ?? '{}') as { readonly needed?: number };
   return needed === undefined && !hasOtherStores ? NEWEST_FORMAT : formatFor(needed ?? 0);
 }
 
 /** What could be recovered from a damaged store apart from the rows in its SSTables: its metadata and its log. */
-interface StateLeft extends Pick<StoreState, 'sequence' | 'notes'> {
+interface RecoveredState extends Pick<StoreState, 'sequence' | 'notes'> {
   readonly formerId: StoreId | undefined;
   readonly format: number | undefined;
   readonly origin: Origin | undefined;
@@ -120,12 +120,12 @@ interface StateLeft extends Pick<StoreState, 'sequence' | 'notes'> {
 const RECORDS: TableSpan = { first: KIND.record, last: `${KIND.record}\xff` };
 
 /** Reads a damaged store, and keeps track of what it has lost. */
-class Remains {
+class CorruptStoreReader {
   readonly #found: DamageSurvey;
   #isAllInDoubt: boolean;
   #recordsExpected: number | undefined;
   /** Whether any entry of an intact block was skipped, because a compaction may have copied it from a damaged block. */
-  hasLeftOut = false;
+  hasSkippedEntries = false;
 
   constructor(found: DamageSurvey) {
     this.#found = found;
@@ -136,13 +136,13 @@ class Remains {
 
   async *#entries(span: TableSpan): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
     let last = '';
-    for await (const entry of wholeEntries(this.#found.tables, span)) {
+    for await (const entry of intactEntries(this.#found.tables, span)) {
       // A key that is out of order shows that a compaction has copied a damaged key. Then any key may be lost.
       const isInOrder = entry.key > last;
       if (isInOrder) last = entry.key;
       else this.#isAllInDoubt = true;
       if (isInOrder && !this.#found.distrusted.some((one) => isIn(one, entry.key))) yield entry;
-      else this.hasLeftOut = true;
+      else this.hasSkippedEntries = true;
     }
   }
 
@@ -150,7 +150,7 @@ class Remains {
    * Reads the store's metadata from the SSTables, and updates its sequence and notes from the write-ahead log.
    * @throws UnknownFormat
    */
-  async readState(folder: string): Promise<StateLeft> {
+  async readState(folder: string): Promise<RecoveredState> {
     const values = new Map<string, Buffer>();
     for (const span of STATE_SPANS) for await (const { key, value } of this.#entries(span)) values.set(key, value);
     const parsed = (key: string) => values.has(key) && parse(values.get(key) as Buffer);
@@ -177,7 +177,7 @@ class Remains {
       const row = intactRowOf(textOf(key) as RecordKey, value);
       if (row) yield row;
       // A damaged row in an intact block was copied by a compaction, which may have dropped other rows of the damaged block.
-      else this.#isAllInDoubt = this.hasLeftOut = true;
+      else this.#isAllInDoubt = this.hasSkippedEntries = true;
     }
     // If the number of records read differs from the stored count, the difference needs an explanation: a known damaged range of records,
     // with a manifest that can be trusted. Without that explanation, any key may be lost.
@@ -218,21 +218,21 @@ function recordKeysIn({ first, last }: TableSpan): KeySpan {
 async function commitsAfter(
   head: Head | undefined,
   folder: string,
-): Promise<Pick<StateLeft, 'entries' | 'damagedLogs'>> {
-  if (!head) return { entries: await entriesLeftIn(folder, 0, undefined), damagedLogs: [] };
+): Promise<Pick<RecoveredState, 'entries' | 'damagedLogs'>> {
+  if (!head) return { entries: await salvageEntriesIn(folder, 0, undefined), damagedLogs: [] };
   try {
     const { log, entries } = await CommitLog.open(folder, head.logNumber, head.logSalt, head.logBytes, true);
     await log.close();
     return { entries, damagedLogs: [] };
   } catch (error) {
     if (!(error instanceof DamageFound)) throw error;
-    const entries = await entriesLeftIn(folder, head.logNumber, head.logSalt);
+    const entries = await salvageEntriesIn(folder, head.logNumber, head.logSalt);
     return { entries, damagedLogs: error.files.map(({ name }) => name) };
   }
 }
 
 /** Copies the latest row of each key, from the SSTables or from the log, to the new store. Returns the highest sequence. */
-async function copyRows(source: Remains, state: StateLeft, writer: RowWriter): Promise<Sequence> {
+async function copyRows(source: CorruptStoreReader, state: RecoveredState, writer: RowWriter): Promise<Sequence> {
   const logged = new Map<RecordKey, { readonly sequence: Sequence; readonly record?: Uint8Array }>();
   for (const { rows, removed, sequence } of state.entries) {
     for (const row of rows) logged.set(row.key, row);

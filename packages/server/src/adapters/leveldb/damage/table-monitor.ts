@@ -137,13 +137,14 @@ export class TableMonitor implements HeldTables {
     await this.#hold(sizes);
     let bytesLeft = this.#limits.startBytes;
     for (const table of this.#tables.values()) {
-      if (bytesLeft > 0 || isRead(table.number) || !(await this.#hasItsLength(table))) await this.#checkWhole(table);
+      if (bytesLeft > 0 || isRead(table.number) || !(await this.#hasExpectedLength(table)))
+        await this.#checkWhole(table);
       bytesLeft -= table.bytes;
     }
     return this.found;
   }
 
-  #hasItsLength({ number, bytes }: Table): Promise<boolean> {
+  #hasExpectedLength({ number, bytes }: Table): Promise<boolean> {
     return stat(this.#pathOf(number)).then(
       ({ size }) => size >= bytes,
       () => false,
@@ -163,15 +164,15 @@ export class TableMonitor implements HeldTables {
 
   async #repeat(work: () => Promise<void>): Promise<void> {
     const { signal } = this.#stopped;
-    let told: string | undefined;
+    let lastReported: string | undefined;
     while (!signal.aborted) {
       try {
         await work();
       } catch (error) {
-        if (!signal.aborted && String(error) !== told) this.#database?.onError(error);
-        told = String(error);
+        if (!signal.aborted && String(error) !== lastReported) this.#database?.onError(error);
+        lastReported = String(error);
       }
-      await this.#rest(this.#limits.listEveryMs * Math.max(1, this.#tables.size / LISTED_TABLES)).catch(
+      await this.#pause(this.#limits.listEveryMs * Math.max(1, this.#tables.size / LISTED_TABLES)).catch(
         () => undefined,
       );
     }
@@ -181,7 +182,7 @@ export class TableMonitor implements HeldTables {
    * Sleeps between two steps of background work.
    * @throws once the monitor is stopped
    */
-  #rest(delayMs: number): Promise<void> {
+  #pause(delayMs: number): Promise<void> {
     return sleep(delayMs, undefined, { ref: false, signal: this.#stopped.signal });
   }
 
@@ -243,15 +244,15 @@ export class TableMonitor implements HeldTables {
 
   async #checkDue(): Promise<void> {
     const { firstAfterMs, againAfterMs, bytesPerSecond } = this.#limits;
-    let bytesInAll = 0;
-    for (const { bytes } of this.#tables.values()) bytesInAll += bytes;
-    const passMs = Math.min(PASS_MS_MAX, (1_000 * (bytesInAll - SMALL_BYTES)) / AVERAGE_BYTES_PER_SECOND);
+    let totalBytes = 0;
+    for (const { bytes } of this.#tables.values()) totalBytes += bytes;
+    const passMs = Math.min(PASS_MS_MAX, (1_000 * (totalBytes - SMALL_BYTES)) / AVERAGE_BYTES_PER_SECOND);
     const dueAtMs = performance.now() - Math.max(againAfterMs, passMs);
     const isEarly = performance.now() - this.#startedAtMs < firstAfterMs;
     const due = [...this.#tables.values()].filter(({ checkedAtMs }) =>
       checkedAtMs === NEVER ? !isEarly : checkedAtMs <= dueAtMs,
     );
-    const afterRead = (bytes: number) => this.#rest((1_000 * bytes) / bytesPerSecond);
+    const afterRead = (bytes: number) => this.#pause((1_000 * bytes) / bytesPerSecond);
     for (const table of due) if (this.#tables.has(table.number)) await this.#checkWhole(table, afterRead);
   }
 

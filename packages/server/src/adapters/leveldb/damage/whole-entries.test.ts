@@ -9,7 +9,7 @@ import { requireLinux } from '../../../../../../test/support/requirements.ts';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
 import { ALL_KEYS } from '../sstable/table-file.ts';
 import { survey } from './survey.ts';
-import { wholeEntries } from './whole-entries.ts';
+import { intactEntries } from './whole-entries.ts';
 
 /** Bytes that cannot be compressed, and then a long repetition. */
 function bytesFor(seed: string, length: number): Buffer {
@@ -38,7 +38,7 @@ it('reads the same from overlapping tables as LevelDB does', async () => {
   const { tables, damagedNames } = await survey(path, []);
   expect([tables.length, damagedNames]).toEqual([3, []]);
   const found: string[][] = [];
-  for await (const { key, value } of wholeEntries(tables, ALL_KEYS)) found.push([key, value.toString('base64')]);
+  for await (const { key, value } of intactEntries(tables, ALL_KEYS)) found.push([key, value.toString('base64')]);
   expect(found).toEqual(expected);
 });
 
@@ -57,7 +57,7 @@ it('closes its tables if the reader stops early', async () => {
   await level.compactRange('a', 'b');
   await level.close();
   const { tables } = await survey(level.location, []);
-  const entries = wholeEntries(tables, ALL_KEYS);
+  const entries = intactEntries(tables, ALL_KEYS);
   await entries.next();
   expect(tables.map(({ path }) => isOpen(path))).toEqual([true]);
   await entries.return(undefined);
@@ -71,5 +71,5 @@ it('reports a table whose index has become unreadable since the survey', async (
   await level.close();
   const { tables } = await survey(level.location, []);
   for (const { path, bytes } of tables) await writeFile(path, Buffer.alloc(bytes));
-  await expect(wholeEntries(tables, ALL_KEYS).next()).rejects.toThrow(/are damaged: \d+\.ldb$/);
+  await expect(intactEntries(tables, ALL_KEYS).next()).rejects.toThrow(/are damaged: \d+\.ldb$/);
 });

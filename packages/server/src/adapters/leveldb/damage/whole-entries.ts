@@ -36,7 +36,7 @@ interface Cursor<Table = ReadableTable> {
 }
 
 /** Like `newestEntries`, but one at a time, and without the deleted keys. */
-export async function* wholeEntries(
+export async function* intactEntries(
   tables: readonly ReadableTable[],
   span: TableSpan,
 ): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
@@ -117,9 +117,9 @@ async function* pagesOf(
   try {
     const index = await readIndex(file, bytes);
     if (!index) throw new DamagedRead(basename(path));
-    const isWhole = (block: TableSpan) =>
+    const isIntact = (block: TableSpan) =>
       !damaged.some(({ first, last }) => first === block.first && last === block.last);
-    const blocks = index.blocks.filter((block) => overlap(block, span) && isWhole(block));
+    const blocks = index.blocks.filter((block) => overlap(block, span) && isIntact(block));
     for await (const read of readBlocks(file, blocks)) {
       for (const { stored } of read) {
         if (!stored) throw new DamagedRead(basename(path));

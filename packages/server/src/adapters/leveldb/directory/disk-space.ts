@@ -49,7 +49,7 @@ export class DiskSpace {
     return this.bytesFree() - bytes >= OPEN_BYTES_MIN;
   }
 
-  get bytesInAll(): number {
+  get totalBytes(): number {
     const metrics = this.#metrics();
     return metrics.blocks * blockBytesOf(metrics);
   }

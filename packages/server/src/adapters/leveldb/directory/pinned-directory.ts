@@ -43,7 +43,7 @@ export class PinnedDirectory {
   static async open(path: string, onReplaced?: OnReplaced): Promise<PinnedDirectory> {
     const handle = await open(path, 'r');
     const pinned = `/proc/self/fd/${handle.fd}`;
-    const isUsable = await leadsTo(`${pinned}/.`, handle).catch(() => false);
+    const isUsable = await resolvesTo(`${pinned}/.`, handle).catch(() => false);
     return new PinnedDirectory(path, isUsable ? pinned : path, handle, onReplaced);
   }
 
@@ -72,13 +72,13 @@ export class PinnedDirectory {
   }
 
   /** Puts the configured path, which the operator knows, into a message. */
-  shown(text: string): string {
+  withConfiguredPath(text: string): string {
     return text.replaceAll(this.path, () => this.#configured);
   }
 
   /** Does the same to the message of an error, in place. */
-  shownError(error: unknown): unknown {
-    if (error instanceof Error) Reflect.set(error, 'message', this.shown(error.message));
+  errorWithConfiguredPath(error: unknown): unknown {
+    if (error instanceof Error) Reflect.set(error, 'message', this.withConfiguredPath(error.message));
     return error;
   }
 
@@ -90,14 +90,14 @@ export class PinnedDirectory {
 
 async function changeOf({ path, handle }: Watched): Promise<string | undefined> {
   try {
-    return (await (handle ? leadsTo(path, handle) : stat(path))) ? undefined : 'replaced';
+    return (await (handle ? resolvesTo(path, handle) : stat(path))) ? undefined : 'replaced';
   } catch (error) {
     return ABSENT_CODES.has((error as NodeJS.ErrnoException).code) ? 'deleted or moved' : undefined;
   }
 }
 
 /** The handle is asked each time, because some network and overlay file systems renumber their inodes. */
-async function leadsTo(path: string, handle: FileHandle): Promise<boolean> {
+async function resolvesTo(path: string, handle: FileHandle): Promise<boolean> {
   const idOf = ({ dev, ino }: BigIntStats): string => `${dev} ${ino}`;
   return idOf(await stat(path, { bigint: true })) === idOf(await handle.stat({ bigint: true }));
 }

@@ -29,7 +29,7 @@ export async function makeDirectory(path: string): Promise<string | undefined> {
 /** Creates a directory and its parents one by one. Node's recursive `mkdir` loops forever where none can be created, as under `/proc`. */
 async function makeAll(path: string): Promise<string | undefined> {
   if (await make(path, 'ENOENT')) return path;
-  if (await isThere(path)) return undefined;
+  if (await pathExists(path)) return undefined;
   const made = await makeAll(dirname(path));
   return (await make(path)) ? (made ?? path) : made;
 }
@@ -46,7 +46,7 @@ async function make(path: string, reason?: string): Promise<boolean> {
   }
 }
 
-async function isThere(path: string): Promise<boolean> {
+async function pathExists(path: string): Promise<boolean> {
   try {
     await stat(path);
     return true;
@@ -87,7 +87,7 @@ const STEP_MS = 20;
  * Makes a new file's change time differ from its creation time, by touching it after a short delay. Some file systems report the change
  * time as the creation time, so `birthOf` trusts a creation time only if the two differ.
  */
-export async function outliveBirth(file: string): Promise<void> {
+export async function touchAfterCreation(file: string): Promise<void> {
   await sleep(STEP_MS);
   const now = new Date();
   await utimes(file, now, now);
@@ -97,7 +97,7 @@ export async function outliveBirth(file: string): Promise<void> {
  * Returns the creation time of a file, which tells it from any copy, because no program can set that time. Returns `undefined` if the file
  * system does not keep it, and reports 0 or the change time instead.
  */
-export async function birthOf(file: string): Promise<string | undefined> {
+export async function creationTimeOf(file: string): Promise<string | undefined> {
   const { birthtimeNs, ctimeNs } = await stat(file, { bigint: true });
   return birthtimeNs === 0n || birthtimeNs === ctimeNs ? undefined : String(birthtimeNs);
 }

@@ -79,7 +79,7 @@ export class CommitLog {
       return new CommitLog(segments as [Segment, Segment], 0, salt, segmentBytes);
     } catch (error) {
       for (const { handle } of segments) await handle.close();
-      throw notMade(path, 2 * segmentBytes, error);
+      throw creationError(path, 2 * segmentBytes, error);
     }
   }
 
@@ -93,7 +93,7 @@ export class CommitLog {
     after: number,
     salt: number,
     bytesMin?: number,
-    isOnlyRead = false,
+    isReadOnly = false,
   ): Promise<FoundLog> {
     const segments: Segment[] = [];
     try {
@@ -105,7 +105,7 @@ export class CommitLog {
         segments.push({ handle, end: 0, bytes: size });
         // Sync the file before its entries are used. A killed process may have left them only in the page cache, where a power loss would
         // remove them. If the log is opened for writing, `takeBack` below syncs each file that it changes.
-        if (isOnlyRead) await handle.sync();
+        if (isReadOnly) await handle.sync();
         if (size < (bytesMin ?? 0))
           throw damaged([file], path, `${file} has ${size} bytes of the ${bytesMin} it should have`);
         const { entries, end } = entriesIn(new SegmentReader(handle.fd, size, salt), after, join(path, file));
@@ -116,7 +116,7 @@ export class CommitLog {
       entries.forEach(({ number }, at) => {
         if (number !== after + at + 1) throw damaged(SEGMENT_FILES, path, `its log lacks commit ${after + at + 1}`);
       });
-      if (!isOnlyRead) for (const [handle, end] of ends) await takeBack(handle, end);
+      if (!isReadOnly) for (const [handle, end] of ends) await eraseTail(handle, end);
       const last = entries.at(-1)?.number ?? after;
       const shortest = Math.min(...segments.map(({ bytes }) => bytes));
       return { log: new CommitLog(segments as [Segment, Segment], last, salt, bytesMin ?? shortest), entries };
@@ -160,7 +160,7 @@ export class CommitLog {
       else await writeAll(handle, entry, end);
       await synced(handle.fd);
     } catch (error) {
-      await this.#cutOff(segment);
+      await this.#eraseFailedEntry(segment);
       throw error;
     }
     this.#hasDoubtfulTail = false;
@@ -178,7 +178,7 @@ export class CommitLog {
   /**
    * Erases a failed entry by zeroing its first sector, so that recovery cannot replay it. If that fails too, the next commit overwrites it.
    */
-  async #cutOff(segment: Segment): Promise<void> {
+  async #eraseFailedEntry(segment: Segment): Promise<void> {
     try {
       writeWhole(segment.handle.fd, Buffer.alloc(SECTOR_BYTES), segment.end);
       await synced(segment.handle.fd);
@@ -195,7 +195,7 @@ export class CommitLog {
    */
   async settle(): Promise<void> {
     if (!this.#hasDoubtfulTail) return;
-    await this.#cutOff(this.#segments[this.#active] as Segment);
+    await this.#eraseFailedEntry(this.#segments[this.#active] as Segment);
     if (this.#hasDoubtfulTail) throw new Error('a failed commit could not be taken back');
   }
 
@@ -259,9 +259,9 @@ function entriesIn(segment: SegmentReader, after: number, file: string): Entries
   // If the entries at the start of the segment were all flushed, there is nothing to replay, because a segment is flushed as a whole. The
   // caller zeroes the sector at `end`, so return none, in case the file does hold newer entries further on.
   if (at > 0 && last <= after) return { entries, end: undefined };
-  for (const behind of segment.entriesFrom(at)) {
-    if (behind.number > Math.max(last, after))
-      throw damaged([basename(file)], file, `a commit before ${behind.number} is damaged`);
+  for (const later of segment.entriesFrom(at)) {
+    if (later.number > Math.max(last, after))
+      throw damaged([basename(file)], file, `a commit before ${later.number} is damaged`);
   }
   return { entries, end: at };
 }
@@ -278,7 +278,7 @@ interface EntriesOfSegment {
  * This is needed even if the sector looks empty. After a failed sync, Linux treats the pages as written, so the disk may differ from the
  * page cache. The failed commit could then reappear after a power loss, beside a later commit with the same number.
  */
-async function takeBack(handle: FileHandle, at: number): Promise<void> {
+async function eraseTail(handle: FileHandle, at: number): Promise<void> {
   await writeAll(handle, Buffer.alloc(SECTOR_BYTES), at);
   await handle.sync();
 }
@@ -300,7 +300,7 @@ function damaged(names: readonly string[], where: string, why: string): DamageFo
  * Real entries are recognized by the log's salt, a random number that each of them carries. If `salt` is unknown, it is read from the first
  * entry of each file, because only there can a client's value not be mistaken for an entry.
  */
-export async function entriesLeftIn(
+export async function salvageEntriesIn(
   path: string,
   after: number,
   salt: number | undefined,
@@ -353,7 +353,7 @@ async function refuseCommits(path: string, file: string): Promise<void> {
   }
 }
 
-function notMade(path: string, bytes: number, error: unknown): StoreOpenError {
+function creationError(path: string, bytes: number, error: unknown): StoreOpenError {
   if (error instanceof StoreOpenError) return error;
   const { code } = error as NodeJS.ErrnoException;
   if (code === 'ENOSPC' || code === 'EDQUOT')

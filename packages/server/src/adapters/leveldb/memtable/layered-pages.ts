@@ -116,7 +116,7 @@ export class LayeredPages {
       }
     }
     if (after < (frozen ?? active).before.sequence) {
-      const isReplaced = (key: RecordKey) => active.had(key, count) || frozen?.get(key) !== undefined;
+      const isReplaced = (key: RecordKey) => active.heldAtCount(key, count) || frozen?.get(key) !== undefined;
       for await (const rows of this.#below().rowsAfter(after, isReplaced, limits.rowsMax + 1))
         if (!addAll(page, rows)) return pageUpTo(page);
     }
@@ -130,9 +130,9 @@ export class LayeredPages {
     let last: DeadOrder | undefined;
     const after = place === undefined ? undefined : parseDeadPlace(place);
     const { entries, end } = await this.#deadEntries(atMs, after, rowsMax);
-    for (const [looked, entry] of entries.entries()) {
+    for (const [examined, entry] of entries.entries()) {
       const isFull = rows.length > 0 && (rows.length >= rowsMax || bytes >= bytesMax);
-      if (last && (isFull || looked >= DEAD_ENTRIES_PER_PAGE_MAX)) {
+      if (last && (isFull || examined >= DEAD_ENTRIES_PER_PAGE_MAX)) {
         // An empty page means that all index entries examined were stale: their keys have since been changed or removed in a memtable. Only
         // a flush deletes such entries from LevelDB, and an idle store might not flush for a long time, so start one now.
         if (rows.length === 0) this.#logged.flushEarly();

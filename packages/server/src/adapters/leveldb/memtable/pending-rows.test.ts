@@ -14,7 +14,7 @@ describe('the rows of a log segment', () => {
       key: `n.1\0k${at}` as RecordKey,
       replaced: rowAt(at + 1),
     }));
-    rows.take({ rows: [], removed, after: START });
+    rows.addCommit({ rows: [], removed, after: START });
     expect(rows.count).toBe(9);
     expect(rows.keysAdded).toBe(-9);
   });
@@ -30,7 +30,7 @@ describe('the rows of a log segment', () => {
     ] as Pick<CommittedRow, 'key' | 'replaced'>[];
     writes.forEach((write, at) => {
       const row = { ...write, sequence: (10 + at) as Sequence, record: new Uint8Array(100 + at) };
-      rows.take({ rows: [row], removed: [], after: START });
+      rows.addCommit({ rows: [row], removed: [], after: START });
     });
     expect([...rows.rowsAfter(0 as Sequence)].map(({ key, sequence }) => [key, sequence])).toEqual([
       ['a', 12],
@@ -52,7 +52,7 @@ describe('the rows of a log segment', () => {
       record: new Uint8Array(at < 70 ? (lengths[at % lengths.length] as number) : at % 50).fill(at),
       replaced: undefined,
     }));
-    rows.take({ rows: written, removed: [{ key: 'gone' as RecordKey, replaced: rowAt(1) }], after: START });
+    rows.addCommit({ rows: written, removed: [{ key: 'gone' as RecordKey, replaced: rowAt(1) }], after: START });
     const differing = written.filter(({ key, sequence, record }) => {
       const found = rows.get(key);
       return found?.sequence !== sequence || Buffer.compare(found.record, record) !== 0;

@@ -2,12 +2,12 @@ import { NO_SEQUENCE, type RecordKey, type Sequence } from '@meridian/core/base/
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import { compareDeadOrder, type DeadEntry, type DeadOrder } from '../../../ports/dead-place.ts';
 import type { CommitChanges, KeylessRow, StoreState } from '../../commit-batch.ts';
-import { firstPlace } from './first-place.ts';
+import { firstIndexWhere } from './first-place.ts';
 import { NO_ROW, RowArena } from './row-arena.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
 /** How many new rows one search for dead (deleted or expired) rows examines. That takes about 1 ms of the event loop. */
-const LOOKED_AT_MAX = 8_192;
+const EXAMINED_ROWS_MAX = 8_192;
 
 /** A row in the memtable: it is durable in the write-ahead log, and reaches LevelDB when its segment is flushed. */
 export interface PendingRow {
@@ -46,7 +46,7 @@ export class PendingRows {
    * `#deadLookedAt` rows of `#inOrder`. A listed row may have been replaced since.
    */
   readonly #dead: DeadEntry[] = [];
-  #deadLookedAt = 0;
+  #deadExamined = 0;
   /** The state of the store before the first commit in this memtable. */
   readonly before: StoreState;
   #after: StoreState;
@@ -90,12 +90,12 @@ export class PendingRows {
   }
 
   /** Whether the memtable already held this key at the moment when its `count` was this one. */
-  had(key: RecordKey, count: number): boolean {
+  heldAtCount(key: RecordKey, count: number): boolean {
     const row = this.#arena.find(key);
     return row !== NO_ROW && this.#arena.keyNumber(row) < count;
   }
 
-  take({ rows, removed, after }: Pick<CommitChanges, 'rows' | 'removed' | 'after'>): void {
+  addCommit({ rows, removed, after }: Pick<CommitChanges, 'rows' | 'removed' | 'after'>): void {
     for (const row of rows) this.#inOrder.push(this.#put(row.key, row, row.replaced));
     for (const { key, replaced } of removed) this.#put(key, undefined, replaced);
     this.#after = after;
@@ -149,7 +149,10 @@ export class PendingRows {
   /** Yields the latest row of each key whose sequence is above `after`, in sequence order. */
   *rowsAfter(after: Sequence): Generator<PendingRow> {
     for (
-      let place = firstPlace(this.#inOrder.length, (at) => this.#arena.sequence(this.#inOrder[at] as number) > after);
+      let place = firstIndexWhere(
+        this.#inOrder.length,
+        (at) => this.#arena.sequence(this.#inOrder[at] as number) > after,
+      );
       place < this.#inOrder.length;
       place++
     ) {
@@ -165,16 +168,16 @@ export class PendingRows {
    */
   *dead(atMs: number, after: DeadOrder | undefined): Generator<DeadEntry> {
     const dead = this.#dead;
-    let place = after ? firstPlace(dead.length, (at) => compareDeadOrder(dead[at] as DeadEntry, after) > 0) : 0;
+    let place = after ? firstIndexWhere(dead.length, (at) => compareDeadOrder(dead[at] as DeadEntry, after) > 0) : 0;
     for (let entry = dead[place]; entry && entry.deadFromMs <= atMs; entry = dead[++place]) yield entry;
   }
 
   /** Examines the next rows of `#inOrder`, and adds those that are deleted or will expire to `#dead`. Returns whether rows are left. */
   searchDead(): boolean {
     const known = this.#dead.length;
-    const end = Math.min(this.#inOrder.length, this.#deadLookedAt + LOOKED_AT_MAX);
-    for (; this.#deadLookedAt < end; this.#deadLookedAt++) {
-      const row = this.#arrived(this.#deadLookedAt);
+    const end = Math.min(this.#inOrder.length, this.#deadExamined + EXAMINED_ROWS_MAX);
+    for (; this.#deadExamined < end; this.#deadExamined++) {
+      const row = this.#arrived(this.#deadExamined);
       const fromMs = row?.record && deadFromMs(row.record);
       if (row && fromMs !== undefined) this.#dead.push({ deadFromMs: fromMs, sequence: row.sequence, key: row.key });
     }

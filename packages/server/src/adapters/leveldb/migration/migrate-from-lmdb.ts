@@ -1,6 +1,6 @@
 import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
 import type { StoreState } from '../../commit-batch.ts';
-import type { ReleasedStore } from '../../lmdb/released-store.ts';
+import type { LegacyLmdbStore } from '../../lmdb/released-store.ts';
 import type { Database } from '../database.ts';
 import { type LogEntry, stateAfter } from '../log/log-entry.ts';
 import { PendingRows } from '../memtable/pending-rows.ts';
@@ -20,9 +20,9 @@ export function emptyState(id: StoreId): StoreState {
  */
 export function rowsOf(entries: readonly LogEntry[], state: StoreState, from = state): PendingRows {
   const rows = new PendingRows(from);
-  rows.take({ rows: [], removed: [], after: state });
+  rows.addCommit({ rows: [], removed: [], after: state });
   for (const entry of entries)
-    rows.take({
+    rows.addCommit({
       rows: entry.rows.map((row) => ({ ...row, replaced: undefined })),
       removed: entry.removed.map((key) => ({ key, replaced: undefined })),
       after: stateAfter(rows.after, entry),
@@ -31,7 +31,7 @@ export function rowsOf(entries: readonly LogEntry[], state: StoreState, from = s
 }
 
 export interface LmdbMigration {
-  readonly released: ReleasedStore;
+  readonly released: LegacyLmdbStore;
   readonly log: LogCheckpoint;
   readonly origin: Origin;
   readonly hasRoomFor: RoomCheck;

@@ -41,7 +41,7 @@ export interface Inspection {
   readonly head: StoredHead | undefined;
 }
 
-export type OnProgress = (bytesDone: number, bytesInAll: number) => void;
+export type OnProgress = (bytesDone: number, totalBytes: number) => void;
 
 interface RankedTable extends ReadableTable {
   /** A lookup asks the tables with the lowest rank first. */
@@ -66,11 +66,11 @@ export async function inspectTables(folder: string, onProgress?: OnProgress): Pr
     // The tables of level 0 overlap, and the newest is asked first.
     rank: levels.get(number) || -number,
   }));
-  const bytesInAll = tables.reduce((sum, { bytes }) => sum + bytes, 0);
+  const totalBytes = tables.reduce((sum, { bytes }) => sum + bytes, 0);
   let bytesDone = 0;
   return new Inspector(tables, (bytes) => {
-    bytesDone = Math.min(bytesDone + bytes, bytesInAll);
-    onProgress?.(bytesDone, bytesInAll);
+    bytesDone = Math.min(bytesDone + bytes, totalBytes);
+    onProgress?.(bytesDone, totalBytes);
   }).run();
 }
 
@@ -100,7 +100,7 @@ class Inspector {
     await this.#read(BEFORE_INDEX, (key, value) => {
       if (key === COUNT_KEY) this.#storedCount = Number(value);
       else if (key === HEAD_KEY) this.#head = parse(value) as StoredHead;
-      else if (key.startsWith(KIND.dead) && !this.#indexed.isTicked(numberOf(key, 1 + DIGITS))) this.#onStray(key);
+      else if (key.startsWith(KIND.dead) && !this.#indexed.isMarked(numberOf(key, 1 + DIGITS))) this.#onStray(key);
     });
     if (this.#indexed.size > this.#records) await this.#read(INDEX, (key, value) => this.#onIndexEntry(key, value));
     // The fault only ever leaves too many entries in the index. With too few, the rows that lack one may be wanted, and must not be deleted.
@@ -138,7 +138,7 @@ class Inspector {
 
   #onRow(stored: string, value: Buffer): void {
     const { key, sequence } = rowOf(bytesOf(stored).toString('utf8', 1) as RecordKey, value);
-    if (this.#indexed.tick(sequence)) {
+    if (this.#indexed.mark(sequence)) {
       this.#records += 1;
       return;
     }
@@ -148,7 +148,7 @@ class Inspector {
   }
 
   #onIndexEntry(stored: string, value: Buffer): void {
-    if (this.#indexed.isTicked(numberOf(stored, 1))) return;
+    if (this.#indexed.isMarked(numberOf(stored, 1))) return;
     const { key, sequence } = indexEntryOf([stored, value]);
     // That older row has not lost a tombstone, but the newer row that hid it.
     if (sequence > (this.#returned.get(key) ?? sequence)) throw new DamagedRead();

@@ -7,7 +7,7 @@ import { COUNT_KEY, isKnownFormat, KIND, ROWS_FOLDER } from '../stored-form.ts';
 import { NoRoomForRows, type RoomCheck } from '../write-rows.ts';
 import { type Faults, type Inspection, inspectTables, type OnProgress } from './inspect-tables.ts';
 
-function isAnyWrong({ outdatedRows, returnedRows, strayIndexEntries }: Faults): boolean {
+function hasVisibleFaults({ outdatedRows, returnedRows, strayIndexEntries }: Faults): boolean {
   return outdatedRows + returnedRows + strayIndexEntries > 0;
 }
 
@@ -20,7 +20,7 @@ export async function repairStore(database: Database, found: Inspection, hasRoom
   const { toDelete, toRewrite, bytesToRewrite, records, faults } = found;
   const keys = toDelete.length + toRewrite.length;
   // A wrong count is all that is left of a returned row that was written or removed again.
-  const wasWrong = isAnyWrong(faults) || records !== database.records;
+  const wasWrong = hasVisibleFaults(faults) || records !== database.records;
   if (keys > 0 || wasWrong) {
     const bytes = bytesToWrite(keys, bytesToRewrite);
     if (!hasRoomFor(bytes)) throw new NoRoomForRows(bytes + OPEN_BYTES_MIN);
@@ -36,7 +36,7 @@ export async function repairStore(database: Database, found: Inspection, hasRoom
  * Whether a store that has stopped as damaged, without naming a file, only needs the repair. Earlier releases stopped like that when a lookup
  * found an older row than the index named. LevelDB is not opened, because it could compact real damage out of sight.
  */
-export async function isOnlyUnrepaired(folder: string, onProgress: OnProgress | undefined): Promise<boolean> {
+export async function needsOnlyRepair(folder: string, onProgress: OnProgress | undefined): Promise<boolean> {
   try {
     const { head } = await inspectTables(join(folder, ROWS_FOLDER), onProgress);
     return head !== undefined && isKnownFormat(head.format) && !head.isSound;

@@ -1,4 +1,4 @@
-import { firstPlace } from '../memtable/first-place.ts';
+import { firstIndexWhere } from '../memtable/first-place.ts';
 
 const PAGE_LENGTH = 4_096;
 
@@ -27,23 +27,23 @@ export class SequenceSet {
   }
 
   /** Returns `false` if the sequence is not in the set. */
-  tick(sequence: number): boolean {
+  mark(sequence: number): boolean {
     const found = this.#find(sequence);
     if (found) found.page.ticks[found.at] = 1;
     return found !== undefined;
   }
 
-  isTicked(sequence: number): boolean {
+  isMarked(sequence: number): boolean {
     const found = this.#find(sequence);
     return found?.page.ticks[found.at] === 1;
   }
 
   #find(sequence: number): { readonly page: Page; readonly at: number } | undefined {
     const pages = this.#pages;
-    const page = pages[firstPlace(pages.length, (at) => (pages[at] as Page).first > sequence) - 1];
+    const page = pages[firstIndexWhere(pages.length, (at) => (pages[at] as Page).first > sequence) - 1];
     if (!page) return undefined;
     const offset = sequence - page.first;
-    const at = firstPlace(page.length, (place) => (page.offsets[place] as number) >= offset);
+    const at = firstIndexWhere(page.length, (place) => (page.offsets[place] as number) >= offset);
     return page.offsets[at] === offset ? { page, at } : undefined;
   }
 }

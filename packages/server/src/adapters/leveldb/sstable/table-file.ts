@@ -51,7 +51,7 @@ export interface TableBlock extends BlockHandle, TableSpan {}
 export interface Index {
   readonly blocks: readonly TableBlock[];
   /** Whether the table's Bloom filter is intact. A damaged one makes LevelDB miss keys that exist. */
-  readonly isFilterWhole: boolean;
+  readonly isFilterIntact: boolean;
 }
 
 export interface ReadBlock {
@@ -77,15 +77,15 @@ export async function readIndex(file: FileHandle, fileBytes: number): Promise<In
   const footer = fileBytes < FOOTER_BYTES ? undefined : await read(file, fileBytes - FOOTER_BYTES, FOOTER_BYTES);
   const readAt = async ({ at, bytes }: BlockHandle) =>
     at + bytes < fileBytes ? verified(await read(file, at, bytes + TRAILER_BYTES)) : undefined;
-  const places = footer && placesIn(footer);
+  const places = footer && blockHandlesIn(footer);
   const index = places && (await readAt(places.index));
   if (!places || !index) return undefined;
   const blocks = blocksIn(index);
   const filters = await readAt(places.filters);
-  let isFilterWhole = filters !== undefined;
+  let isFilterIntact = filters !== undefined;
   for (const [, value] of filters ? pairsIn(filters) : [])
-    if (!(await readAt(placeIn(new LevelByteReader(value))))) isFilterWhole = false;
-  return { blocks, isFilterWhole };
+    if (!(await readAt(readBlockHandle(new LevelByteReader(value))))) isFilterIntact = false;
+  return { blocks, isFilterIntact };
 }
 
 /**
@@ -109,17 +109,19 @@ function blocksIn(index: Buffer): readonly TableBlock[] {
 }
 
 /** Reads the locations of the filter and index blocks from the footer. It has no checksum, so parsing may fail or return garbage. */
-export function placesIn(footer: Buffer): { readonly filters: BlockHandle; readonly index: BlockHandle } | undefined {
+export function blockHandlesIn(
+  footer: Buffer,
+): { readonly filters: BlockHandle; readonly index: BlockHandle } | undefined {
   if (footer.readBigUInt64LE(FOOTER_BYTES - 8) !== MAGIC) return undefined;
   try {
     const reader = new LevelByteReader(footer);
-    return { filters: placeIn(reader), index: placeIn(reader) };
+    return { filters: readBlockHandle(reader), index: readBlockHandle(reader) };
   } catch {
     return undefined;
   }
 }
 
-export function placeIn(reader: LevelByteReader): BlockHandle {
+export function readBlockHandle(reader: LevelByteReader): BlockHandle {
   return { at: reader.varint(), bytes: reader.varint() };
 }
 

@@ -50,7 +50,7 @@ function playBusy(waitMsOf: (read: number) => number, isCounted = true) {
     if (!isFetched) waitedMs += waitMs;
     onFetched?.(nowMs);
   }
-  return { fetched: fetches / 120_000, waited: waitedMs / 60_000 };
+  return { fetched: fetches / 120_000, recordWait: waitedMs / 60_000 };
 }
 
 it('leaves the reads of a warm store on the event loop, although a few are cold', () => {
@@ -62,9 +62,9 @@ it('comes back from the pool within two seconds, if the fetches do not need the 
 });
 
 it.each([true, false])('earns nothing by the fetches of a cold store (counted by the system: %s)', (isCounted) => {
-  expect(playBusy(() => 2, isCounted).waited).toBeLessThan(0.0025);
+  expect(playBusy(() => 2, isCounted).recordWait).toBeLessThan(0.0025);
 });
 
 it('saves up so little that it soon notices when a warm store turns cold', () => {
-  expect(60_000 * playBusy((read) => (read < 118_000 ? 0 : 2)).waited).toBeLessThan(35);
+  expect(60_000 * playBusy((read) => (read < 118_000 ? 0 : 2)).recordWait).toBeLessThan(35);
 });

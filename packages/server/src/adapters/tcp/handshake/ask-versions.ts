@@ -3,8 +3,8 @@ import type { PeerTls } from '../../tls/peer-tls.ts';
 import { dial } from '../connector.ts';
 import type { TcpPeer } from '../dialer.ts';
 import { emptyMetrics } from '../metrics.ts';
-import type { ConnectionParts } from '../peer-connection.ts';
-import { askingHandshake, type HandshakeSelf } from './handshake.ts';
+import type { ConnectionDependencies } from '../peer-connection.ts';
+import { type HandshakeSelf, versionQueryHandshake } from './handshake.ts';
 
 /** The start of a node waits this long for a peer that does not answer. It leaves time for TLS with the farthest region. */
 const ANSWER_MS_MAX = 2_000;
@@ -16,12 +16,12 @@ const ANSWER_MS_MAX = 2_000;
 export function askVersions(
   address: TcpPeer,
   self: HandshakeSelf,
-  { clock, limits }: Pick<ConnectionParts, 'clock' | 'limits'>,
+  { clock, limits }: Pick<ConnectionDependencies, 'clock' | 'limits'>,
   tls: PeerTls | undefined,
 ): Promise<SpokenVersions | undefined> {
   return new Promise((resolve) => {
     const never = (): void => {};
-    const parts = {
+    const dependencies = {
       clock,
       limits: { ...limits, handshakeMs: ANSWER_MS_MAX },
       metrics: emptyMetrics(),
@@ -37,6 +37,6 @@ export function askVersions(
         onRelay: never,
       },
     };
-    dial(address, askingHandshake(self, address.node, resolve), parts, tls);
+    dial(address, versionQueryHandshake(self, address.node, resolve), dependencies, tls);
   });
 }

@@ -61,7 +61,7 @@ export type HandshakeFrame =
  * All frames begin with the magic text and their kind. In a hello and a refusal, the version follows. Every future
  * version must keep this, so that nodes of any two versions can tell each other why they do not connect.
  */
-function begin(kind: number): ByteWriter {
+function startFrame(kind: number): ByteWriter {
   const writer = new ByteWriter();
   writer.shortText(MAGIC);
   writer.uint8(kind);
@@ -73,7 +73,7 @@ function begin(kind: number): ByteWriter {
  * The proofs cover both, so nobody between two nodes can make them use an older version than necessary.
  */
 export function encodeHello({ versions, cluster, from, to, nonce, offersTls }: Hello): Uint8Array {
-  const writer = begin(HELLO);
+  const writer = startFrame(HELLO);
   writer.varint(versions.oldest);
   writer.shortText(cluster);
   writer.shortText(from);
@@ -101,7 +101,7 @@ const NEWEST_DIGITS = 3;
 const NONCE_FIELD = /^([0-9A-Za-z]{39})([~+])(\d{3})$/;
 
 export function encodeProof(proof: Uint8Array, purpose?: Purpose): Uint8Array {
-  const writer = begin(PROOF);
+  const writer = startFrame(PROOF);
   writer.blob(proof);
   if (purpose) writePurpose(writer, purpose);
   return writer.take();
@@ -120,7 +120,7 @@ function readPurpose(reader: ByteReader): Purpose | undefined {
 }
 
 export function encodeRefusal(version: number, reason: RefusalReason): Uint8Array {
-  const writer = begin(REFUSAL);
+  const writer = startFrame(REFUSAL);
   writer.varint(version);
   writer.uint8(REFUSAL_CODES[reason]);
   return writer.take();

@@ -182,18 +182,18 @@ export function secondNode(self: HandshakeSelf, name: NodeName, former: string):
 }
 
 /** Sends a hello, and passes the versions in the answer to `onTold`. It proves nothing, so the other side never takes the connection. */
-export function askingHandshake(
+export function versionQueryHandshake(
   self: HandshakeSelf,
   to: NodeName,
-  onTold: (versions: SpokenVersions) => void,
+  onVersions: (versions: SpokenVersions) => void,
 ): DialerHandshake {
   return {
     opening: helloTo(to, self),
     take: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
-      if (frame?.kind === 'hello' && frame.cluster === self.cluster) onTold(frame.versions);
+      if (frame?.kind === 'hello' && frame.cluster === self.cluster) onVersions(frame.versions);
       if (frame?.kind === 'refusal' && frame.code === REFUSAL_CODES.version)
-        onTold({ oldest: frame.version, newest: frame.version });
+        onVersions({ oldest: frame.version, newest: frame.version });
       return failed('version', 'it was only asked for its versions');
     },
   };
@@ -267,10 +267,10 @@ function refusing(self: HandshakeSelf, reason: RefusalReason, text: string): Han
 
 function otherVersion(version: number, self: HandshakeSelf): string {
   const advice = version < PROTOCOL_VERSION_MIN ? '. Upgrade it to 0.6.0, and finish that upgrade first' : '';
-  return `it uses protocol version ${version}, this node ${spoken(self)}${advice}`;
+  return `it uses protocol version ${version}, this node ${supportedVersionsText(self)}${advice}`;
 }
 
-function spoken({ versions: { oldest, newest } }: HandshakeSelf): string {
+function supportedVersionsText({ versions: { oldest, newest } }: HandshakeSelf): string {
   return oldest === newest ? `${newest}` : `${oldest} to ${newest}`;
 }
 

@@ -1,5 +1,5 @@
 /** Returns the oldest connection of the address that has most, so that one address cannot displace the others. */
-export function oldestOfMost<Connection extends { readonly remote: string }>(
+export function oldestOfBusiestAddress<Connection extends { readonly remote: string }>(
   connections: Iterable<Connection>,
 ): Connection | undefined {
   const byAddress = Map.groupBy(connections, ({ remote }) => addressIn(remote));

@@ -4,7 +4,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { TcpLimits } from '../limits.ts';
 import type { PeerLink } from '../peer-link.ts';
 
-interface RelayPolicyParts {
+interface RelayPolicyDependencies {
   readonly node: NodeName;
   readonly clock: Clock;
   readonly limits: TcpLimits;
@@ -19,40 +19,42 @@ interface RelayPolicyParts {
 
 /** Decides which nodes may relay a connection, and in which order they are tried. */
 export class RelayPolicy {
-  readonly #parts: RelayPolicyParts;
+  readonly #dependencies: RelayPolicyDependencies;
 
-  constructor(parts: RelayPolicyParts) {
-    this.#parts = parts;
+  constructor(dependencies: RelayPolicyDependencies) {
+    this.#dependencies = dependencies;
   }
 
   /** The nodes that may carry a connection to this one. Those of a third region come first: the others likely share the link that is down. */
   relaysTo(node: NodeName): readonly NodeName[] {
-    const ends = [this.#parts.regionOf(this.#parts.node), this.#parts.regionOf(node)] as const;
-    const isAtEnd = (relay: NodeName): number => Number(ends.includes(this.#parts.regionOf(relay)));
-    const { gradeOf } = this.#parts;
-    return [...this.#parts.live.keys()]
+    const ends = [this.#dependencies.regionOf(this.#dependencies.node), this.#dependencies.regionOf(node)] as const;
+    const isAtEnd = (relay: NodeName): number => Number(ends.includes(this.#dependencies.regionOf(relay)));
+    const { gradeOf } = this.#dependencies;
+    return [...this.#dependencies.live.keys()]
       .filter((relay) => relay !== node && this.#isDirect(relay) && this.mayRelay(relay, node))
       .sort((one, other) => gradeOf(one) - gradeOf(other) || isAtEnd(one) - isAtEnd(other));
   }
 
-  mayCarry(from: NodeName, to: NodeName): boolean {
-    return this.#parts.hasRoom() && this.#isDirect(to) && this.mayRelay(this.#parts.node, from, to);
+  mayRelayBetween(from: NodeName, to: NodeName): boolean {
+    return this.#dependencies.hasRoom() && this.#isDirect(to) && this.mayRelay(this.#dependencies.node, from, to);
   }
 
   /** Both ends and the relay check this, so the strictest of their cluster files holds. */
-  mayRelay(relay: NodeName, one: NodeName, other = this.#parts.node): boolean {
+  mayRelay(relay: NodeName, one: NodeName, other = this.#dependencies.node): boolean {
     return mayRelay(
-      this.#parts.regionOf(relay),
-      [this.#parts.regionOf(one), this.#parts.regionOf(other)],
-      this.#parts.relayRegions,
+      this.#dependencies.regionOf(relay),
+      [this.#dependencies.regionOf(one), this.#dependencies.regionOf(other)],
+      this.#dependencies.relayRegions,
     );
   }
 
   /** Whether the node has just been heard on a direct connection, so that this one can be a leg of a detour. */
   #isDirect(node: NodeName): boolean {
-    const link = this.#parts.live.get(node);
+    const link = this.#dependencies.live.get(node);
     if (!link || link.via) return false;
-    const { isAwaitingData, heardAtMs } = link.main;
-    return !isAwaitingData || this.#parts.clock.monotonicMs() - heardAtMs < this.#parts.limits.redialMs;
+    const { isAwaitingData, receivedAtMs } = link.main;
+    return (
+      !isAwaitingData || this.#dependencies.clock.monotonicMs() - receivedAtMs < this.#dependencies.limits.redialMs
+    );
   }
 }

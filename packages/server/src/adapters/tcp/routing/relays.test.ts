@@ -17,7 +17,7 @@ async function relayed(stallMs = 3_600_000) {
   const metrics = emptyMetrics();
   const relays = new Relays({ ...TCP_LIMITS, relayedMax: 1, stallMs }, metrics);
   const echo = await listen((socket) => socket.pipe(socket));
-  return { relays, metrics, socket: connect(await listen((near) => relays.carry(near, echo))) };
+  return { relays, metrics, socket: connect(await listen((near) => relays.relay(near, echo))) };
 }
 
 describe('a relay', () => {

@@ -22,17 +22,17 @@ export class Relays {
     return this.#sockets.size < 2 * this.#limits.relayedMax;
   }
 
-  carry(near: Socket, { host, port }: Address): void {
+  relay(near: Socket, { host, port }: Address): void {
     const far = connect({ host, port, ...SOCKET_OPTIONS });
-    this.#pass(near, far);
-    this.#pass(far, near);
+    this.#forward(near, far);
+    this.#forward(far, near);
   }
 
   stop(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #pass(from: Socket, to: Socket): void {
+  #forward(from: Socket, to: Socket): void {
     this.#sockets.add(from);
     from.pipe(to);
     from.on('data', ({ length }: Buffer) => {

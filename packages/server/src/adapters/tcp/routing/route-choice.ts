@@ -6,7 +6,7 @@ import type { RouteProbe } from './route-probe.ts';
 /** After this many ticks without an answer, the route is probed. */
 const STUCK_TICKS = 2;
 /** Probing continues for this many ticks after the last reason for it. Two connections that break within that time are a reason too. */
-const DOUBT_TICKS = 20;
+const PROBING_TICKS = 20;
 /** A relay takes over once it has delivered in this many ticks in which the present route has not. A slow peer is slow on both. */
 const LEAD_TICKS = 4;
 /** A bulk connection that is stuck for this many ticks is replaced as soon as its route delivers. */
@@ -15,7 +15,7 @@ const REPLACE_TICKS = 8;
 /** The node that carries a connection, or `undefined` for the direct link. */
 type Via = NodeName | undefined;
 
-export interface RouteChoiceParts {
+export interface RouteChoiceDependencies {
   /** The nodes that may carry a connection to the peer, the best first. */
   relays(): readonly NodeName[];
   newProbe(via: Via): RouteProbe;
@@ -27,7 +27,7 @@ export interface RouteChoiceParts {
  * it only starts probes of the present route and of a relay, and these decide.
  */
 export class RouteChoice {
-  readonly #parts: RouteChoiceParts;
+  readonly #dependencies: RouteChoiceDependencies;
   readonly #probes = new Map<Via, RouteProbe>();
   readonly #trust = new LinkTrust();
   #ticks = 0;
@@ -35,20 +35,20 @@ export class RouteChoice {
   #via: Via;
   #echoes: number | undefined;
   #bulkStuckTicks = 0;
-  #doubtUntil = 0;
+  #probeUntil = 0;
   #brokeAt = Number.NEGATIVE_INFINITY;
   #relaysTried = 0;
   #lead = 0;
   /** The failures of the present route's probe: all, and those since it last delivered during which the peer was heard. */
-  readonly #failures = { all: 0, whileHeard: 0 };
+  readonly #failures = { all: 0, whileReceiving: 0 };
 
-  constructor(parts: RouteChoiceParts) {
-    this.#parts = parts;
+  constructor(dependencies: RouteChoiceDependencies) {
+    this.#dependencies = dependencies;
   }
 
   /** Whether the peer is heard, but the present route fails its probe again and again. */
   get isFailing(): boolean {
-    return this.#failures.whileHeard > 1;
+    return this.#failures.whileReceiving > 1;
   }
 
   /** Returns the route on which a new connection should replace the present one, if any. */
@@ -56,15 +56,16 @@ export class RouteChoice {
     this.#ticks += 1;
     if (link !== this.#link) this.#onChange(link);
     if (link) this.#watch(link, mainStuckTicks);
-    const isSuspect = !this.#via && this.#trust.isSuspect && this.#parts.relays().length > 0;
-    const isInDoubt = isSuspect || this.#ticks < this.#doubtUntil;
-    const relays = isInDoubt ? this.#parts.relays().filter((relay) => relay !== this.#via) : [];
+    const isSuspect = !this.#via && this.#trust.isSuspect && this.#dependencies.relays().length > 0;
+    const shouldProbe = isSuspect || this.#ticks < this.#probeUntil;
+    const relays = shouldProbe ? this.#dependencies.relays().filter((relay) => relay !== this.#via) : [];
     const relay = relays[this.#relaysTried % relays.length];
-    this.#runProbes(isInDoubt ? [undefined, this.#via, relay] : link?.via ? [undefined] : []);
+    this.#runProbes(shouldProbe ? [undefined, this.#via, relay] : link?.via ? [undefined] : []);
     const present = this.#probes.get(this.#via);
     const delivers = !present || isStable(present);
-    if (delivers) this.#failures.whileHeard = 0;
-    else if (link && mainStuckTicks < STUCK_TICKS && present.failures > this.#failures.all) this.#failures.whileHeard++;
+    if (delivers) this.#failures.whileReceiving = 0;
+    else if (link && mainStuckTicks < STUCK_TICKS && present.failures > this.#failures.all)
+      this.#failures.whileReceiving++;
     this.#failures.all = present?.failures ?? 0;
     const relayed = relay && this.#probes.get(relay);
     this.#judgeDirect(mainStuckTicks, relayed);
@@ -102,12 +103,12 @@ export class RouteChoice {
     this.#link = link;
     this.#bulkStuckTicks = 0;
     if (former) {
-      if (this.#ticks - this.#brokeAt < DOUBT_TICKS) this.#doubtUntil = this.#ticks + DOUBT_TICKS;
+      if (this.#ticks - this.#brokeAt < PROBING_TICKS) this.#probeUntil = this.#ticks + PROBING_TICKS;
       this.#brokeAt = this.#ticks;
     }
     if (!link || link.via === this.#via) return;
     this.#via = link.via;
-    this.#doubtUntil = 0;
+    this.#probeUntil = 0;
   }
 
   /** It asks at every tick, even while answers are missing. So they keep coming through a queue of any length, as long as that moves. */
@@ -115,11 +116,11 @@ export class RouteChoice {
     this.#bulkStuckTicks = bulk && bulk.echoes === this.#echoes ? this.#bulkStuckTicks + 1 : 0;
     this.#echoes = bulk?.echoes;
     bulk?.askForEcho();
-    if (Math.max(mainStuckTicks, this.#bulkStuckTicks) >= STUCK_TICKS) this.#doubtUntil = this.#ticks + DOUBT_TICKS;
+    if (Math.max(mainStuckTicks, this.#bulkStuckTicks) >= STUCK_TICKS) this.#probeUntil = this.#ticks + PROBING_TICKS;
   }
 
   #runProbes(routes: readonly Via[]): void {
-    for (const via of routes) if (!this.#probes.has(via)) this.#probes.set(via, this.#parts.newProbe(via));
+    for (const via of routes) if (!this.#probes.has(via)) this.#probes.set(via, this.#dependencies.newProbe(via));
     for (const [via, probe] of this.#probes) {
       if (routes.includes(via)) probe.tick();
       else {

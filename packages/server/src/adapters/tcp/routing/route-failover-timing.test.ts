@@ -15,7 +15,7 @@ function attemptsFor(peer: Peer, via?: string): string {
   const dialer = new Dialer('b' as NodeName, [], false);
   if (peer === 'refusing') dialer.refusal = 'another secret';
   const main = () => ({
-    heardAtMs: peer === 'well' || peer === 'deaf' ? Date.now() : 0,
+    receivedAtMs: peer === 'well' || peer === 'deaf' ? Date.now() : 0,
     pongs: peer === 'well' ? Date.now() : 1,
     isAwaitingData: peer !== 'idle',
   });

@@ -12,11 +12,11 @@ const TICKS = 4;
 /** A relay is tried after this many ticks without a sign of life. By then a new direct connection would have been made. */
 const RELAY_AFTER_TICKS = 7;
 /** A peer that speaks but answers no ping for this many ticks does not hear this node. A full link may delay an answer by seconds. */
-const DEAF_AFTER_TICKS = 10;
+const PONG_TIMEOUT_TICKS = 10;
 /** The pauses after an attempt. A relay that cannot help says so at once, and the next one may. */
 const PAUSE_TICKS = { direct: 4, relay: 1, afterAllRelays: 6 };
 
-export interface RouteFailoverParts {
+export interface RouteFailoverDependencies {
   readonly clock: Clock;
   readonly limits: TcpLimits;
   dialers(): Iterable<Dialer>;
@@ -34,7 +34,7 @@ interface Route {
   pause: number;
 }
 
-interface Trouble {
+interface FailoverState {
   /** For how many ticks the peer has been silent or down. */
   ticks: number;
   heard: number | undefined;
@@ -56,18 +56,18 @@ interface Trouble {
  * - If a route works only in part, or the direct link is back, it moves to the route that `RouteChoice` names.
  */
 export class RouteFailover {
-  readonly #parts: RouteFailoverParts;
-  readonly #troubles = new WeakMap<Dialer, Trouble>();
+  readonly #dependencies: RouteFailoverDependencies;
+  readonly #states = new WeakMap<Dialer, FailoverState>();
   #cancelTimer: CancelTimer = () => {};
 
-  constructor(parts: RouteFailoverParts) {
-    this.#parts = parts;
+  constructor(dependencies: RouteFailoverDependencies) {
+    this.#dependencies = dependencies;
   }
 
   start(): void {
-    this.#cancelTimer = this.#parts.clock.timer(this.#parts.limits.redialMs / TICKS, () => {
+    this.#cancelTimer = this.#dependencies.clock.timer(this.#dependencies.limits.redialMs / TICKS, () => {
       this.start();
-      for (const dialer of this.#parts.dialers()) if (!dialer.isPassive) this.#tick(dialer);
+      for (const dialer of this.#dependencies.dialers()) if (!dialer.isPassive) this.#tick(dialer);
     });
   }
 
@@ -77,55 +77,55 @@ export class RouteFailover {
 
   /** Ends the probes of a peer that has left the layout. */
   forget(dialer: Dialer): void {
-    this.#troubles.get(dialer)?.choice?.stop();
+    this.#states.get(dialer)?.choice?.stop();
   }
 
   isFailing(dialer: Dialer): boolean {
-    return this.#troubles.get(dialer)?.choice?.isFailing ?? false;
+    return this.#states.get(dialer)?.choice?.isFailing ?? false;
   }
 
   #tick(dialer: Dialer): void {
-    const link = this.#parts.linkTo(dialer.node);
-    const trouble = this.#troubleOf(dialer);
-    const [heard, pongs] = [link?.main.heardAtMs, link?.main.pongs];
-    const speaks = heard !== trouble.heard;
-    if (!pongs || pongs !== trouble.pongs) trouble.unansweredTicks = 0;
-    else if (speaks) trouble.unansweredTicks += 1;
-    trouble.pongs = pongs;
-    const isDeaf = trouble.unansweredTicks >= DEAF_AFTER_TICKS;
-    const isWell = link && !isDeaf && (speaks || !link.main.isAwaitingData);
-    trouble.ticks = isWell ? 0 : trouble.ticks + 1;
+    const link = this.#dependencies.linkTo(dialer.node);
+    const state = this.#stateOf(dialer);
+    const [lastReceivedAtMs, pongs] = [link?.main.receivedAtMs, link?.main.pongs];
+    const hasSentData = lastReceivedAtMs !== state.heard;
+    if (!pongs || pongs !== state.pongs) state.unansweredTicks = 0;
+    else if (hasSentData) state.unansweredTicks += 1;
+    state.pongs = pongs;
+    const isMissingPongs = state.unansweredTicks >= PONG_TIMEOUT_TICKS;
+    const isHealthy = link && !isMissingPongs && (hasSentData || !link.main.isAwaitingData);
+    state.ticks = isHealthy ? 0 : state.ticks + 1;
     // If a relay has gone, the direct link is already known to be down.
-    if (!link && trouble.wasRelayed) trouble.ticks = RELAY_AFTER_TICKS;
-    trouble.wasRelayed = link?.via !== undefined;
-    trouble.heard = heard;
-    for (const route of [trouble.direct, trouble.relayed]) route.pause -= 1;
-    this.#choose(dialer, link, trouble);
+    if (!link && state.wasRelayed) state.ticks = RELAY_AFTER_TICKS;
+    state.wasRelayed = link?.via !== undefined;
+    state.heard = lastReceivedAtMs;
+    for (const route of [state.direct, state.relayed]) route.pause -= 1;
+    this.#choose(dialer, link, state);
     if (dialer.isMoving) return;
     // A refusal is the same on every route.
     if (dialer.refusal !== undefined) return;
     const isUnchanged = (): boolean => {
-      const main = this.#parts.linkTo(dialer.node)?.main;
-      return isDeaf ? main?.pongs === pongs : main?.heardAtMs === heard;
+      const main = this.#dependencies.linkTo(dialer.node)?.main;
+      return isMissingPongs ? main?.pongs === pongs : main?.receivedAtMs === lastReceivedAtMs;
     };
     // Without a connection, the dialer itself tries the direct route.
-    if (link && trouble.ticks >= TICKS && trouble.direct.pause <= 0)
-      this.#try(dialer, trouble.direct, undefined, PAUSE_TICKS.direct, isUnchanged);
-    if (trouble.ticks < RELAY_AFTER_TICKS || trouble.relayed.pause > 0) return;
-    const relays = this.#parts.relaysTo(dialer.node);
+    if (link && state.ticks >= TICKS && state.direct.pause <= 0)
+      this.#try(dialer, state.direct, undefined, PAUSE_TICKS.direct, isUnchanged);
+    if (state.ticks < RELAY_AFTER_TICKS || state.relayed.pause > 0) return;
+    const relays = this.#dependencies.relaysTo(dialer.node);
     if (relays.length === 0) return;
-    const via = relays[trouble.relaysTried++ % relays.length];
-    const pause = trouble.relaysTried % relays.length === 0 ? PAUSE_TICKS.afterAllRelays : PAUSE_TICKS.relay;
-    this.#try(dialer, trouble.relayed, via, pause, () => isUnchanged() || !this.#parts.linkTo(dialer.node));
+    const via = relays[state.relaysTried++ % relays.length];
+    const pause = state.relaysTried % relays.length === 0 ? PAUSE_TICKS.afterAllRelays : PAUSE_TICKS.relay;
+    this.#try(dialer, state.relayed, via, pause, () => isUnchanged() || !this.#dependencies.linkTo(dialer.node));
   }
 
-  #choose(dialer: Dialer, link: PeerLink | undefined, trouble: Trouble): void {
+  #choose(dialer: Dialer, link: PeerLink | undefined, state: FailoverState): void {
     if (link)
-      trouble.choice ??= new RouteChoice({
-        relays: () => this.#parts.relaysTo(dialer.node),
-        newProbe: (via) => new RouteProbe((onEnd) => this.#parts.connectProbe(dialer.node, via, onEnd)),
+      state.choice ??= new RouteChoice({
+        relays: () => this.#dependencies.relaysTo(dialer.node),
+        newProbe: (via) => new RouteProbe((onEnd) => this.#dependencies.connectProbe(dialer.node, via, onEnd)),
       });
-    const better = trouble.choice?.tick(link, Math.max(trouble.ticks, trouble.unansweredTicks));
+    const better = state.choice?.tick(link, Math.max(state.ticks, state.unansweredTicks));
     if (!better || dialer.isMoving || dialer.refusal !== undefined) return;
     dialer.isMoving = true;
     const onEnd = (): void => {
@@ -133,23 +133,23 @@ export class RouteFailover {
     };
     // An earlier attempt may get there first. Replacing its connection would fail the requests that are on it.
     const isNeeded = (): boolean => {
-      const present = this.#parts.linkTo(dialer.node);
+      const present = this.#dependencies.linkTo(dialer.node);
       return !present || present === link || present.via !== better.via;
     };
-    this.#parts.connect(dialer, better.via, isNeeded, onEnd);
+    this.#dependencies.connect(dialer, better.via, isNeeded, onEnd);
   }
 
   #try(dialer: Dialer, route: Route, via: NodeName | undefined, pause: number, isNeeded: () => boolean): void {
     route.pause = Number.POSITIVE_INFINITY;
-    this.#parts.connect(dialer, via, isNeeded, () => {
+    this.#dependencies.connect(dialer, via, isNeeded, () => {
       route.pause = pause;
     });
   }
 
-  #troubleOf(dialer: Dialer): Trouble {
-    let trouble = this.#troubles.get(dialer);
-    if (!trouble) {
-      trouble = {
+  #stateOf(dialer: Dialer): FailoverState {
+    let state = this.#states.get(dialer);
+    if (!state) {
+      state = {
         ticks: 0,
         heard: undefined,
         pongs: undefined,
@@ -159,8 +159,8 @@ export class RouteFailover {
         direct: { pause: 0 },
         relayed: { pause: 0 },
       };
-      this.#troubles.set(dialer, trouble);
+      this.#states.set(dialer, state);
     }
-    return trouble;
+    return state;
   }
 }

@@ -13,7 +13,7 @@ export class RouteProbe {
   #isConnecting = false;
   #isStopped = false;
   #hasDelivered = false;
-  #asked = 0;
+  #expectedEchoes = 0;
   #waitedTicks = 0;
   /** For how many ticks all echoes have come in time, counted from the first one. */
   goodTicks = 0;
@@ -37,15 +37,15 @@ export class RouteProbe {
   tick(): void {
     const connection = this.#connection;
     if (connection?.isClosed) this.#fail();
-    else if (connection?.echoes === this.#asked) {
+    else if (connection?.echoes === this.#expectedEchoes) {
       this.goodTicks += this.goodTicks === 0 ? 1 : 1 + this.#waitedTicks;
       this.#hasDelivered = true;
-      this.#ask(connection);
+      this.#requestEcho(connection);
     } else if (connection) {
       if (++this.#waitedTicks >= ECHO_TICKS.late) this.goodTicks = 0;
       if (this.#waitedTicks >= ECHO_TICKS.lost) this.#fail();
     }
-    if (!this.#connection && !this.#isConnecting) this.#begin();
+    if (!this.#connection && !this.#isConnecting) this.#openConnection();
   }
 
   stop(): void {
@@ -53,19 +53,19 @@ export class RouteProbe {
     this.#connection?.close('its probe is over');
   }
 
-  #begin(): void {
+  #openConnection(): void {
     this.#isConnecting = true;
     this.#connect((connection) => {
       this.#isConnecting = false;
       this.#connection = connection;
       if (this.#isStopped) this.stop();
-      else if (connection) this.#ask(connection);
+      else if (connection) this.#requestEcho(connection);
       else this.#fail();
     });
   }
 
-  #ask(connection: PeerConnection): void {
-    this.#asked = connection.echoes + 1;
+  #requestEcho(connection: PeerConnection): void {
+    this.#expectedEchoes = connection.echoes + 1;
     this.#waitedTicks = 0;
     connection.askForEcho(LARGE);
   }

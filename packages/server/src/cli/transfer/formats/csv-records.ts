@@ -55,7 +55,7 @@ export async function* csvRecordsOf(
   pipeline(Readable.from(pieces), parser).catch(() => {});
   let line = firstLine;
   for await (const { record, raw, error } of parser as AsyncIterable<Parsed>) {
-    const cells = record.map((cell) => (/^\s*"/.test(cell) ? requoted(cell, raw) : cell));
+    const cells = record.map((cell) => (/^\s*"/.test(cell) ? stripPaddedQuotes(cell, raw) : cell));
     // Files that were joined can have byte-order marks in the middle.
     if (cells[0]?.startsWith('\ufeff')) cells[0] = cells[0].slice(1);
     const lastLine = line + lineEndsIn(raw.trimEnd());
@@ -82,7 +82,7 @@ const BACKSLASHED = '\\"';
  * Removes quotes that the parser kept because spaces beside them separate them from the cell's ends. Returns
  * `undefined` for a cell with line ends or escaped quotes, which is a sign of a quoting mistake.
  */
-function requoted(cell: string, raw: string): string | undefined {
+function stripPaddedQuotes(cell: string, raw: string): string | undefined {
   const [, within = cell] = /^\s*"(.*)"\s*$/s.exec(cell) ?? [];
   const meant = [cell, within, within.replaceAll('""', '"')].find((text) =>
     raw.includes(`"${text.replaceAll('"', '""')}"`),

@@ -8,7 +8,7 @@ import type { Table } from './csv-table.ts';
 import { unreadableText } from './unreadable.ts';
 
 /** For each column, whether its numbers become JSON. `undefined`: all cells stay text, `true` and `false` too. */
-type Numbers = readonly boolean[] | undefined;
+type NumericColumns = readonly boolean[] | undefined;
 
 /**
  * Reads the rows below the header of a table. Skips blank rows and repeated headers, which joined files have.
@@ -17,7 +17,7 @@ export async function* csvRowsOf(
   pieces: AsyncIterable<string>,
   table: Table,
   prefix: string,
-  numbers: Numbers,
+  numbers: NumericColumns,
 ): AsyncGenerator<ReadRow, void, void> {
   let header: string | undefined;
   for await (const record of csvRecordsOf(withoutStart(pieces, table.start), table, table.line)) {
@@ -39,7 +39,7 @@ function isBlank({ line, cells }: CsvRecord, table: Table): boolean {
   return isRule || cells.every((cell) => cell.trim() === '');
 }
 
-function rowIn(record: CsvRecord, table: Table, prefix: string, numbers: Numbers): ParsedRow {
+function rowIn(record: CsvRecord, table: Table, prefix: string, numbers: NumericColumns): ParsedRow {
   const problem = record.problem ?? problemOfCells(record.cells, table);
   if (problem !== undefined) return { problem };
   const { names, columns } = table;
@@ -68,7 +68,7 @@ function problemOfCells(cells: readonly string[], { names, separator }: Table): 
 }
 
 /** An object of all cells but the key. */
-function objectOf(cells: readonly string[], { names, columns }: Table, numbers: Numbers): string {
+function objectOf(cells: readonly string[], { names, columns }: Table, numbers: NumericColumns): string {
   const fields = names.flatMap((name, at) => {
     if (name === '' || name === columns.key) return [];
     const cell = cells[at] ?? '';
@@ -77,7 +77,7 @@ function objectOf(cells: readonly string[], { names, columns }: Table, numbers: 
   return `{${fields.join(',')}}`;
 }
 
-function jsonIn(cell: string, column: number, numbers: Numbers): string | undefined {
+function jsonIn(cell: string, column: number, numbers: NumericColumns): string | undefined {
   const structure = structureIn(cell);
   if (structure !== undefined || !numbers) return structure;
   return booleanIn(cell) ?? (numbers[column] !== false && isNumber(cell) ? cell : undefined);

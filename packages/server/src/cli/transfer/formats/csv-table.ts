@@ -74,7 +74,7 @@ function separatorLine(head: string): string | undefined {
 async function guessOf(head: string, isWhole: boolean, separator: string, key: string): Promise<Guess | undefined> {
   let rows = await rowsIn(head, isWhole, { separator, isPadded: false });
   let header = headerOf(rows, key);
-  const isPadded = header !== undefined && hasBlanksBehindSeparators(header.cells);
+  const isPadded = header !== undefined && hasSpacesAfterSeparators(header.cells);
   if (isPadded) {
     rows = await rowsIn(head, isWhole, { separator, isPadded });
     header = headerOf(rows, key);
@@ -120,7 +120,7 @@ function isNamed(cells: readonly string[], key: string): boolean {
   return cells.some((cell) => cell.trim().toLowerCase() === key.toLowerCase());
 }
 
-function hasBlanksBehindSeparators(cells: readonly string[]): boolean {
+function hasSpacesAfterSeparators(cells: readonly string[]): boolean {
   return cells.slice(1).every((cell) => cell === '' || cell.startsWith(' '));
 }
 

@@ -20,8 +20,8 @@ export async function decompressed(
   let peeked = await peek(stream, HEAD_BYTES, beginsWithRow);
   const unpack = startsWith(peeked.head, GZIP) ? 'gzip -cd' : startsWith(peeked.head, ZSTD) ? 'zstd -cd' : '';
   for (let decoder = decoderFor(peeked.head); decoder; decoder = decoderFor(peeked.head)) {
-    const packed = startsWith(peeked.head, ZSTD) ? splitAtFrames(peeked.bytes) : peeked.bytes;
-    peeked = await peek(unpacked(packed, decoder, name), HEAD_BYTES, beginsWithRow);
+    const compressed = startsWith(peeked.head, ZSTD) ? splitAtFrames(peeked.bytes) : peeked.bytes;
+    peeked = await peek(decodeStream(compressed, decoder, name), HEAD_BYTES, beginsWithRow);
   }
   return { ...peeked, unpack };
 }
@@ -43,13 +43,13 @@ export function startsWith(head: Buffer, signature: Uint8Array): boolean {
   return head.subarray(0, signature.length).equals(signature);
 }
 
-async function* unpacked(
-  packed: AsyncIterable<Uint8Array>,
+async function* decodeStream(
+  compressed: AsyncIterable<Uint8Array>,
   decoder: Transform,
   name: string,
 ): AsyncGenerator<Uint8Array, void, void> {
   // The loop below throws the same errors.
-  pipeline(Readable.from(packed), decoder).catch(() => {});
+  pipeline(Readable.from(compressed), decoder).catch(() => {});
   try {
     for await (const piece of decoder) yield piece as Uint8Array;
   } catch (error) {

@@ -4,7 +4,7 @@ import { INTO_IMPORT } from '../import-command.ts';
 import { UNREADABLE } from './text-encoding.ts';
 
 /** A file that is neither JSON nor CSV. */
-interface Foreign {
+interface UnsupportedFormat {
   readonly what: string;
   /** `FILE` is replaced with its name. */
   readonly advice: string;
@@ -17,7 +17,7 @@ const piped = (command: string): string => `Unpack it: ${command} ${INTO_IMPORT}
 /** The first bytes of a file, and others that follow near the beginning. Each character is one byte. */
 type Signature = readonly [start: string, inside: string];
 
-const BY_BYTES: readonly (readonly [Signature, Foreign])[] = [
+const BY_BYTES: readonly (readonly [Signature, UnsupportedFormat])[] = [
   [['PK\x03\x04', 'xl/'], { what: 'an Excel workbook', advice: AS_CSV }],
   [['PK\x03\x04', '[Content_Types].xml'], { what: 'an Excel workbook, or another Office file', advice: AS_CSV }],
   [['PK\x03\x04', 'application/vnd.oasis.opendocument'], { what: 'an OpenDocument file', advice: AS_CSV }],
@@ -49,7 +49,7 @@ const BY_BYTES: readonly (readonly [Signature, Foreign])[] = [
   [['', '\0ustar'], { what: 'a tar archive', advice: piped('tar -xOf FILE') }],
 ];
 
-const BY_TEXT: readonly (readonly [RegExp, Foreign])[] = [
+const BY_TEXT: readonly (readonly [RegExp, UnsupportedFormat])[] = [
   [
     /^<(!doctype html|html|head|body)\b/i,
     { what: 'an HTML page', advice: 'Was it downloaded from a wrong address, or from one that needs a login?' },
@@ -84,7 +84,7 @@ function isBinary(text: string): boolean {
   return controls > Math.max(4, text.length / 50) && (text.includes('\0') || text.includes(UNREADABLE));
 }
 
-function refusal(name: string, { what, advice }: Foreign): CommandFailure {
+function refusal(name: string, { what, advice }: UnsupportedFormat): CommandFailure {
   const file = name === 'stdin' ? 'FILE' : shellWord(name);
   return new CommandFailure(EXIT.usage, `${name} is ${what}, not JSON or CSV. ${advice.replace('FILE', file)}`);
 }

@@ -13,7 +13,7 @@ import { rowsOfLines, rowsOfTexts } from './json-rows.ts';
 import { type ColumnKind, numberColumns } from './number-columns.ts';
 import { problemOfExport } from './other-stores.ts';
 import { decoded, encodingOf } from './text-encoding.ts';
-import { isRatherUtf8, wrongEncoding } from './unreadable.ts';
+import { isProbablyUtf8, wrongEncoding } from './unreadable.ts';
 
 export interface FormatFlags extends TableFlags {
   readonly encoding?: string;
@@ -43,7 +43,7 @@ export async function readRows(
   refuseForeignText(text, name);
   const { prefix = '' } = flags;
   const pieces = decoded(bytes, encoding);
-  const notes = isRatherUtf8(head, encoding) ? [`${name} looks like UTF-8, but is read as ${encoding}.`] : [];
+  const notes = isProbablyUtf8(head, encoding) ? [`${name} looks like UTF-8, but is read as ${encoding}.`] : [];
   // As a failed export leaves it.
   if (isWhole && text.trim() === '') notes.push(`${name} is empty.`);
   const file = { name, unpack };

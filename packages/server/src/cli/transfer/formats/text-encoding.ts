@@ -27,11 +27,14 @@ const READ_AS_WINDOWS_1252 = /^(ascii|us-ascii|ansi|latin-?1|iso-?8859-?1)$/i;
  * second byte is zero, else UTF-8.
  * @throws SettingError if `asked` is unknown
  */
-export function encodingOf(head: Buffer, asked: string | undefined): string {
-  const wanted = asked !== undefined && READ_AS_WINDOWS_1252.test(asked) ? 'windows-1252' : asked;
+export function encodingOf(head: Buffer, requested: string | undefined): string {
+  const wanted = requested !== undefined && READ_AS_WINDOWS_1252.test(requested) ? 'windows-1252' : requested;
   const isKnown: boolean = wanted === undefined || iconv.encodingExists(wanted);
   if (!isKnown)
-    throw new SettingError('--encoding', `unknown encoding '${asked}'; known ones are ${SOME_ENCODINGS} and others`);
+    throw new SettingError(
+      '--encoding',
+      `unknown encoding '${requested}'; known ones are ${SOME_ENCODINGS} and others`,
+    );
   const marked = BYTE_ORDER_MARKS.find(([, mark]) => mark.every((byte, at) => head[at] === byte));
   return marked?.[0] ?? wanted ?? utf16WithoutMark(head) ?? 'utf-8';
 }

@@ -36,6 +36,6 @@ export function wrongEncoding(head: Buffer, text: string, encoding: string): str
 }
 
 /** Text in another encoding is practically never valid UTF-8 if it has letters beyond ASCII. */
-export function isRatherUtf8(head: Buffer, encoding: string): boolean {
+export function isProbablyUtf8(head: Buffer, encoding: string): boolean {
   return !/^u(tf|cs)/i.test(encoding) && isUtf8(head) && head.some((byte) => byte > 0x7f);
 }

@@ -17,5 +17,5 @@ it.each(['{', '{"place":"a"}', '{"written":1}'])('is private, and counts for not
 
 it('promises no file in a folder that takes none', () => {
   const bookmark = new Bookmark(join(folderWith(), 'missing'), []);
-  expect([bookmark.write(REACHED), bookmark.list(['a'])]).toEqual([false, undefined]);
+  expect([bookmark.write(REACHED), bookmark.writeKeyList(['a'])]).toEqual([false, undefined]);
 });

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-export interface Reached {
+export interface ImportCheckpoint {
   readonly place: string;
   readonly written: number;
 }
@@ -18,9 +18,9 @@ export class Bookmark {
     this.#path = join(folder, this.name);
   }
 
-  read(): Reached | undefined {
+  read(): ImportCheckpoint | undefined {
     try {
-      const { place, written } = JSON.parse(readFileSync(this.#path, 'utf8')) as Partial<Reached>;
+      const { place, written } = JSON.parse(readFileSync(this.#path, 'utf8')) as Partial<ImportCheckpoint>;
       return typeof place === 'string' && typeof written === 'number' ? { place, written } : undefined;
     } catch {
       return undefined;
@@ -28,7 +28,7 @@ export class Bookmark {
   }
 
   /** Returns whether it could. Without the file, an import that stops only has to begin again. */
-  write(reached: Reached): boolean {
+  write(reached: ImportCheckpoint): boolean {
     try {
       writeFileSync(`${this.#path}.partial`, JSON.stringify(reached), { mode: 0o600 });
       renameSync(`${this.#path}.partial`, this.#path);
@@ -39,7 +39,7 @@ export class Bookmark {
   }
 
   /** Writes keys into a file beside the bookmark, each as a JSON string on a line. Returns its name, if it could. */
-  list(keys: readonly string[]): string | undefined {
+  writeKeyList(keys: readonly string[]): string | undefined {
     const named = (path: string): string => path.replace(/\.json$/, '.keys');
     try {
       writeFileSync(named(this.#path), keys.map((key) => `${JSON.stringify(key)}\n`).join(''), { mode: 0o600 });

@@ -1,25 +1,25 @@
 import type { MeridianClient } from '@meridian/client/client';
 import type { BatchResult } from '@meridian/client/types';
-import { inFittingParts } from '../../../bulk/fitting-parts.ts';
+import { sendSplittingIfTooLarge } from '../../../bulk/fitting-parts.ts';
 import { withRetries } from '../../../bulk/retry-policy.ts';
 import { sendChunks } from '../../../bulk/send-chunks.ts';
 import { chunksOf, type ImportChunk, type PlacedRow } from '../chunks.ts';
-import { type Sending, sendChunk } from '../send-chunk.ts';
+import { type SendState, sendChunk } from '../send-chunk.ts';
 import { isSame, rowOfItem } from './items.ts';
 import type { OtherRegion } from './other-regions.ts';
-import type { Item, ServerSource } from './server-source.ts';
-import { Examples } from './survey.ts';
+import type { ServerSource, SourceItem } from './server-source.ts';
+import { KeyExamples } from './survey.ts';
 
 /** Pages whose writes may be under way while the next is read. */
 const PARTS_AHEAD = 2;
 const LISTED_AT_ONCE = 1_000;
 
-export interface Copying {
+export interface CopyContext {
   readonly source: ServerSource;
   readonly client: MeridianClient;
   readonly regions: readonly OtherRegion[];
   readonly prefix: string;
-  readonly sending: Sending;
+  readonly sending: SendState;
 }
 
 /**
@@ -27,75 +27,78 @@ export interface Copying {
  * by the reason.
  */
 export async function copy(
-  copying: Copying,
+  copying: CopyContext,
   from: string | undefined,
   onPage: (next: string | undefined) => void,
-): Promise<ReadonlyMap<string, Examples>> {
+): Promise<ReadonlyMap<string, KeyExamples>> {
   const { source, client, prefix, sending } = copying;
-  const refused = new Map<string, Examples>();
+  const refused = new Map<string, KeyExamples>();
   const send = async ({ rows }: ImportChunk): Promise<void> => {
     for (const { row, code, detail, isTemporary } of await sendChunk(client, rows, sending)) {
       // Otherwise the place would move past a key that a later try could write.
       if (isTemporary || code === 'QUOTA_EXCEEDED') throw new Error(`${code}: ${detail}`);
-      refused.set(code, refused.get(code) ?? new Examples());
+      refused.set(code, refused.get(code) ?? new KeyExamples());
       refused.get(code)?.add(row.key);
     }
   };
-  const ahead = new Ahead();
+  const pipeline = new TaskPipeline();
   try {
     for await (const { parts, next } of source.read(from)) {
-      for await (const items of parts) await ahead.add(inChunks(items, prefix, sending, send));
-      ahead.afterAll(() => onPage(next));
+      for await (const items of parts) await pipeline.add(inChunks(items, prefix, sending, send));
+      pipeline.afterAll(() => onPage(next));
     }
   } finally {
-    await ahead.end();
+    await pipeline.end();
   }
   return refused;
 }
 
 export interface SourceComparison {
   readonly compared: number;
-  readonly differing: Examples;
+  readonly differing: KeyExamples;
   /** Keys of the namespace, under the prefix, that the source does not have. */
   readonly onlyHere: readonly string[];
 }
 
 /** Reads both sides again, and waits for the other regions to have what this one has. */
-export async function compare(copying: Copying, onProgress: (compared: number) => void): Promise<SourceComparison> {
+export async function compare(copying: CopyContext, onProgress: (compared: number) => void): Promise<SourceComparison> {
   const { source, client, regions, prefix, sending } = copying;
-  const differing = new Examples();
+  const differing = new KeyExamples();
   let compared = 0;
-  const ahead = new Ahead();
+  const pipeline = new TaskPipeline();
   try {
     for await (const { parts } of source.read(undefined))
       for await (const items of parts) {
-        const unlike = async (there: MeridianClient, rows: ImportChunk['rows']): Promise<ImportChunk['rows']> => {
+        const findMismatches = async (
+          there: MeridianClient,
+          rows: ImportChunk['rows'],
+        ): Promise<ImportChunk['rows']> => {
           const reads = rows.map(({ key }) => ({ op: 'get', key }) as const);
           const options = there === client ? {} : ({ consistency: 'eventual' } as const);
-          const results = await inFittingParts(reads, (part) =>
+          const results = await sendSplittingIfTooLarge(reads, (part) =>
             withRetries(() => there.batch(part, options), sending.pause),
           );
-          return rows.filter(({ line }, at) => !isSame(items[line] as Item, results[at] as BatchResult));
+          return rows.filter(({ line }, at) => !isSame(items[line] as SourceItem, results[at] as BatchResult));
         };
         const check = async ({ rows }: ImportChunk): Promise<void> => {
-          const wrong = new Set(await unlike(client, rows));
+          const wrong = new Set(await findMismatches(client, rows));
           for (const { key } of wrong) differing.add(key);
           const right = rows.filter((row) => !wrong.has(row));
-          await Promise.all(regions.map((region) => region.untilArrived(right, unlike)));
+          await Promise.all(regions.map((region) => region.waitUntilReplicated(right, findMismatches)));
           compared += rows.length;
           onProgress(compared);
         };
-        await ahead.add(inChunks(items, prefix, sending, check));
+        await pipeline.add(inChunks(items, prefix, sending, check));
       }
   } finally {
-    await ahead.end();
+    await pipeline.end();
   }
-  return { compared, differing, onlyHere: (await keysHere(copying, false)).keys };
+  return { compared, differing, onlyHere: (await keysInMeridian(copying, false)).keys };
 }
 
 /** Meridian's keys under the prefix that the source has too, or those that it does not have. `of` counts both kinds. */
-export async function keysHere(
-  { source, client, prefix, sending }: Copying,
+export async function keysInMeridian(
+  { source, client, prefix, sending }: CopyContext,
   isInSource: boolean,
 ): Promise<{ readonly keys: readonly string[]; readonly of: number }> {
   const keys: string[] = [];
@@ -117,9 +120,9 @@ export async function keysHere(
 
 /** The `line` of a row is the index of its item. */
 async function inChunks(
-  items: readonly Item[],
+  items: readonly SourceItem[],
   prefix: string,
-  sending: Sending,
+  sending: SendState,
   send: (chunk: ImportChunk) => Promise<void>,
 ): Promise<void> {
   async function* rows(): AsyncGenerator<PlacedRow> {
@@ -135,7 +138,7 @@ async function inChunks(
 }
 
 /** Lets a few pieces of work go on while the next is prepared. */
-class Ahead {
+class TaskPipeline {
   /** Each resolves once its piece and all earlier ones are done. */
   readonly #done: Promise<unknown>[] = [];
 

@@ -7,11 +7,11 @@ import { bytesText, countText } from '@meridian/client/reports/figures';
 import type { Dependencies } from '../../dependencies.ts';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
 import {
-  type Item,
+  type ImportRules,
   obstacleOfName,
-  type Rules,
   type ScannedKey,
   type ServerSource,
+  type SourceItem,
   type SourcePage,
 } from './server-source.ts';
 
@@ -38,13 +38,13 @@ export class EtcdSource implements ServerSource {
   readonly identity: string;
   readonly #url: URL;
   readonly #agent: HttpAgent;
-  readonly #rules: Rules;
+  readonly #rules: ImportRules;
   readonly #prefix: Buffer;
   #token: string | undefined;
   #leased = 0;
 
   /** @throws CommandFailure */
-  constructor(given: string, rules: Rules, { folder }: Pick<Dependencies, 'folder'>) {
+  constructor(given: string, rules: ImportRules, { folder }: Pick<Dependencies, 'folder'>) {
     const url = URL.canParse(given) ? new URL(given) : undefined;
     if (
       !url?.hostname ||
@@ -85,8 +85,8 @@ export class EtcdSource implements ServerSource {
   async *read(from: string | undefined): AsyncIterable<SourcePage> {
     for await (const [all, next] of this.#pages(from)) {
       const pairs = all.filter((pair) => !this.#obstacleOf(pair));
-      const ends = await this.#endsOf([...new Set(pairs.flatMap(({ lease }) => lease ?? []))]);
-      const items = pairs.flatMap(({ key, value = '', lease }): Item | [] => {
+      const ends = await this.#leaseExpiries([...new Set(pairs.flatMap(({ lease }) => lease ?? []))]);
+      const items = pairs.flatMap(({ key, value = '', lease }): SourceItem | [] => {
         const expiresAtMs = lease === undefined ? null : ends.get(lease);
         const content = { type: 'string', bytes: Buffer.from(value, 'base64') } as const;
         return expiresAtMs === undefined ? [] : { name: Buffer.from(key, 'base64'), content, expiresAtMs };
@@ -140,7 +140,7 @@ export class EtcdSource implements ServerSource {
   }
 
   /** When each lease ends. Those that have ended are left out. */
-  async #endsOf(leases: readonly string[]): Promise<ReadonlyMap<string, number>> {
+  async #leaseExpiries(leases: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const ends = new Map<string, number>();
     const ask = async (lease: string): Promise<void> => {
       const { TTL } = await this.#call<{ TTL?: string }>('lease/timetolive', { ID: lease });
@@ -168,7 +168,7 @@ export class EtcdSource implements ServerSource {
   #answerIn<Answer>({ status, body }: { readonly status: number; readonly body: string }): Answer {
     const json: unknown = body.startsWith('{') ? JSON.parse(body) : undefined;
     if (status === 200 && json) return json as Answer;
-    const why = (json as { message?: string } | undefined)?.message ?? obstacleIn(status, body);
+    const why = (json as { message?: string } | undefined)?.message ?? explainResponse(status, body);
     const advice = /user name is empty/.test(why) ? ' Log in with etcd://user:password@HOST:PORT.' : '';
     throw new CommandFailure(EXIT.failed, `Cannot read from ${this.name}: ${why}.${advice}`);
   }
@@ -190,7 +190,7 @@ export class EtcdSource implements ServerSource {
 }
 
 /** Why an answer is none of the gateway. */
-function obstacleIn(status: number, body: string): string {
+function explainResponse(status: number, body: string): string {
   if (/CommonName/.test(body))
     return 'its gateway accepts no client certificate with a common name (CN) once etcd has users. Use one without, and log in with a password';
   if (status === 404)

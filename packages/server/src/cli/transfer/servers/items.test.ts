@@ -3,12 +3,12 @@ import { BYTES_MEDIA, COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { beforeEach, expect, it } from 'vitest';
 import { stopTime } from '../../fixtures.testing.ts';
 import { isSame, rowOfItem } from './items.ts';
-import type { Content, Item } from './server-source.ts';
+import type { Content, SourceItem } from './server-source.ts';
 
 const A = Buffer.from('a');
 const TEXT: Content = { type: 'string', bytes: A };
 const HASH: Content = { type: 'hash', entries: [[A, Buffer.from('b')]] };
-const itemOf = (content: Content, leftMs?: number): Item => ({
+const itemOf = (content: Content, leftMs?: number): SourceItem => ({
   name: A,
   content,
   expiresAtMs: leftMs === undefined ? null : Date.now() + leftMs,

@@ -4,25 +4,25 @@ import type { BatchResult } from '@meridian/client/types';
 import { BYTES_MEDIA, COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { quotedOfBinary } from '@meridian/core/record/values/collection-text';
 import type { ImportRow } from '../row.ts';
-import type { Content, Item } from './server-source.ts';
+import type { Content, SourceItem } from './server-source.ts';
 
 /** As the port for Redis stores a string. */
 const TEXT_MEDIA = 'text/plain;charset=utf-8';
 /** The source tells the time that is left, so each reading gives a slightly different end. */
-const END_TOLERANCE_MS = 5_000;
+const EXPIRY_TOLERANCE_MS = 5_000;
 
 /** One write of the whole key. */
-export function rowOfItem({ name, content, expiresAtMs }: Item, prefix: string): ImportRow {
+export function rowOfItem({ name, content, expiresAtMs }: SourceItem, prefix: string): ImportRow {
   const key = prefix + name.toString();
   const ttl =
     expiresAtMs === null
       ? '"ttl":null'
-      : `"expiresAt":"${new Date(Math.min(expiresAtMs, latestEndMs())).toISOString()}"`;
+      : `"expiresAt":"${new Date(Math.min(expiresAtMs, latestExpiryMs())).toISOString()}"`;
   return { key, operation: `{"op":"put","key":${JSON.stringify(key)},${fieldsOf(content)},${ttl}}` };
 }
 
 /** Meridian's longest TTL is 100 years. */
-function latestEndMs(): number {
+function latestExpiryMs(): number {
   return Date.now() + 100 * 365 * 86_400_000;
 }
 
@@ -44,19 +44,19 @@ function objectText(content: Exclude<Content, { type: 'string' }>): string {
 
 /** Whether Meridian's answer to a read shows the same value and end. A key that is about to expire may be gone. */
 export function isSame(
-  { content, expiresAtMs }: Item,
+  { content, expiresAtMs }: SourceItem,
   { status, value, encoding, contentType, expiresAt }: BatchResult,
 ): boolean {
-  if (status !== 200) return status === 404 && expiresAtMs !== null && expiresAtMs < Date.now() + END_TOLERANCE_MS;
+  if (status !== 200) return status === 404 && expiresAtMs !== null && expiresAtMs < Date.now() + EXPIRY_TOLERANCE_MS;
   const [wanted, found] = [
-    expiresAtMs && Math.min(expiresAtMs, latestEndMs()),
+    expiresAtMs && Math.min(expiresAtMs, latestExpiryMs()),
     expiresAt ? Date.parse(expiresAt) : null,
   ];
-  const hasSameEnd =
+  const hasSameExpiry =
     wanted === null || found === null
       ? wanted === found
-      : Math.abs(wanted - found) < END_TOLERANCE_MS || Math.min(wanted, found) > latestEndMs() - 86_400_000;
-  if (!hasSameEnd) return false;
+      : Math.abs(wanted - found) < EXPIRY_TOLERANCE_MS || Math.min(wanted, found) > latestExpiryMs() - 86_400_000;
+  if (!hasSameExpiry) return false;
   if (content.type === 'string')
     return typeof value === 'string' && content.bytes.equals(Buffer.from(value, encoding ?? 'utf8'));
   if (contentType !== COLLECTION_MEDIA[content.type]) return false;

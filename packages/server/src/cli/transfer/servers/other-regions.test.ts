@@ -12,12 +12,12 @@ it.each([
   [[29_000, 60_000], 59, 'lacks some of the import, and does not catch up'],
 ])('waits for keys that arrive after %j ms for %i s', async (arrivals, seconds, problem) => {
   const [region, startMs] = [newRegion(), Date.now()];
-  await region.untilArrived(arrivals, async (_client, some) => some.filter((ms) => ms > Date.now() - startMs));
+  await region.waitUntilReplicated(arrivals, async (_client, some) => some.filter((ms) => ms > Date.now() - startMs));
   expect([Math.floor((Date.now() - startMs) / 1_000), region.problem]).toEqual([seconds, problem]);
 });
 
 it('asks a region no more after it has failed', async () => {
   const [region, ask] = [newRegion(), vi.fn(() => Promise.reject(new Error('it is down')))];
-  for (const key of ['a', 'b']) await region.untilArrived([key], ask);
+  for (const key of ['a', 'b']) await region.waitUntilReplicated([key], ask);
   expect([region.problem, ask.mock.calls.length]).toEqual(['could not be asked: it is down', 1]);
 });

@@ -2,7 +2,7 @@ import type { MeridianClient } from '@meridian/client/client';
 import { errorLine } from '../../failure-text.ts';
 
 /** A region counts as behind once nothing that is awaited has arrived there for so long. */
-const STILL_MS = 30_000;
+const STALL_TIMEOUT_MS = 30_000;
 const POLL_MS = 250;
 
 /** Another region than the one that takes the import. Its client reads only what has arrived there. */
@@ -21,7 +21,7 @@ export class OtherRegion {
   }
 
   /** Waits for as long as some of these arrive. `missing` says which of them the region lacks. */
-  async untilArrived<Awaited>(
+  async waitUntilReplicated<Awaited>(
     all: readonly Awaited[],
     missing: (client: MeridianClient, some: readonly Awaited[]) => Promise<readonly Awaited[]>,
   ): Promise<void> {
@@ -32,7 +32,7 @@ export class OtherRegion {
         return [];
       });
       if (still.length < left.length) this.#arrivedAtMs = performance.now();
-      if (performance.now() - Math.max(beganAtMs, this.#arrivedAtMs) > STILL_MS)
+      if (performance.now() - Math.max(beganAtMs, this.#arrivedAtMs) > STALL_TIMEOUT_MS)
         this.problem ??= 'lacks some of the import, and does not catch up';
       left = still;
       if (left.length > 0) await this.#pause(POLL_MS);

@@ -1,6 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { expect, it } from 'vitest';
-import type { Copying } from './copy.ts';
+import type { CopyContext } from './copy.ts';
 import { OtherRegion } from './other-regions.ts';
 import { prune } from './prune.ts';
 
@@ -12,7 +12,7 @@ function clientAnswering(statusOf: (key: string) => number): MeridianClient {
 }
 
 const copying = (client: MeridianClient, ...regions: readonly OtherRegion[]) =>
-  ({ client, regions, sending: { pause } }) as unknown as Copying;
+  ({ client, regions, sending: { pause } }) as unknown as CopyContext;
 
 it('deletes each of many keys once, and waits until another region lacks them too', async () => {
   const keys = Array.from({ length: 1_001 }, (_, at) => `k${at}`);

@@ -3,11 +3,11 @@ import { COLLECTION_ENTRIES_MAX } from '@meridian/core/record/edits/edit-refusal
 import type { RedisSourceConnection } from './redis-connection.ts';
 import {
   type Content,
-  type Item,
+  type ImportRules,
   obstacleOfName,
-  type Rules,
   type ScannedKey,
   type ServerSource,
+  type SourceItem,
   type SourcePage,
 } from './server-source.ts';
 
@@ -26,7 +26,7 @@ const HYPERLOGLOG_HEADER_BYTES = 16;
 /** Nothing tells a bitmap from another string, so only the counts of these commands show that there are some. */
 const BITMAP_COMMANDS = ['setbit', 'getbit', 'bitcount', 'bitpos', 'bitop', 'bitfield', 'bitfield_ro'];
 
-interface Measured extends ScannedKey {
+interface MeasuredKey extends ScannedKey {
   readonly type: string;
   readonly bytes: number;
 }
@@ -38,17 +38,17 @@ export class RedisSource implements ServerSource {
   /** Whether the server has dropped keys to make room. */
   readonly hasEvicted: boolean;
   readonly #redis: RedisSourceConnection;
-  readonly #rules: Rules;
+  readonly #rules: ImportRules;
   readonly #info: ReadonlyMap<string, string>;
   /** As `scan` has found it. It says how many strings one `MGET` may ask for. */
   #stringBytesMax = 0;
-  #tellsMemory = true;
-  #tellsRanges = true;
+  #supportsMemoryUsage = true;
+  #supportsGetRange = true;
   /** Without `INFO`, this shows only when a command is refused. */
   #isCluster: boolean;
   #mayHaveFieldTtls: boolean;
 
-  private constructor(redis: RedisSourceConnection, rules: Rules, info: string) {
+  private constructor(redis: RedisSourceConnection, rules: ImportRules, info: string) {
     this.#redis = redis;
     this.#rules = rules;
     this.#info = new Map(Array.from(info.matchAll(/^(\w+):(.*?)\r?$/gm), ([, name = '', value = '']) => [name, value]));
@@ -61,14 +61,14 @@ export class RedisSource implements ServerSource {
     this.hasEvicted = Number(this.#info.get('evicted_keys')) > 0;
   }
 
-  static async open(redis: RedisSourceConnection, rules: Rules): Promise<RedisSource> {
+  static async open(redis: RedisSourceConnection, rules: ImportRules): Promise<RedisSource> {
     // Some users may not send INFO. They only miss the notes.
     const asked = [redis.send('INFO'), redis.send('INFO', 'commandstats')];
     const sections = await Promise.all(asked.map((reply) => reply.catch(() => '')));
     const source = new RedisSource(redis, rules, sections.join('\n'));
     // A replica of a cluster would otherwise redirect every read. Other servers do not need it, and may refuse it.
-    const needsIt = source.#isCluster && source.#info.get('role') === 'slave';
-    if (needsIt) await redis.send('READONLY');
+    const needsReadOnly = source.#isCluster && source.#info.get('role') === 'slave';
+    if (needsReadOnly) await redis.send('READONLY');
     else if (source.#info.size === 0) await redis.send('READONLY').catch(() => undefined);
     return source;
   }
@@ -83,7 +83,7 @@ export class RedisSource implements ServerSource {
         `The server evicts keys when it is full (${policy}, ${countText(Number(info.get('evicted_keys') ?? 0))} so far). Meridian never does: give the values a TTL, also before you import them.`,
       BITMAP_COMMANDS.some((command) => info.has(`cmdstat_${command}`)) &&
         'Clients of this server use bitmaps. These are copied as plain strings, and Meridian has no commands such as SETBIT or BITCOUNT.',
-      !this.#tellsRanges &&
+      !this.#supportsGetRange &&
         'The server rejects GETRANGE, so HyperLogLogs cannot be found. They are copied as plain strings, which Meridian cannot count.',
       others.length > 0 &&
         `The server also has keys in ${others.join(', ')}. Import each into a namespace of its own, from a URL such as redis://HOST:PORT/${others[0]?.slice(2)}.`,
@@ -107,7 +107,7 @@ export class RedisSource implements ServerSource {
   async has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
     // In a cluster, a key of another server is answered with an error.
     const isThere = (name: Buffer) =>
-      this.#redis.send<number>('EXISTS', name).catch(unlessReplied(/: MOVED /, undefined));
+      this.#redis.send<number>('EXISTS', name).catch(fallbackOnError(/: MOVED /, undefined));
     return (await Promise.all(names.map(isThere))).map((count) => (count === undefined ? undefined : count > 0));
   }
 
@@ -123,13 +123,13 @@ export class RedisSource implements ServerSource {
     }
   }
 
-  #measure(names: readonly Buffer[]): Promise<readonly Measured[]> {
+  #measure(names: readonly Buffer[]): Promise<readonly MeasuredKey[]> {
     const { valueBytesMax } = this.#rules;
-    const measure = async (name: Buffer): Promise<Measured> => {
+    const measure = async (name: Buffer): Promise<MeasuredKey> => {
       const type = String(await this.#redis.send('TYPE', name));
       const command = SIZE_COMMANDS[type];
       if (!command) return { name, type, bytes: 0, obstacle: `are ${TYPE_NAMES[type] ?? `of the type ${type}`}` };
-      const size = await this.#redis.send<number>(command, name).catch(unlessReplied(CHANGED_TYPE, 0));
+      const size = await this.#redis.send<number>(command, name).catch(fallbackOnError(CHANGED_TYPE, 0));
       const isString = type === 'string';
       const bytes = isString ? size : ((await this.#memoryOf(name)) ?? size * ENTRY_BYTES);
       if (isString) this.#stringBytesMax = Math.max(this.#stringBytesMax, bytes);
@@ -150,42 +150,42 @@ export class RedisSource implements ServerSource {
   }
 
   async #isHyperLogLog(name: Buffer, bytes: number): Promise<boolean> {
-    if (bytes < HYPERLOGLOG_HEADER_BYTES || !this.#tellsRanges) return false;
+    if (bytes < HYPERLOGLOG_HEADER_BYTES || !this.#supportsGetRange) return false;
     const header = await this.#redis
       .send<Buffer>('GETRANGE', name, '0', String(HYPERLOGLOG_HEADER_BYTES - 1))
-      .catch(unlessReplied(CHANGED_TYPE, null))
-      .catch(unlessReplied(/: (?:NOPERM|ERR unknown command)/, undefined));
-    this.#tellsRanges &&= header !== undefined;
+      .catch(fallbackOnError(CHANGED_TYPE, null))
+      .catch(fallbackOnError(/: (?:NOPERM|ERR unknown command)/, undefined));
+    this.#supportsGetRange &&= header !== undefined;
     return header ? beginsAsHyperLogLog(header) : false;
   }
 
   async #hasFieldTtls(name: Buffer): Promise<boolean> {
     if (!this.#mayHaveFieldTtls) return false;
-    const fields = await this.#redis.send<Buffer[]>('HKEYS', name).catch(unlessReplied(CHANGED_TYPE, []));
+    const fields = await this.#redis.send<Buffer[]>('HKEYS', name).catch(fallbackOnError(CHANGED_TYPE, []));
     if (fields.length === 0) return false;
     const left = await this.#redis
       .send<number[]>('HPTTL', name, 'FIELDS', String(fields.length), ...fields)
-      .catch(unlessReplied(CHANGED_TYPE, []))
-      .catch(unlessReplied(/: ERR unknown command/, undefined));
+      .catch(fallbackOnError(CHANGED_TYPE, []))
+      .catch(fallbackOnError(/: ERR unknown command/, undefined));
     this.#mayHaveFieldTtls &&= left !== undefined;
     return left?.some((ms) => ms >= 0) ?? false;
   }
 
   async #memoryOf(name: Buffer): Promise<number | null> {
-    if (!this.#tellsMemory) return null;
+    if (!this.#supportsMemoryUsage) return null;
     return this.#redis.send<number | null>('MEMORY', 'USAGE', name).catch(() => {
-      this.#tellsMemory = false;
+      this.#supportsMemoryUsage = false;
       return null;
     });
   }
 
   /** Small strings need no measuring: `MGET` answers with nothing for any other type. A cluster takes no `MGET` across its slots. */
-  async *#partsOf(names: readonly Buffer[]): AsyncIterable<readonly Item[]> {
+  async *#partsOf(names: readonly Buffer[]): AsyncIterable<readonly SourceItem[]> {
     let rest = names;
     const bytesMax = Math.min(PART_BYTES / names.length, this.#rules.valueBytesMax);
     const isSmall = names.length > 0 && this.#stringBytesMax <= bytesMax && !this.#isCluster;
     const values = isSmall
-      ? await this.#redis.send<(Buffer | null)[]>('MGET', ...names).catch(unlessReplied(/: CROSSSLOT /, undefined))
+      ? await this.#redis.send<(Buffer | null)[]>('MGET', ...names).catch(fallbackOnError(/: CROSSSLOT /, undefined))
       : undefined;
     this.#isCluster ||= isSmall && !values;
     if (values) {
@@ -206,11 +206,11 @@ export class RedisSource implements ServerSource {
   }
 
   /** One command reads a whole key. It returns none if the key is gone, or has changed its type. */
-  async #readOne({ name, type }: Measured): Promise<readonly Item[]> {
+  async #readOne({ name, type }: MeasuredKey): Promise<readonly SourceItem[]> {
     const command = type === 'string' ? 'GET' : type === 'hash' ? 'HGETALL' : 'SMEMBERS';
     const reply = await this.#redis
       .send<Buffer | Buffer[] | null>(command, name)
-      .catch(unlessReplied(CHANGED_TYPE, null));
+      .catch(fallbackOnError(CHANGED_TYPE, null));
     if (!Array.isArray(reply)) return reply ? this.#itemOf(name, { type: 'string', bytes: reply }) : [];
     if (reply.length === 0) return [];
     if (type === 'set') return this.#itemOf(name, { type, members: reply });
@@ -218,7 +218,7 @@ export class RedisSource implements ServerSource {
     return this.#itemOf(name, { type: 'hash', entries });
   }
 
-  async #itemOf(name: Buffer, content: Content): Promise<readonly Item[]> {
+  async #itemOf(name: Buffer, content: Content): Promise<readonly SourceItem[]> {
     const leftMs = await this.#redis.send<number>('PTTL', name);
     return leftMs === GONE ? [] : [{ name, content, expiresAtMs: leftMs < 0 ? null : Date.now() + leftMs }];
   }
@@ -231,7 +231,7 @@ function beginsAsHyperLogLog(value: Buffer): boolean {
   return HYPERLOGLOG_STARTS.includes(value.toString('latin1', 0, 8));
 }
 
-function unlessReplied<Value>(reply: RegExp, instead: Value): (error: Error) => Value {
+function fallbackOnError<Value>(reply: RegExp, instead: Value): (error: Error) => Value {
   return (error) => {
     if (reply.test(error.message)) return instead;
     throw error;

@@ -14,7 +14,7 @@ export type Content =
   | { readonly type: 'set'; readonly members: readonly Buffer[] };
 
 /** A whole key, as it was at one moment. */
-export interface Item {
+export interface SourceItem {
   readonly name: Buffer;
   readonly content: Content;
   readonly expiresAtMs: number | null;
@@ -22,7 +22,7 @@ export interface Item {
 
 export interface SourcePage {
   /** Each part takes a bounded amount of memory. */
-  readonly parts: AsyncIterable<readonly Item[]> | readonly (readonly Item[])[];
+  readonly parts: AsyncIterable<readonly SourceItem[]> | readonly (readonly SourceItem[])[];
   /** Where to go on after this page. `undefined` after the last. */
   readonly next: string | undefined;
 }
@@ -44,13 +44,13 @@ export interface ServerSource {
   close(): void;
 }
 
-export interface Rules {
+export interface ImportRules {
   /** It goes before each key. */
   readonly prefix: string;
   readonly valueBytesMax: number;
 }
 
-export function obstacleOfName(name: Buffer, { prefix }: Rules): string | undefined {
+export function obstacleOfName(name: Buffer, { prefix }: ImportRules): string | undefined {
   if (!isUtf8(name)) return 'have a name that is not UTF-8';
   try {
     checkKey(prefix + name.toString());

@@ -5,12 +5,12 @@ const EXAMPLES_MAX = 3;
 const EXAMPLE_LENGTH_MAX = 60;
 
 /** Keys with something in common, and a few of their names. */
-export class Examples {
+export class KeyExamples {
   count = 0;
   readonly names: string[] = [];
 
-  static of(names: readonly string[]): Examples {
-    const examples = new Examples();
+  static of(names: readonly string[]): KeyExamples {
+    const examples = new KeyExamples();
     for (const name of names) examples.add(name);
     return examples;
   }
@@ -41,7 +41,7 @@ export async function surveyOf(
   onProgress: (keys: number) => void,
   keysMax = Number.POSITIVE_INFINITY,
 ): Promise<SourceSurvey> {
-  const kinds = new Map<string, Examples>();
+  const kinds = new Map<string, KeyExamples>();
   let [keys, unmovable, isComplete] = [0, 0, true];
   for await (const page of source.scan()) {
     isComplete = keys < keysMax;
@@ -50,7 +50,7 @@ export async function surveyOf(
     for (const { name, obstacle } of page) {
       if (obstacle === undefined) continue;
       unmovable += 1;
-      kinds.set(obstacle, kinds.get(obstacle) ?? new Examples());
+      kinds.set(obstacle, kinds.get(obstacle) ?? new KeyExamples());
       kinds.get(obstacle)?.add(name);
     }
     onProgress(keys);

@@ -8,7 +8,7 @@ import {
   setCurrentResponse,
   unsentBytes,
 } from '../node-internals.ts';
-import { PlainRequest, PlainRequests } from './plain-request.ts';
+import { PlainRequest, PlainRequestParser } from './plain-request.ts';
 import { PlainResponse } from './plain-response.ts';
 
 /** A client that sends head and body in two packets sends the second one at once. A slower request is given to Node's server. */
@@ -49,7 +49,7 @@ export interface PlainHandling {
 const ANSWERED_WHOLE = /^\/(?!docs\b|watch\b|namespaces\/[^/]*\/[w%])[a-z.]+(?:[/?]|$)/;
 
 /** Decides which requests this reader answers. It leaves those that need CORS headers to Node's server, and all once the node stops. */
-export function plainAt(server: {
+export function plainRequestFilter(server: {
   readonly isStopping: boolean;
   readonly corsOrigins: readonly unknown[];
 }): PlainHandling['isPlain'] {
@@ -66,7 +66,7 @@ export class PlainConnection {
   readonly #socket: Socket;
   readonly #handling: PlainHandling;
   readonly #toNode: (socket: Socket) => void;
-  readonly #requests: PlainRequests;
+  readonly #requests: PlainRequestParser;
   /** Input after the last complete request. */
   #input: Buffer[] = [];
   #inputBytes = 0;
@@ -78,16 +78,16 @@ export class PlainConnection {
   /** What `bytesMovedOn` was at the last `watch`. */
   #bytesMoved = 0;
   /** For how long that has been the same. */
-  #stillMs = 0;
+  #inactiveMs = 0;
   /** The client has closed its side. */
   #isHalfClosed = false;
-  #isNodes = false;
+  #isHandedOver = false;
 
   constructor(socket: Socket, handling: PlainHandling, toNode: (socket: Socket) => void) {
     this.#socket = socket;
     this.#handling = handling;
     this.#toNode = toNode;
-    this.#requests = new PlainRequests(socket);
+    this.#requests = new PlainRequestParser(socket);
     // The readable stream of a socket takes more time for a small request than everything else together, so it is left out.
     interceptInput(socket, this.#take);
     socket.setTimeout(handling.headersTimeoutMs);
@@ -96,7 +96,7 @@ export class PlainConnection {
   }
 
   get isIdle(): boolean {
-    return !this.#isNodes && !this.#response && this.#inputBytes === 0;
+    return !this.#isHandedOver && !this.#response && this.#inputBytes === 0;
   }
 
   /** Address of the client, or empty if the connection is closed. */
@@ -108,7 +108,7 @@ export class PlainConnection {
   get idleMs(): number {
     const socket = this.#socket;
     const isUsed = currentResponse(socket) !== undefined || this.#inputBytes > 0 || socket.writableLength > 0;
-    return isUsed || bytesMovedOn(socket) !== this.#bytesMoved ? 0 : this.#stillMs;
+    return isUsed || bytesTransferred(socket) !== this.#bytesMoved ? 0 : this.#inactiveMs;
   }
 
   onClose(listener: () => void): void {
@@ -126,13 +126,13 @@ export class PlainConnection {
    */
   watch(intervalMs: number): void {
     const socket = this.#socket;
-    const bytes = bytesMovedOn(socket);
-    this.#stillMs = bytes === this.#bytesMoved ? this.#stillMs + intervalMs : 0;
+    const bytes = bytesTransferred(socket);
+    this.#inactiveMs = bytes === this.#bytesMoved ? this.#inactiveMs + intervalMs : 0;
     this.#bytesMoved = bytes;
     const { idleTimeoutMs, stallTimeoutMs } = this.#handling;
     if (socket.writableLength > 0) {
-      if (this.#stillMs >= stallTimeoutMs) socket.destroy();
-    } else if (!this.#isNodes && this.#hasBegun && this.#stillMs >= idleTimeoutMs + IDLE_GRACE_MS) {
+      if (this.#inactiveMs >= stallTimeoutMs) socket.destroy();
+    } else if (!this.#isHandedOver && this.#hasBegun && this.#inactiveMs >= idleTimeoutMs + IDLE_GRACE_MS) {
       this.#onTimeout();
     }
   }
@@ -169,9 +169,9 @@ export class PlainConnection {
       this.#handling.handle(request, response);
     } else if (typeof request === 'number') {
       this.#awaitedBytes = request;
-      this.#bodyTimer = setTimeout(this.#giveToNode, BODY_WAIT_MS);
+      this.#bodyTimer = setTimeout(this.#handOverToNode, BODY_WAIT_MS);
     } else {
-      this.#giveToNode();
+      this.#handOverToNode();
     }
   }
 
@@ -189,7 +189,7 @@ export class PlainConnection {
     if (this.#socket.destroyed) return;
     if (this.#inputBytes > 0) {
       this.#read();
-      if (!this.#isNodes && !this.#isHalfClosed) readMore(this.#socket);
+      if (!this.#isHandedOver && !this.#isHalfClosed) readMore(this.#socket);
     } else if (this.#isHalfClosed) {
       this.#socket.destroySoon();
     }
@@ -200,16 +200,16 @@ export class PlainConnection {
     if (this.#response) {
       closeUnlessAnswered(this.#socket, this.#handling.leftTimeoutMs);
     } else if (this.#inputBytes > 0) {
-      this.#giveToNode();
+      this.#handOverToNode();
     } else {
       this.#socket.destroySoon();
     }
     return false;
   }
 
-  readonly #giveToNode = (): void => {
-    if (this.#isNodes || this.#socket.destroyed) return;
-    this.#isNodes = true;
+  readonly #handOverToNode = (): void => {
+    if (this.#isHandedOver || this.#socket.destroyed) return;
+    this.#isHandedOver = true;
     clearTimeout(this.#bodyTimer);
     releaseInput(this.#socket);
     this.#socket.off('timeout', this.#onTimeout);
@@ -233,7 +233,7 @@ export class PlainConnection {
 }
 
 /** Changes whenever the client sends or receives something. */
-function bytesMovedOn(socket: Socket): number {
+function bytesTransferred(socket: Socket): number {
   return socket.bytesRead + socket.bytesWritten - unsentBytes(socket);
 }
 

@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:http';
 import { type AddressInfo, connect, Socket } from 'node:net';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { PlainRequest, PlainRequests } from './plain-request.ts';
+import { PlainRequest, PlainRequestParser } from './plain-request.ts';
 
 /** How Node's parser reads a request, or `undefined` if it refuses. */
 let server: Server;
@@ -34,7 +34,7 @@ async function byNode(sent: Buffer): Promise<object | undefined> {
 }
 
 function plain(sent: Buffer): object | undefined {
-  const request = new PlainRequests(new Socket()).read(sent);
+  const request = new PlainRequestParser(new Socket()).read(sent);
   if (!(request instanceof PlainRequest)) return undefined;
   const { method, url, headers, body } = request;
   return { method, url, headers: { ...headers }, body: body.toString('latin1') };
@@ -110,7 +110,7 @@ it('a plain request can arrive in any parts', () => {
   const sent = Buffer.from('PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\nabcde');
   const headEnd = sent.length - 5;
   for (let cut = 0; cut < sent.length; cut++) {
-    const read = new PlainRequests(new Socket()).read(sent.subarray(0, cut));
+    const read = new PlainRequestParser(new Socket()).read(sent.subarray(0, cut));
     expect(read).toBe(cut < headEnd ? undefined : sent.length);
   }
 });
@@ -121,7 +121,7 @@ it.each(['\xa0', '\x85', '\xff'])('the value of a header ends at the same byte a
 });
 
 it('repeated headers are read correctly from the cache', () => {
-  const requests = new PlainRequests(new Socket());
+  const requests = new PlainRequestParser(new Socket());
   const read = (headers: string) =>
     (requests.read(Buffer.from(`GET /kv/a HTTP/1.1\r\n${headers}\r\n`)) as PlainRequest)?.headers;
   expect(read('')).toBeUndefined();
@@ -143,7 +143,7 @@ it.each([
   'Content-Length: 2',
   'X: 1',
 ])('is not plain: %j', (headers) => {
-  const read = (sent: string) => new PlainRequests(new Socket()).read(Buffer.from(sent));
+  const read = (sent: string) => new PlainRequestParser(new Socket()).read(Buffer.from(sent));
   expect(read(`PUT /kv/a HTTP/1.1\r\nHost: a\r\n${headers}\r\n\r\nabc`)).toBeUndefined();
   expect(read('PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\n\r\nabc')).toBeInstanceOf(PlainRequest);
 });

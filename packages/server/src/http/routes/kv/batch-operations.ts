@@ -67,7 +67,7 @@ function* beginAll(
 ): Generator<void, readonly Promise<unknown>[]> {
   const repeated = repeatedKeysOf(operations);
   const running: Promise<unknown>[] = [];
-  let run: Planned[] = [];
+  let run: PlannedWrite[] = [];
   let bytes = 0;
   const beginRun = (): void => {
     if (run.length > 0) running.push(performRun(batch, run, options, results));
@@ -127,12 +127,12 @@ function performInOrder(
 }
 
 /** A write that is ready for the node. `at` is its place in the batch. */
-interface Planned extends KeyMutation {
+interface PlannedWrite extends KeyMutation {
   readonly at: number;
 }
 
 /** A read, or a write that was refused before it reached the node. */
-interface Ended {
+interface FinishedOperation {
   readonly at: number;
   readonly result: Result;
 }
@@ -143,7 +143,7 @@ function plan(
   operation: SentOperation,
   at: number,
   options: RequestOptions,
-): Planned | Ended | Promise<Planned | Ended> {
+): PlannedWrite | FinishedOperation | Promise<PlannedWrite | FinishedOperation> {
   try {
     const key = checkKey(operation.key);
     const planned =
@@ -160,22 +160,22 @@ function plannedWrite(
   key: string,
   operation: Exclude<SentOperation, { readonly op: 'get' }>,
   at: number,
-): Planned | Promise<Planned> {
+): PlannedWrite | Promise<PlannedWrite> {
   if (operation.op === 'delete') return { key, action: DELETE, context: operation.context, at };
   if (operation.op === 'put') {
     const sent = valueOfEnvelope(operation, http.limits.valueBytesMax);
     const context = contextOfEnvelope(operation);
-    const putting = (value: PutValue): Planned => ({ key, action: { kind: 'put', value }, context, at });
+    const putting = (value: PutValue): PlannedWrite => ({ key, action: { kind: 'put', value }, context, at });
     return sent instanceof Promise ? sent.then(putting) : putting(sent);
   }
   const checked = editOfOperation(operation, http.limits.valueBytesMax);
-  const editing = (edit: Edit): Planned => ({ key, action: { kind: 'edit', edit }, context: undefined, at });
+  const editing = (edit: Edit): PlannedWrite => ({ key, action: { kind: 'edit', edit }, context: undefined, at });
   return checked instanceof Promise ? checked.then(editing) : editing(checked);
 }
 
 async function performAlone(
   batch: BatchContext,
-  planned: Planned | Ended,
+  planned: PlannedWrite | FinishedOperation,
   options: RequestOptions,
   results: Result[],
 ): Promise<void> {
@@ -186,7 +186,7 @@ async function performAlone(
 /** Never rejects. */
 async function performRun(
   batch: BatchContext,
-  run: readonly Planned[],
+  run: readonly PlannedWrite[],
   options: RequestOptions,
   results: Result[],
 ): Promise<void> {
@@ -223,15 +223,23 @@ function checkTime({ http, beginsUntilMs, beginsWithinMs: batchTimeoutMs }: Batc
   );
 }
 
-function performGet(batch: BatchContext, key: string, options: RequestOptions, at: number): Ended | Promise<Ended> {
+function performGet(
+  batch: BatchContext,
+  key: string,
+  options: RequestOptions,
+  at: number,
+): FinishedOperation | Promise<FinishedOperation> {
   const { http, service, namespace, reads } = batch;
-  const ended = (answer: ReadAnswer | undefined): Ended | Promise<Ended> => {
+  const ended = (answer: ReadAnswer | undefined): FinishedOperation | Promise<FinishedOperation> => {
     if (!answer) return { at, result: noRoom(http, key, options) };
     const { head, values } = answer;
     if (values.length === 0) return { at, result: notFound(key, head, options) };
     const unfinished = statusText(200);
     writeEnvelope(unfinished, { key, context: head.context, version: head.version, values });
-    const withBody = (body: JsonWriter): Ended => ({ at, result: { body, seen: head, head, hasTag: true } });
+    const withBody = (body: JsonWriter): FinishedOperation => ({
+      at,
+      result: { body, seen: head, head, hasTag: true },
+    });
     const body = finishInTimeSlices(unfinished);
     return body instanceof Promise ? body.then(withBody) : withBody(body);
   };

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type Static, Type } from 'typebox';
 import type { DeletedPage, KeyRange } from '../../../node/service/key-values.ts';
-import { hasLeft } from '../../connection/closing.ts';
+import { hasClientClosed } from '../../connection/closing.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { LIST_LIMIT_MAX } from '../../limits.ts';
 import { checkBound, countOperations, namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
@@ -89,7 +89,7 @@ async function deletePrefix(
       page = await pageOf({ ...range, withBodies: false });
       deleted += page.deleted;
       if (page.failure !== undefined) throw page.failure;
-    } while (page.cursor !== undefined && deleted < limit && !hasLeft(request.raw.socket));
+    } while (page.cursor !== undefined && deleted < limit && !hasClientClosed(request.raw.socket));
   } catch (thrown) {
     throw dryRun ? thrown : afterDeleting(deleted, thrown);
   }

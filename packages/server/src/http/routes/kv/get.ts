@@ -130,7 +130,7 @@ async function readWhenChanged(
       'With "Meridian-Turn", a read can only wait until the key is free. Send "If-None-Match: *", or leave out "wait".',
       { parameter: 'Meridian-Turn' },
     );
-  const isNews = ({ values, head }: ReadAnswer): boolean =>
+  const hasChanged = ({ values, head }: ReadAnswer): boolean =>
     known === undefined ? values.length > 0 : values.length === 0 || !namesVersion(known, head.etag);
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();
   const waiting = {
@@ -138,7 +138,7 @@ async function readWhenChanged(
     tags: tagsIn(known ?? '')
       .slice(0, TAGS_MAX)
       .map(versionTagOf),
-    isNews,
+    isNews: hasChanged,
     ended,
     reidentify: reidentifier(http, request, options),
   };
@@ -171,7 +171,7 @@ function sendAnswer(
   }
   const wanted = formOf(request, winner.contentType);
   const etag = wanted === 'bytes' ? rawTag(answer.head.etag) : answer.head.etag;
-  const head = wanted === 'bytes' ? headOfOne(answer.head, winner) : answer.head;
+  const head = wanted === 'bytes' ? headOfWinner(answer.head, winner) : answer.head;
   const { plainBytes } = winner;
   let deliver = sendBody;
   if (isUnchanged(request, answer, etag)) {
@@ -214,7 +214,7 @@ function formOf({ query, headers }: FastifyRequest, contentType: string): Return
 }
 
 /** Raw bytes show the winner of a conflict only, so the next write must not replace the other values. */
-function headOfOne(head: AnswerHead, { context }: SeenValue): AnswerHead {
+function headOfWinner(head: AnswerHead, { context }: SeenValue): AnswerHead {
   return context === undefined ? head : { context, etag: head.etag, session: head.session, receipt: head.receipt };
 }
 

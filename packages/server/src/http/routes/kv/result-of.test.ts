@@ -1,6 +1,6 @@
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { JSON_HEADERS, openHttp } from '../../http.testing.ts';
-import { toUsualForm } from '../../request/proxy-safe-form.ts';
+import { toStandardForm } from '../../request/proxy-safe-form.ts';
 
 const server = await openHttp();
 afterAll(() => server.http.stop(0));
@@ -116,6 +116,6 @@ it.each(['/result-of/kv/?prefix=a', '/result-of/kv?prefix=a', '/result-of/kv/', 
 
 it.each(['/result-of', '/result-of/namespaces/x'])('%s takes the method and key from the query', (base) => {
   const request = { method: 'POST', url: `${base}/kv/-?key=a%2F%2Fb&method=DELETE` };
-  toUsualForm(request);
+  toStandardForm(request);
   expect(request).toEqual({ method: 'DELETE', url: `${base}/kv/a%2F%2Fb` });
 });

@@ -119,6 +119,6 @@ it('lets the node find out that the token of a watcher was revoked', async () =>
 
 it('tells its client when the node stops', async () => {
   const { answer } = await watching('');
-  await opened.http.letClientsLeave(1, AbortSignal.abort());
+  await opened.http.drainClients(1, AbortSignal.abort());
   expect(await answer.text()).toContain('"SHUTTING_DOWN"');
 });

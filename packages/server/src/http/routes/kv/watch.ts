@@ -65,17 +65,23 @@ export function watchRoute(app: App, http: HttpContext, base: KeyPathBase): void
 type Request = RequestWith<{ query: Static<typeof WatchQuery> }>;
 
 async function watch(http: HttpContext, request: Request, reply: FastifyReply): Promise<void> {
-  const asked = askedIn(request);
+  const watchRequest = watchRequestOf(request);
   const options = { ...optionsOf(http, request), timeoutMs: http.limits.operationTimeoutMs };
-  const stream = new EventStream(http, reply.raw, request.id, asked.withValues, reidentifier(http, request, options));
+  const stream = new EventStream(
+    http,
+    reply.raw,
+    request.id,
+    watchRequest.withValues,
+    reidentifier(http, request, options),
+  );
   try {
-    stream.follow(await serviceOf(http, request).watches.open(namespaceOf(request), asked, stream, options));
+    stream.follow(await serviceOf(http, request).watches.open(namespaceOf(request), watchRequest, stream, options));
   } catch (error) {
     stream.fail(error);
   }
 }
 
-function askedIn({ query, headers }: Request): WatchRequest {
+function watchRequestOf({ query, headers }: Request): WatchRequest {
   const { prefix, key, cursor, values, progress } = query;
   if (key !== undefined && prefix !== undefined)
     throw new MeridianError('INVALID_PARAMETER', 'A watch has either "key" or "prefix", not both.', {

@@ -27,6 +27,6 @@ export function answerAfter(
     session: EMPTY_VECTOR,
   };
   // The batch itself decides about a value that is about to expire.
-  const showing = { nowMs: 0, isLww: false, decompress: reader.valueCompressor.atOnce.decompress };
-  return { head, values: seenWithFields(reader, { ...EMPTY_RECORD, siblings: [sibling] }, showing, undefined) };
+  const viewOptions = { nowMs: 0, isLww: false, decompress: reader.valueCompressor.synchronous.decompress };
+  return { head, values: seenWithFields(reader, { ...EMPTY_RECORD, siblings: [sibling] }, viewOptions, undefined) };
 }

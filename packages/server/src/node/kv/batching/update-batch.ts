@@ -48,7 +48,7 @@ interface Write {
 type Answers = ReadonlyMap<string, ReadAnswer>;
 
 /** How one update has ended in the present attempt. Its caller learns that only if the attempt succeeds. */
-type Ending = { readonly result: unknown; readonly writes: readonly Write[] } | { readonly error: unknown };
+type UpdateOutcome = { readonly result: unknown; readonly writes: readonly Write[] } | { readonly error: unknown };
 
 /** No further update begins after this time. The earlier ones wait for it, and a turn on a busy key lasts one second. */
 const DECIDING_MS_MAX = 250;
@@ -71,15 +71,15 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   readonly options: RequestOptions;
   /** In their order. */
   readonly deferred: QueuedUpdate[] = [];
-  readonly #needs: BatchDependencies;
+  readonly #dependencies: BatchDependencies;
   #updates: readonly QueuedUpdate[];
   /** Those of the attempt that has been decided since the last read. */
-  #endings: readonly Ending[] = [];
+  #outcomes: readonly UpdateOutcome[] = [];
   /** The same for the last attempt, which a read may have confirmed since. */
-  #lastEndings: readonly Ending[] | undefined;
+  #lastOutcomes: readonly UpdateOutcome[] | undefined;
 
-  constructor(needs: BatchDependencies, updates: readonly QueuedUpdate[]) {
-    this.#needs = needs;
+  constructor(dependencies: BatchDependencies, updates: readonly QueuedUpdate[]) {
+    this.#dependencies = dependencies;
     this.#updates = updates;
     const onDecompress = (bytes: number): void => this.#updates[0]?.options.onDecompress?.(bytes);
     const { namespace, options } = updates[0] as QueuedUpdate;
@@ -89,7 +89,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   readonly onRead = (): void => {
-    this.#endings = [];
+    this.#outcomes = [];
   };
 
   /** Each key of a commit costs an intent, so those of deferred updates are left out. An empty batch still has a turn to end. */
@@ -106,27 +106,27 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     _namespace: Namespace,
     isGuess = false,
   ): Promise<KeysUpdated<undefined>> => {
-    if (this.#lastEndings) this.#rejectOverdue();
+    if (this.#lastOutcomes) this.#rejectOverdue();
     const read: Answers = new Map(this.read.map((key, at) => [key, answers[at] as ReadAnswer]));
-    const deciding = new Deadline(this.#needs.context.clock, DECIDING_MS_MAX);
-    const endings: Ending[] = [];
+    const deciding = new Deadline(this.#dependencies.context.clock, DECIDING_MS_MAX);
+    const outcomes: UpdateOutcome[] = [];
     const found = new Map(read);
     const lastWrites = new Map<string, Write>();
     let writtenBytes = 0;
     for (const update of this.#updates) {
-      const isFirst = endings.length === 0;
+      const isFirst = outcomes.length === 0;
       if (!isFirst && (deciding.isOver || writtenBytes > WRITTEN_BYTES_MAX)) break;
       if ([...lastWrites.keys()].some((key) => this.#expiresSoon(found.get(key) as ReadAnswer))) break;
-      const ending = await this.#run(update, found, isFirst, isGuess);
-      if ('error' in ending && ending.error instanceof GuessDeclined) {
-        if (isFirst) throw ending.error;
+      const outcome = await this.#run(update, found, isFirst, isGuess);
+      if ('error' in outcome && outcome.error instanceof GuessDeclined) {
+        if (isFirst) throw outcome.error;
         break;
       }
-      const writes = writesOf(ending);
+      const writes = writesOf(outcome);
       // A key that is created and deleted in one commit would keep its version, so WATCH would miss both writes.
       if (writes.some(({ key, mutation }) => mutation.kind === 'delete' && !hasValue(read, key))) break;
       const next = writes.map(({ key, mutation }) =>
-        answerAfter(this.#needs.context, this.namespace, found.get(key) as ReadAnswer, mutation),
+        answerAfter(this.#dependencies.context, this.namespace, found.get(key) as ReadAnswer, mutation),
       );
       if (!isFirst && next.some((answer) => this.#expiresSoon(answer))) break;
       for (const [at, write] of writes.entries()) {
@@ -134,19 +134,19 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
         lastWrites.set(write.key, write);
         writtenBytes += bytesOf(write);
       }
-      endings.push(ending);
+      outcomes.push(outcome);
     }
-    this.#defer((_update, at) => at >= endings.length);
-    this.#endings = this.#lastEndings = endings;
+    this.#defer((_update, at) => at >= outcomes.length);
+    this.#outcomes = this.#lastOutcomes = outcomes;
     return { result: undefined, writes: [...lastWrites.values()] };
   };
 
   /** Responds to the callers, once the last attempt is committed, or a linearizable read has confirmed what it has found. */
   succeed(): void {
     for (const [at, { resolve, reject }] of this.#updates.entries()) {
-      const ending = this.#lastEndings?.[at] as Ending;
-      if ('error' in ending) reject(ending.error);
-      else resolve(ending.result);
+      const outcome = this.#lastOutcomes?.[at] as UpdateOutcome;
+      if ('error' in outcome) reject(outcome.error);
+      else resolve(outcome.result);
     }
   }
 
@@ -167,7 +167,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
       this.deferAll();
       return;
     }
-    const hasWritten = this.#endings.map((ending) => writesOf(ending).length > 0);
+    const hasWritten = this.#outcomes.map((outcome) => writesOf(outcome).length > 0);
     this.#defer((_update, at) => (hasWritten.includes(true) ? !hasWritten[at] : at > 0));
     for (const { reject } of this.#updates) reject(error);
   }
@@ -176,7 +176,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   #mayBeDueToOneKey(error: unknown): boolean {
     const isOverload = error instanceof MeridianError && error.code === 'RATE_LIMITED';
     return (
-      this.#endings.length === 0 && !isOverload && this.#updates.some(({ read }) => read.length < this.read.length)
+      this.#outcomes.length === 0 && !isOverload && this.#updates.some(({ read }) => read.length < this.read.length)
     );
   }
 
@@ -184,7 +184,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
    * The updater checks its own caller's permissions. For all but the first, the values count as a guess, so that a slow script gives up
    * early and does not delay the updates before it.
    */
-  async #run(update: QueuedUpdate, found: Answers, isFirst: boolean, isGuess: boolean): Promise<Ending> {
+  async #run(update: QueuedUpdate, found: Answers, isFirst: boolean, isGuess: boolean): Promise<UpdateOutcome> {
     const { namespace, read, updater, options } = update;
     const answers = read.map((key) => found.get(key) as ReadAnswer);
     try {
@@ -205,7 +205,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     invariant(answer !== undefined, 'an update of a batch writes only the keys that it has read');
     if (!(write.mutation || write.edits?.length)) return [];
     const before = { namespace: this.namespace, key, found: answer.values[0] };
-    const mutation = wholeMutationOf(this.#needs.context, before, write);
+    const mutation = wholeMutationOf(this.#dependencies.context, before, write);
     return mutation.kind === 'delete' && !hasValue(found, key) ? [] : [{ key, mutation }];
   }
 
@@ -217,11 +217,14 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
       isDelete: write.mutation.kind === 'delete',
     }));
     if (planned.every(({ isDelete }) => isDelete)) return undefined;
-    return this.#needs.quotaCheck.refusalOf(this.namespace, planned, options);
+    return this.#dependencies.quotaCheck.refusalOf(this.namespace, planned, options);
   }
 
   #expiresSoon({ values: [value] }: ReadAnswer): boolean {
-    return (value?.expiresAtMs ?? Number.POSITIVE_INFINITY) < this.#needs.context.clusterClock.wallMs() + SHORT_LIFE_MS;
+    return (
+      (value?.expiresAtMs ?? Number.POSITIVE_INFINITY) <
+      this.#dependencies.context.clusterClock.wallMs() + SHORT_LIFE_MS
+    );
   }
 
   /** No update takes part in a further attempt after its own deadline. */
@@ -243,8 +246,8 @@ function keysOf(updates: readonly QueuedUpdate[]): readonly string[] {
   return [...new Set(updates.flatMap(({ read }) => read))];
 }
 
-function writesOf(ending: Ending): readonly Write[] {
-  return 'writes' in ending ? ending.writes : [];
+function writesOf(outcome: UpdateOutcome): readonly Write[] {
+  return 'writes' in outcome ? outcome.writes : [];
 }
 
 function hasValue(answers: Answers, key: string): boolean {

@@ -24,7 +24,7 @@ export interface Contention {
   readonly returnsToQueue: () => boolean;
 }
 
-interface Parts extends Omit<BatchDependencies, 'context'> {
+interface Collaborators extends Omit<BatchDependencies, 'context'> {
   readonly locks: KeyLocks;
   readonly hotKeys: Strong['hotKeys'];
   /** Reads, decides and commits, until no other write comes in between. The keys are locked meanwhile. */
@@ -51,11 +51,11 @@ export class UpdateQueues {
   /** A queue exists for as long as one of its updates waits or runs. */
   readonly #queues = new Map<string, Queue>();
   readonly #context: Dependencies;
-  readonly #parts: Parts;
+  readonly #collaborators: Collaborators;
 
-  constructor(context: Dependencies, parts: Parts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
   }
 
   /** @throws RATE_LIMITED if it has waited for the keys longer than its timeout, and what `Updates.run` throws */
@@ -96,7 +96,7 @@ export class UpdateQueues {
     while (updates.length > 0) {
       const locked = keysToLock(updates);
       const runNext = (): Promise<boolean> => this.#runNext(updates, locked, hasLost);
-      hasLost = await this.#parts.locks.hold(wanted, [...locked], runNext);
+      hasLost = await this.#collaborators.locks.hold(wanted, [...locked], runNext);
     }
     for (const name of queue.names) this.#queues.delete(name);
   }
@@ -110,7 +110,7 @@ export class UpdateQueues {
     const [first] = updates;
     if (!first) return false;
     const { namespace } = first;
-    const { hotKeys, quotaCheck, run } = this.#parts;
+    const { hotKeys, quotaCheck, run } = this.#collaborators;
     const batch = updates.length > 1 ? new UpdateBatch({ context: this.#context, quotaCheck }, updates) : undefined;
     const isHot = (key: string): boolean => hotKeys.isHot(recordKey(namespace.id, key));
     const expectsConflict = !first.isAlone && (followsConflict || batch?.read.some(isHot) === true);

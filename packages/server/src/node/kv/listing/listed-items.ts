@@ -15,7 +15,7 @@ import type { ListItem, SeenValue } from '../../service/key-values.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { damagedRecord } from '../../store/store-errors.ts';
 import type { KeyValues } from '../key-values.ts';
-import { seenValues, showingOf, type ValueReader, winnerWithoutBody } from '../seen-values.ts';
+import { seenValues, type ValueReader, viewOptionsOf, winnerWithoutBody } from '../seen-values.ts';
 import type { Tokens } from '../tokens.ts';
 import type { MergedPages } from './listing-pages.ts';
 import type { ListingProgress } from './listing-progress.ts';
@@ -40,7 +40,7 @@ export interface ListedItem {
  * that many reads take about one round trip. The number is small enough that several listings together stay below `CALLS_PENDING_MAX`, the
  * limit on unanswered calls to one peer.
  */
-export const READS_AT_ONCE = 256;
+export const CONCURRENT_READS = 256;
 
 /** Converts the rows of several stores into the items of a listing. */
 export class ListedItems {
@@ -55,21 +55,22 @@ export class ListedItems {
   }
 
   *merged(progress: ListingProgress, rows: MergedPages['rows']): Generator<readonly [RecordKey, ListedItem]> {
-    for (const [key, shown] of rows) yield [key, this.#itemOf(progress, key, this.#combined(key, shown))];
+    for (const [key, rowsByReplica] of rows)
+      yield [key, this.#itemOf(progress, key, this.#combined(key, rowsByReplica))];
   }
 
   /**
    * Merges the replicas' copies of a key, and leaves out damaged ones.
    * @throws REPLICA_UNAVAILABLE if all copies are damaged
    */
-  #combined(key: RecordKey, shown: RowsByReplica): VersionedRecord {
+  #combined(key: RecordKey, rowsByReplica: RowsByReplica): VersionedRecord {
     try {
-      return combined(shown.values());
+      return combined(rowsByReplica.values());
     } catch (error) {
       if (!(error instanceof MalformedBytes)) throw error;
-      const readable = [...shown].filter(([, bytes]) => isReadable(bytes));
+      const readable = [...rowsByReplica].filter(([, bytes]) => isReadable(bytes));
       const { self, localStore } = this.#context;
-      if (shown.has(self.store) && readable.every(([store]) => store !== self.store)) localStore.onDamaged(key);
+      if (rowsByReplica.has(self.store) && readable.every(([store]) => store !== self.store)) localStore.onDamaged(key);
       if (readable.length === 0) throw damagedRecord(key);
       return combined(readable.map(([, bytes]) => bytes));
     }
@@ -81,7 +82,7 @@ export class ListedItems {
    * merging the rows is enough.
    */
   proofsOf({ namespace, isStrong, options }: ListingProgress, rows: MergedPages['rows']): Proofs | undefined {
-    if (isStrong) return rows.map(([key, shown]) => this.#proofOf(namespace, key, shown));
+    if (isStrong) return rows.map(([key, rowsByReplica]) => this.#proofOf(namespace, key, rowsByReplica));
     return options.level === 'quorum' ? this.#quorumProofsOf(namespace, rows) : undefined;
   }
 
@@ -92,12 +93,14 @@ export class ListedItems {
   #quorumProofsOf(namespace: Namespace, rows: MergedPages['rows']): Proofs | undefined {
     const { catalog } = this.#context;
     const doubts = rows.map(
-      ([key, shown]) =>
-        !isEnough(catalog.quorum(catalog.replicasIn(namespace, key)), shown) &&
-        [...shown.values()].some((row) => unseenFromMs(row) !== 0),
+      ([key, rowsByReplica]) =>
+        !isEnough(catalog.quorum(catalog.replicasIn(namespace, key)), rowsByReplica) &&
+        [...rowsByReplica.values()].some((row) => unseenFromMs(row) !== 0),
     );
     if (!doubts.includes(true)) return undefined;
-    return rows.map(([key, shown], at) => (doubts[at] ? undefined : { record: this.#combined(key, shown) }));
+    return rows.map(([key, rowsByReplica], at) =>
+      doubts[at] ? undefined : { record: this.#combined(key, rowsByReplica) },
+    );
   }
 
   /**
@@ -119,8 +122,9 @@ export class ListedItems {
         yield [key, this.#itemOf(progress, key, proof.record ?? EMPTY_RECORD)];
         continue;
       }
-      if (read % READS_AT_ONCE === 0) batch = await this.#read(progress, unproven.slice(read, read + READS_AT_ONCE));
-      const outcome = batch[read % READS_AT_ONCE] as PromiseSettledResult<ListedItem>;
+      if (read % CONCURRENT_READS === 0)
+        batch = await this.#read(progress, unproven.slice(read, read + CONCURRENT_READS));
+      const outcome = batch[read % CONCURRENT_READS] as PromiseSettledResult<ListedItem>;
       read += 1;
       if (outcome.status === 'rejected') throw outcome.reason;
       yield [key, outcome.value];
@@ -141,7 +145,7 @@ export class ListedItems {
     key: RecordKey,
     record: VersionedRecord,
   ): ListedItem {
-    const showing = showingOf(this.#context, namespace, record);
+    const viewOptions = viewOptionsOf(this.#context, namespace, record);
     // Keep a strong key's vector out of the session token: it holds the key's version number, whereas a token holds sequences of stores.
     // The token gains only the writes that the value's writer had seen.
     const read = namespace.mode === 'strong' ? { ...record, vector: EMPTY_VECTOR } : record;
@@ -150,20 +154,20 @@ export class ListedItems {
       context: this.#tokens.context(key, contextOfAll(record, withBodies || !withConflicts)),
       version: namespace.mode === 'strong' ? versionOf(record) : undefined,
       values: withConflicts
-        ? seenValues(this.#context, this.#tokens, key, record, showing)
-        : winnerWithoutBody(this.#context, record, showing),
+        ? seenValues(this.#context, this.#tokens, key, record, viewOptions)
+        : winnerWithoutBody(this.#context, record, viewOptions),
       changeBytes: record.changes?.bytes ?? 0,
       seen: tokenAfterRead(EMPTY_VECTOR, read),
     };
   }
 
-  #proofOf(namespace: Namespace, key: RecordKey, shown: RowsByReplica): Proven | undefined {
+  #proofOf(namespace: Namespace, key: RecordKey, rowsByReplica: RowsByReplica): Proven | undefined {
     const replicas = this.#context.catalog.replicasIn(namespace, key);
     const isReplica = (store: StoreName): boolean => replicas.some((replica) => replica.store === store);
     // Count only the key's current replicas. Other stores may still hold copies from an earlier layout.
-    const ofReplicas = [...shown.keys()].every(isReplica)
-      ? shown
-      : new Map([...shown].filter(([store]) => isReplica(store)));
+    const ofReplicas = [...rowsByReplica.keys()].every(isReplica)
+      ? rowsByReplica
+      : new Map([...rowsByReplica].filter(([store]) => isReplica(store)));
     return provenBy(ofReplicas, this.#context.catalog.quorum(replicas));
   }
 

@@ -5,7 +5,7 @@ import type { RegionName, StoreName } from '@meridian/core/base/ids';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { isEnough } from '@meridian/core/cluster/placement/quorum';
-import { chooseSources, storesBeside } from '@meridian/core/cluster/placement/sources';
+import { chooseSources, storesSharingReplicasWith } from '@meridian/core/cluster/placement/sources';
 import type { KeySpan } from '../../../ports/store.ts';
 import { SLOW, VERY_SLOW, WELL } from '../../cluster/grade.ts';
 import { noSourceReached, quorumUnavailable } from '../../runtime/errors.ts';
@@ -39,7 +39,7 @@ export function storesToAsk(
   const { placement, peers, self, catalog } = context;
   const lists = catalog.replicaListsIn(keys.namespace, keys.span);
   // A change of the layout may reach its next phases while the pages are read, and other stores then show the keys.
-  const replicas = catalog.change ? undefined : new Set(storesBeside(lists));
+  const replicas = catalog.change ? undefined : new Set(storesSharingReplicasWith(lists));
   const candidates = storesInRegionsOf(context, keys.namespace).filter((store) => replicas?.has(store) ?? true);
   const ranks = new Map(candidates.map((store) => [store, failed?.has(store) ? Infinity : rankOf(context, store)]));
   const rankIn = (store: StoreName): number => ranks.get(store) ?? Infinity;
@@ -54,7 +54,7 @@ export function storesToAsk(
   const distances = new Map(placement.layout.regions.map(({ name }) => [name, peers.rttMs(name)]));
   const preferences = {
     rankOf: rankIn,
-    rankBorne: peers.own.links === WELL ? SLOW : VERY_SLOW,
+    worstToleratedRank: peers.own.links === WELL ? SLOW : VERY_SLOW,
     distanceOf: (region: RegionName) => (region === self.region ? -1 : (distances.get(region) as number)),
   };
   const chosen = new Map<StoreName, Replica>();

@@ -89,8 +89,8 @@ export class ListingPages {
     for (const [store, page] of pages) {
       for (const [key, bytes] of page.rows) {
         if (until !== undefined && !isBeforeEdge(key, until, isReverse)) break;
-        const shown = byKey.get(key);
-        if (shown) shown.set(store, bytes);
+        const rowsByReplica = byKey.get(key);
+        if (rowsByReplica) rowsByReplica.set(store, bytes);
         else byKey.set(key, new Map([[store, bytes]]));
       }
     }
@@ -114,7 +114,7 @@ export class ListingPages {
     // The first pages cover the session already.
     const further = { ...request, round, token: EMPTY_VECTOR, isWithoutDeleted: false };
     return referredPages(this.#context, pages, referred, options.deadline, (peer, deadline) =>
-      this.#scanThere(peer, further, deadline.leftMs),
+      this.#scanPeer(peer, further, deadline.leftMs),
     );
   }
 
@@ -175,7 +175,7 @@ export class ListingPages {
     if (store !== self.store && !peer)
       throw new MeridianError('REPLICA_UNAVAILABLE', 'A store of the layout has no node. Check the layout.', { store });
     const page = await (peer
-      ? this.#scanThere(peer, request)
+      ? this.#scanPeer(peer, request)
       : storeWithin(this.#context, this.#ownTimeoutMs(request), this.#scanOwn(request)));
     if (level === 'quorum' && !page.isCounted)
       throw new MeridianError(
@@ -215,7 +215,7 @@ export class ListingPages {
     return level === 'quorum' ? read(kind) : this.#local.withReferrals(request, kind, read);
   }
 
-  async #scanThere(
+  async #scanPeer(
     peer: Peer,
     request: ListingPageRequest,
     timeoutMs = request.options.deadline.leftMs,
@@ -250,8 +250,8 @@ export class ListingPages {
   }
 }
 
-function isDead(shown: ReadonlyMap<StoreName, Uint8Array>, wallMs: number): boolean {
-  for (const bytes of shown.values())
+function isDead(rowsByReplica: ReadonlyMap<StoreName, Uint8Array>, wallMs: number): boolean {
+  for (const bytes of rowsByReplica.values())
     if (isRegisterBytes(bytes) ? !mayBeLeftOut(bytes) : (deadFromMs(bytes) ?? Infinity) > wallMs) return false;
   return true;
 }

@@ -3,7 +3,7 @@ import type { Deadline } from '../../runtime/deadline.ts';
 import { isOverloaded, type LoadShedding, LoadWindow } from '../../runtime/load-window.ts';
 
 /** A listing takes one place in the window for every `ofPlace` keys of its limit. Keys beyond `max` do not count. */
-const KEYS = { ofPlace: 50, max: 1_000 };
+const KEYS = { perSlot: 50, max: 1_000 };
 const TOO_MANY = 'Too many listings are queued at this node. Nothing was done. Try again later.';
 
 interface Waiting {
@@ -25,18 +25,18 @@ export class ListingQueue {
 
   /** A listing waits for at most half of its time. @throws RATE_LIMITED, and what `list` throws */
   async run(limit: number, deadline: Deadline, list: () => Promise<void>): Promise<void> {
-    const places = Math.ceil(Math.min(limit, KEYS.max) / KEYS.ofPlace);
-    if (this.#waiting.size === 0 && this.#window.room > 0) this.#window.onBegin(places);
-    else await this.#wait(places, deadline);
+    const slots = Math.ceil(Math.min(limit, KEYS.max) / KEYS.perSlot);
+    if (this.#waiting.size === 0 && this.#window.room > 0) this.#window.onBegin(slots);
+    else await this.#wait(slots, deadline);
     try {
       await list();
     } finally {
-      this.#window.onEnd(places);
+      this.#window.onEnd(slots);
       this.#beginNext();
     }
   }
 
-  #wait(places: number, deadline: Deadline): Promise<void> {
+  #wait(slots: number, deadline: Deadline): Promise<void> {
     const [first] = this.#waiting;
     if (first && isOverloaded(this.#waiting.size, first.deadline.spentMs)) throw this.#window.refusal(TOO_MANY);
     return new Promise((resolve, reject) => {
@@ -46,7 +46,7 @@ export class ListingQueue {
       });
       const begin = (): void => {
         cancelTimer();
-        this.#window.onBegin(places);
+        this.#window.onBegin(slots);
         resolve();
       };
       const waiting = { deadline, begin };

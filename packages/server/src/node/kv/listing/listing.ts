@@ -43,7 +43,7 @@ import { codeOf, type OperationRecords } from '../operation-records.ts';
 import { levelIn } from '../strong-key-values.ts';
 import type { Tokens } from '../tokens.ts';
 import { edgeBeyond, firstEdge, restOf } from './direction.ts';
-import { type ListedItem, ListedItems, type Proofs, READS_AT_ONCE } from './listed-items.ts';
+import { CONCURRENT_READS, type ListedItem, ListedItems, type Proofs } from './listed-items.ts';
 import { storesToAsk } from './listed-stores.ts';
 import { ListingPages, type MergedPages } from './listing-pages.ts';
 import { isFull, isWanted, type ListingProgress, pageRequest } from './listing-progress.ts';
@@ -78,9 +78,9 @@ type Dependencies = Clocks &
  */
 const ROWS_GROWTH = 4;
 /** Applying this many bytes of changes to their objects takes a few milliseconds. An item itself counts as `ITEM_BYTES` of them. */
-const CHANGE_BYTES_AT_ONCE = 64 * 1024;
+const CHANGE_BYTES_PER_SLICE = 64 * 1024;
 const ITEM_BYTES = 2048;
-const PROVEN_AT_ONCE = CHANGE_BYTES_AT_ONCE / ITEM_BYTES;
+const PROOFS_PER_SLICE = CHANGE_BYTES_PER_SLICE / ITEM_BYTES;
 const ROWS_MAX = 4_096;
 /**
  * The most rows per page if a listing reads only this node's embedded store. Larger pages would save no round trips there, and would only
@@ -88,7 +88,7 @@ const ROWS_MAX = 4_096;
  */
 const EMBEDDED_ROWS_MAX = 256;
 
-interface Parts {
+interface Collaborators {
   readonly namespaces: Namespaces;
   readonly keyValues: KeyValues;
   readonly view: Strong['view'];
@@ -108,7 +108,7 @@ export class Listing implements ListingService {
   readonly #tokens: Tokens;
   readonly #operations: OperationRecords;
 
-  constructor(context: Dependencies, { namespaces, keyValues, view, tokens, operations }: Parts) {
+  constructor(context: Dependencies, { namespaces, keyValues, view, tokens, operations }: Collaborators) {
     this.#context = context;
     this.#namespaces = namespaces;
     this.#queue = new ListingQueue(context.clock, context.shedding);
@@ -317,17 +317,17 @@ export class Listing implements ListingService {
     else if (progress.stalenessMs !== null) progress.stalenessMs = Math.max(progress.stalenessMs, stalenessMs);
     progress.seen = join(progress.seen, pages.seen);
     let taken = 0;
-    const isLong = progress.isStrong && rows.length > PROVEN_AT_ONCE;
+    const isLong = progress.isStrong && rows.length > PROOFS_PER_SLICE;
     const proofs = isLong ? await this.#proofsWithPauses(progress, rows) : this.#items.proofsOf(progress, rows);
     if (proofs) {
-      if (progress.isWithoutDeleted && isShownByFew(pages, proofs)) {
+      if (progress.isWithoutDeleted && shouldRereadWithTombstones(pages, proofs)) {
         progress.isWithoutDeleted = false;
         return;
       }
       for await (const [key, item] of this.#items.provenOrRead(progress, rows, proofs)) {
         taken += 1;
         if (add(progress, key, item)) break;
-        if (taken % PROVEN_AT_ONCE === 0) await yieldToOthers(this.#context.clock);
+        if (taken % PROOFS_PER_SLICE === 0) await yieldToOthers(this.#context.clock);
       }
     } else {
       // This loop pauses only now and then, because an `await` for each item would cost more than the rest of the work.
@@ -336,7 +336,7 @@ export class Listing implements ListingService {
         taken += 1;
         if (add(progress, key, item)) break;
         changeBytes += ITEM_BYTES + item.changeBytes;
-        if (changeBytes < CHANGE_BYTES_AT_ONCE) continue;
+        if (changeBytes < CHANGE_BYTES_PER_SLICE) continue;
         changeBytes = 0;
         await yieldToOthers(this.#context.clock);
       }
@@ -348,9 +348,9 @@ export class Listing implements ListingService {
 
   async #proofsWithPauses(progress: ListingProgress, rows: MergedPages['rows']): Promise<Proofs> {
     const proofs: Proofs[number][] = [];
-    for (let at = 0; at < rows.length; at += PROVEN_AT_ONCE) {
+    for (let at = 0; at < rows.length; at += PROOFS_PER_SLICE) {
       await yieldToOthers(this.#context.clock);
-      proofs.push(...(this.#items.proofsOf(progress, rows.slice(at, at + PROVEN_AT_ONCE)) as Proofs));
+      proofs.push(...(this.#items.proofsOf(progress, rows.slice(at, at + PROOFS_PER_SLICE)) as Proofs));
     }
     return proofs;
   }
@@ -397,8 +397,11 @@ export class Listing implements ListingService {
  * deleted. A replica that does not know it yet, as after a restart, still sends them, and each such key then needs a strong read of its
  * own. If there are many, rereading the page is cheaper.
  */
-function isShownByFew({ rows, answered }: MergedPages, proofs: readonly (Proven | undefined)[]): boolean {
-  return rows.filter(([, shown], at) => !proofs[at] && shown.size < answered.length).length > READS_AT_ONCE;
+function shouldRereadWithTombstones({ rows, answered }: MergedPages, proofs: readonly (Proven | undefined)[]): boolean {
+  return (
+    rows.filter(([, rowsByReplica], at) => !proofs[at] && rowsByReplica.size < answered.length).length >
+    CONCURRENT_READS
+  );
 }
 
 function bytesIn({ rows }: MergedPages): number {

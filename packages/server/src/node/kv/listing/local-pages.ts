@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { namespaceIdOf, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
-import { storesBeside } from '@meridian/core/cluster/placement/sources';
+import { storesSharingReplicasWith } from '@meridian/core/cluster/placement/sources';
 import { addRegisterSession, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { VectorEntries } from '@meridian/core/protocol/message-fields';
@@ -139,28 +139,28 @@ export class LocalPages {
   async #read(range: PageRange, kind: PageKind): Promise<Pick<ListingPage, 'rows' | 'until' | 'seen'>> {
     const { store, catalog, clusterClock } = this.#context;
     // After a change of the layout, this store may have old copies of keys that it does not serve.
-    const isShown = (key: RecordKey) =>
+    const isVisible = (key: RecordKey) =>
       kind === 'for comparison' ||
       (!isIdempotencyRecordKey(key) && (catalog.layout.epoch === 0 || catalog.isReplicaHere(key)));
-    const shown = ({ key, record }: StoredRow) => [key, this.#view.ofBytes(key, record)] as const;
+    const toListedRow = ({ key, record }: StoredRow) => [key, this.#view.ofBytes(key, record)] as const;
     if (kind !== 'without deleted') {
       const { rows, isComplete } = await store.scan(range.from, range.to, range);
       const last = rows.at(-1);
       const next = kind === 'all' ? edgeAfter : edgeBeyond;
       const until = isComplete || !last ? undefined : next(last.key, range.isReverse ?? false);
-      return { rows: rows.filter(({ key }) => isShown(key)).map(shown), until, seen: EMPTY_VECTOR };
+      return { rows: rows.filter(({ key }) => isVisible(key)).map(toListedRow), until, seen: EMPTY_VECTOR };
     }
     const seen = new Map<StoreId, Sequence>();
     const wallMs = clusterClock.wallMs();
     const isLeftOut: MayLeaveOut = (key, record) => {
-      if (!isShown(key)) return true;
+      if (!isVisible(key)) return true;
       const isRegister = isRegisterBytes(record);
       const isDead = isRegister ? this.#view.isDeleted(key, record) : (deadFromMs(record) ?? Infinity) <= wallMs;
       if (isDead) (isRegister ? addRegisterSession : addSeen)(seen, record);
       return isDead;
     };
     const { rows, until } = await rowsWithout(isLeftOut, this.#context, range, range);
-    return { rows: rows.map(shown), until, seen };
+    return { rows: rows.map(toListedRow), until, seen };
   }
 
   async #waitFor(cover: SessionToken, span: KeySpan, deadline: Deadline): Promise<void> {
@@ -180,7 +180,7 @@ export class LocalPages {
     const namespace = catalog.byId(namespaceIdOf(span.from));
     if (namespace === 'dropped') return () => false;
     if (namespace && isWrittenByReplicasOnly(this.#context, namespace)) {
-      const writers = new Set(storesBeside(catalog.replicaListsIn(namespace, span), self.store));
+      const writers = new Set(storesSharingReplicasWith(catalog.replicaListsIn(namespace, span), self.store));
       return (name) => writers.has(name);
     }
     return (name) => {

@@ -5,7 +5,7 @@ import type { Peer } from '../../cluster/peer.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { storeTooSlow } from '../../runtime/errors.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { untilMet } from '../../store/freshness/missed-sources.ts';
+import { untilConnected } from '../../store/freshness/missed-sources.ts';
 import type { ListingPage } from './local-pages.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'lifecycle' | 'peers'>;
@@ -34,7 +34,7 @@ export async function referredPages(
   const stores = [...named].filter((store) => !pages.has(store) && referred.get(store) !== 'failed');
   const share = deadline.share(1 / 2, TIMEOUT_MS);
   const read = async (store: StoreName): Promise<ListingPage | undefined> => {
-    await untilMet(context, [store], 1);
+    await untilConnected(context, [store], 1);
     const peer = peers.ofStore(store);
     if (!peer?.isBootstrapped || peers.gradeOf(peer) === AWAY || share.isOver) return undefined;
     referred.set(store, 'asked');

@@ -11,7 +11,7 @@ import { edgeBeyond, restOf } from './direction.ts';
 /** The maximum number of rows in one scan. An embedded store reads them in about 1 ms, and other requests can run after each scan. */
 const STEP_ROWS_MAX = 4_096;
 /** A page ends after this many rows were scanned, even if it is empty. That lets the listing stop when its deadline has passed. */
-const LOOKED_AT_MAX = 65_536;
+const SCANNED_ROWS_MAX = 65_536;
 
 export interface ScannedRows {
   readonly rows: readonly StoredRow[];
@@ -31,10 +31,10 @@ export async function rowsWithout(
 ): Promise<ScannedRows> {
   const rows: StoredRow[] = [];
   let bytes = 0;
-  let lookedAt = 0;
+  let scanned = 0;
   let rest = span;
   for (;;) {
-    const step = Math.min(STEP_ROWS_MAX, Math.max(rowsMax, lookedAt));
+    const step = Math.min(STEP_ROWS_MAX, Math.max(rowsMax, scanned));
     const page = await store.scan(rest.from, rest.to, { rowsMax: step, bytesMax, isReverse }, isLeftOut);
     for (const row of page.rows) {
       // The scan takes `isLeftOut` only as a hint, and may still return such rows. So filter them here too.
@@ -47,9 +47,9 @@ export async function rowsWithout(
     }
     const last = page.leftOutUpTo ?? page.rows.at(-1)?.key;
     if (page.isComplete || last === undefined) return { rows, until: undefined };
-    lookedAt += step;
+    scanned += step;
     const edge = edgeAfter(last, isReverse);
-    if (lookedAt >= LOOKED_AT_MAX) return { rows, until: edge };
+    if (scanned >= SCANNED_ROWS_MAX) return { rows, until: edge };
     rest = restOf(rest, edge, isReverse);
     await yieldToOthers(clock);
   }

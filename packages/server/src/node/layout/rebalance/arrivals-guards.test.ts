@@ -34,7 +34,7 @@ function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled 
     epoch: 2,
     latest: { running },
     away: vi.fn().mockReturnValue(['ap']),
-    isWithout: (name: string) => name === 'ap',
+    isRetiredAndAway: (name: string) => name === 'ap',
   };
   const [merge, removeCopied] = [vi.fn(), vi.fn()];
   const context = stub<NodeContext>({
@@ -52,7 +52,7 @@ function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled 
       held: () => [namespace],
       byId: () => namespace,
       replicas: () => replicasOn('eu'),
-      change: { isNew: () => false, isGained: () => true, storesAtFirst: vi.fn().mockReturnValue(['us', 'eu', 'ap']) },
+      change: { isNew: () => false, isGained: () => true, originalStores: vi.fn().mockReturnValue(['us', 'eu', 'ap']) },
     },
     calls: {
       call: async (node, _id, _timeout, call) => {

@@ -15,12 +15,12 @@ import { CATALOG_NAMESPACE, isInCatalog } from '@meridian/core/cluster/definitio
 import { withSomePartition } from '@meridian/core/cluster/placement/by-placement';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
-import { NOTHING, plus } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { plus, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer } from '../../cluster/peer.ts';
 import type { AbsentRecords } from '../../eventual/absent-records.ts';
-import { takeOverFloors } from '../../gc/gc.ts';
+import { adoptPeerFloors } from '../../gc/gc.ts';
 import { withoutPromises } from '../../namespaces/chosen-rows.ts';
 import { inParallel } from '../../runtime/timing.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
@@ -42,7 +42,7 @@ type Dependencies = ClusterView &
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
 /** Even an empty namespace takes a round trip. */
-const NAMESPACES_AT_ONCE = 16;
+const CONCURRENT_NAMESPACES = 16;
 /** The most records that one call fetches from a peer. */
 const FETCH_MAX = 256;
 /**
@@ -70,7 +70,7 @@ interface Progress {
 export class Arrivals {
   readonly #context: Dependencies;
   readonly #absentRecords: AbsentRecords;
-  #copied = NOTHING;
+  #copied = ZERO_SIZE;
   /** It is not stored, because a node cannot know whether a source was bootstrapped again just before a crash. */
   #progress: Progress | undefined;
 
@@ -84,14 +84,14 @@ export class Arrivals {
     const { catalog, bootstrap } = this.#context;
     const running = catalog.layout.latest?.running;
     const isRejoining = running !== undefined && mustRejoin(this.#context, running);
-    return !bootstrap.isBootstrapped() || isRejoining || (this.#isOpen() && this.#isGained(key));
+    return !bootstrap.isBootstrapped() || isRejoining || (this.#isCopyPending() && this.#isGained(key));
   }
 
   /**
    * Whether this store may still lack keys that it gains in the current change of the layout. Every store has its gained keys once the
    * phase `copying` is over. A cancelled change is an exception, because it can jump to a later phase before the copy is complete.
    */
-  #isOpen(): boolean {
+  #isCopyPending(): boolean {
     const { catalog, store } = this.#context;
     const running = catalog.layout.latest?.running;
     if (!running || !(running.isCancelled || running.phase === 'announced' || running.phase === 'copying'))
@@ -123,8 +123,8 @@ export class Arrivals {
     const { store, self, catalog } = this.#context;
     const { change } = catalog;
     if (!change || change.isNew(self.store)) return true;
-    const sources = reachable(this.#context, change.storesAtFirst());
-    if (this.#isOpen()) {
+    const sources = reachable(this.#context, change.originalStores());
+    if (this.#isCopyPending()) {
       const reports = () =>
         sources.map(({ storeId, bootstrappingReports }) => `${storeId} ${bootstrappingReports}`).join();
       const before = reports();
@@ -133,7 +133,7 @@ export class Arrivals {
       for (const peer of sources) await this.#copyFrom(peer, CATALOG_NAMESPACE, since, new Map());
       const gained = this.#gaining().map(({ id }) => id);
       for (const peer of sources)
-        await inParallel(gained, NAMESPACES_AT_ONCE, (id) => this.#copyFrom(peer, id, since, cursors));
+        await inParallel(gained, CONCURRENT_NAMESPACES, (id) => this.#copyFrom(peer, id, since, cursors));
       await lowerClaimsOfRetired(this.#context, claimedBefore);
       // Start over if a source store began to bootstrap again during the copy. `StreamReceiver` skips the gained keys in the stream of such
       // a store, so this store may have missed some of their writes.
@@ -145,19 +145,19 @@ export class Arrivals {
       // Take over the peers' summaries of the keys that they have garbage-collected. The version vectors in these summaries are capped at
       // this store's claims, so the claims must be lowered first, as done above.
       const mayLack = (stores: readonly StoreName[]) => !sources.some(({ storeName }) => stores.includes(storeName));
-      await takeOverFloors(this.#context, gained, mayLack);
+      await adoptPeerFloors(this.#context, gained, mayLack);
       if (catalog.layout.epoch !== epoch) return false;
       await store.setNote(NOTE, String(since));
     }
     // Remove the copied records that the old replicas have since garbage-collected. Any earlier, a late message could have brought an old
     // value back. Now this store's claims cover the gained keys, so such a message is dropped as already seen.
-    await inParallel(this.#gaining(), NAMESPACES_AT_ONCE, ({ id }) => this.#removeDeleted(sources, id));
+    await inParallel(this.#gaining(), CONCURRENT_NAMESPACES, ({ id }) => this.#removeDeleted(sources, id));
     return true;
   }
 
   #progressOn(basis: string, sources: readonly Peer[]): Progress {
     if (this.#progress?.basis !== basis) {
-      this.#copied = NOTHING;
+      this.#copied = ZERO_SIZE;
       this.#progress = { basis, claimedBefore: sources.map(({ applied }) => applied), cursors: new Map() };
     }
     return this.#progress;
@@ -188,7 +188,9 @@ export class Arrivals {
     const { catalog, localStore, store } = this.#context;
     const counted = [...page.keys()].filter((key) => {
       if (isInCatalog(key) || !this.#isGained(key)) return false;
-      return catalog.replicas(key).find((replica) => !catalog.layout.isWithout(replica.store))?.store === storeName;
+      return (
+        catalog.replicas(key).find((replica) => !catalog.layout.isRetiredAndAway(replica.store))?.store === storeName
+      );
     });
     const before = this.#copied;
     for (const bytes of await localStore.readAllBytes(counted))
@@ -251,7 +253,7 @@ async function lowerClaimsOfRetired(
     [...store.positions.keys()].flatMap((id) => {
       const position = view.position(id);
       const least = Math.min(...claimedBefore.map((claims) => sequenceIn(claims, id))) as Sequence;
-      if (!catalog.layout.isWithout(storeNameOf(id)) || !position || position.applied <= least) return [];
+      if (!catalog.layout.isRetiredAndAway(storeNameOf(id)) || !position || position.applied <= least) return [];
       return [[id, { ...position, cursor: least, applied: least }] as const];
     }),
   );

@@ -21,7 +21,7 @@ export class CaughtUp {
     this.#context = context;
   }
 
-  isSince(epoch: number): boolean {
+  isCaughtUpSince(epoch: number): boolean {
     const { bootstrap, appliedSequences } = this.#context;
     if (!bootstrap.isBootstrapped()) return false;
     // Compute the goal again if a store has a new id, because no stream will ever reach the sequence of its old id.
@@ -40,7 +40,7 @@ export class CaughtUp {
     const { peers, catalog } = this.#context;
     return peers
       .otherStores()
-      .filter(([name]) => !catalog.layout.isWithout(name))
+      .filter(([name]) => !catalog.layout.isRetiredAndAway(name))
       .map(([, nodes]) => nodes.filter((peer) => peers.isLive(peer)));
   }
 

@@ -111,7 +111,10 @@ describe('a record that has moved from us-1 to eu-1', () => {
           replicas: () => [{ store: 'eu-1' }],
           isHeldHere: () => false,
           isHeldBy: () => true,
-          layout: { isWithout: () => isRetired, latest: { running: { after: layoutOf({ us: 2, eu: 1 }).regions } } },
+          layout: {
+            isRetiredAndAway: () => isRetired,
+            latest: { running: { after: layoutOf({ us: 2, eu: 1 }).regions } },
+          },
         },
         peers: { ofStore: () => ({ storeName: 'eu-1', region: 'eu', isBootstrapped }), isLive: () => isLive },
         store: Object.assign(store, { eraseRemoved: async () => events.push('erased') }),

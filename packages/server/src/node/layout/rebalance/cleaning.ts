@@ -19,9 +19,9 @@ import { reachable } from './reachable-stores.ts';
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes' | 'storeChunks'>;
 
 const PAGE = { rowsMax: 2_000, bytesMax: 4 * 1024 * 1024 };
-const NAMESPACES_AT_ONCE = 4;
+const CONCURRENT_NAMESPACES = 4;
 /** Of one namespace. Most of a page's time is spent waiting for other stores, and for the disk. */
-const PAGES_AT_ONCE = 4;
+const CONCURRENT_PAGES = 4;
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
 
 /** A row as it was read. It is deleted only if its bytes have not changed since. */
@@ -38,7 +38,7 @@ export async function cleanUp(context: Dependencies, leftoverBytes: LeftoverByte
     stores.some(({ name }) => name === self.store),
   );
   if (!stays) await leftoverBytes.expect();
-  await inParallel(catalog.held(), NAMESPACES_AT_ONCE, ({ id, placement }) =>
+  await inParallel(catalog.held(), CONCURRENT_NAMESPACES, ({ id, placement }) =>
     cleanNamespace(context, id, replicasPerRegion({ placement }, self.region) > 0 ? undefined : leftoverBytes),
   );
   await leftoverBytes.remove();
@@ -50,7 +50,7 @@ export async function cleanUp(context: Dependencies, leftoverBytes: LeftoverByte
  */
 async function cleanNamespace(context: Dependencies, id: NamespaceId, leftoverBytes?: LeftoverBytes): Promise<void> {
   const pages = pagesOf(context.store, id, PAGE, context.clock);
-  await inParallel(Array.from({ length: PAGES_AT_ONCE }), PAGES_AT_ONCE, async () => {
+  await inParallel(Array.from({ length: CONCURRENT_PAGES }), CONCURRENT_PAGES, async () => {
     for await (const rows of pages) await cleanPage(context, rows, leftoverBytes);
   });
 }

@@ -1,5 +1,5 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import { NOTHING, plus, type Size } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { plus, type Size, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
 import type { Store } from '../../../ports/store.ts';
 import type { NodeContext } from '../../store/context.ts';
 
@@ -23,9 +23,9 @@ const heldNow = new WeakMap<Store, Size & { readonly since: number }>();
 
 function notedHere({ store, catalog }: Dependencies): Size {
   const running = catalog.layout.latest?.running;
-  if (!running || running.phase === 'stable') return NOTHING;
+  if (!running || running.phase === 'stable') return ZERO_SIZE;
   const [since, keys = 0, bytes = 0] = store.note(COPIED_NOTE)?.split(' ').map(Number) ?? [];
-  return since === running.since ? { keys, bytes } : NOTHING;
+  return since === running.since ? { keys, bytes } : ZERO_SIZE;
 }
 
 /** The keys and bytes that this store has received in the current change of the layout, not counting what it held before. */
@@ -47,13 +47,13 @@ export async function noteBootstrapped(context: Dependencies): Promise<void> {
   const running = catalog.layout.latest?.running;
   if (!running || running.phase === 'stable' || running.isCancelled) return;
   if (running.before.some(({ stores }) => stores.some(({ name }) => name === self.store))) return;
-  const held = catalog.held().reduce((sum, { id }) => plus(sum, storeChunks.usage(id)), NOTHING);
+  const held = catalog.held().reduce((sum, { id }) => plus(sum, storeChunks.usage(id)), ZERO_SIZE);
   if (held.keys > notedHere(context).keys) await noteCopied(store, running.since, held);
   // The sizes per namespace come from a background scan, which lags far behind the incoming data. So also estimate the progress from the
   // store's total number of records.
   const { records } = await store.metrics();
   const keys = records - catalog.layout.rows;
-  const { planned = NOTHING, since } = running;
+  const { planned = ZERO_SIZE, since } = running;
   const bytes = planned.keys > 0 ? Math.round((planned.bytes / planned.keys) * keys) : 0;
   heldNow.set(store, { since, keys, bytes });
 }
@@ -63,11 +63,11 @@ export function copiedByAll(context: Dependencies): Size {
   const byStore = new Map<StoreName, Size>([[context.self.store, copiedHere(context)]]);
   for (const { storeName, copied } of context.peers.all())
     if (copied.keys > (byStore.get(storeName)?.keys ?? 0)) byStore.set(storeName, copied);
-  return [...byStore.values()].reduce(plus, NOTHING);
+  return [...byStore.values()].reduce(plus, ZERO_SIZE);
 }
 
 /** An estimate of the keys that all stores together have yet to receive in the current change. */
 export function keysToCopy(context: Dependencies): number {
-  const { phase, planned = NOTHING } = context.catalog.layout.latest?.running ?? {};
+  const { phase, planned = ZERO_SIZE } = context.catalog.layout.latest?.running ?? {};
   return phase === 'announced' || phase === 'copying' ? Math.max(0, planned.keys - copiedByAll(context).keys) : 0;
 }

@@ -173,7 +173,7 @@ export class LayoutChanges {
       return live.some(({ progress }) => progress.isDone) && live.every(({ progress }) => progress.epoch === epoch);
     };
     const stores = placement.allStores().map(({ name }) => name);
-    return stores.filter((name) => !catalog.layout.isWithout(name) && !isReady(name));
+    return stores.filter((name) => !catalog.layout.isRetiredAndAway(name) && !isReady(name));
   }
 
   progress(): { readonly phase: LayoutPhase; readonly epoch: number; readonly waitsFor: readonly StoreName[] } {

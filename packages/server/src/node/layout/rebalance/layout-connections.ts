@@ -2,7 +2,7 @@ import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-de
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import type { Transport } from '../../../ports/transport.ts';
 import type { NodeContext } from '../../store/context.ts';
-import type { LayoutNews } from './layout-news.ts';
+import type { LayoutPropagation } from './layout-news.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'self'>;
 
@@ -13,12 +13,12 @@ const LEAVING_MS = 10_000;
 export class LayoutConnections {
   readonly #context: Dependencies;
   readonly #transport: Transport;
-  readonly #news: LayoutNews;
+  readonly #news: LayoutPropagation;
   #leaving: readonly LayoutNode[] = [];
   #remaining: readonly LayoutNode[] | undefined;
   #changedAtMs = 0;
 
-  constructor(context: Dependencies, transport: Transport, news: LayoutNews) {
+  constructor(context: Dependencies, transport: Transport, news: LayoutPropagation) {
     this.#context = context;
     this.#transport = transport;
     this.#news = news;
@@ -48,6 +48,6 @@ export class LayoutConnections {
     if (this.#context.clock.monotonicMs() - this.#changedAtMs >= LEAVING_MS) {
       this.#remaining = undefined;
       this.#transport.follow(remaining);
-    } else if (this.#isIn(remaining)) for (const { name } of this.#leaving) this.#news.tell(name);
+    } else if (this.#isIn(remaining)) for (const { name } of this.#leaving) this.#news.sendLayoutTo(name);
   }
 }

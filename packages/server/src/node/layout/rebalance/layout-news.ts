@@ -16,7 +16,7 @@ type Dependencies = Pick<
 
 const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 const CALL_TIMEOUT_MS = 5_000;
-const AGAIN_MS = 2_000;
+const RESEND_MS = 2_000;
 /**
  * How long this node waits for a peer's pings to show a new phase of the layout, before it sends that peer the layout. Normally there is no
  * need, because the node that begins a phase sends it to all others.
@@ -36,9 +36,9 @@ export type LayoutFit = 'fits' | 'ahead' | 'behind';
  * Sends the agreed layout to nodes that are in an earlier phase, or do not know that their store was retired (declared lost). Such nodes
  * cannot be left to read the layout themselves, because they may be unable to reach a quorum.
  */
-export class LayoutNews {
+export class LayoutPropagation {
   readonly #context: Dependencies;
-  readonly #toldAtMs = new Map<NodeName, number>();
+  readonly #sentAtMs = new Map<NodeName, number>();
   /**
    * The epoch (the number of the layout's phase) at this node's last tick. `#epochSinceMs` is the time at which it first saw that epoch.
    */
@@ -68,7 +68,7 @@ export class LayoutNews {
     const { catalog, clock, peers, placement, self } = this.#context;
     // Tell connected nodes that their store is retired (declared lost), by sending them the layout. They may be unable to read it
     // themselves, because that needs a majority.
-    for (const peer of peers.all()) if (peer.isUp && peers.isRetired(peer)) this.tell(peer.node);
+    for (const peer of peers.all()) if (peer.isUp && peers.isRetired(peer)) this.sendLayoutTo(peer.node);
     // A node that has left the cluster does not send the layout to anyone, because the others no longer accept its messages.
     if (catalog.layout.epoch === 0 || !placement.node(self.node)) return;
     const { epoch } = catalog.layout;
@@ -78,14 +78,14 @@ export class LayoutNews {
     // Send the layout to nodes that are behind. Just after a phase begins, the others have had no time to report it, and every node would
     // send the layout to all others. So for a short while, only nodes that also missed the previous phase count as behind.
     const expected = nowMs - this.#epochSinceMs < REPORTED_MS ? epoch - 1 : epoch;
-    for (const { node, isUp, progress } of peers.all()) if (isUp && progress.epoch < expected) this.tell(node);
+    for (const { node, isUp, progress } of peers.all()) if (isUp && progress.epoch < expected) this.sendLayoutTo(node);
   }
 
-  tell(node: NodeName): void {
+  sendLayoutTo(node: NodeName): void {
     const { clock, log } = this.#context;
     const nowMs = clock.monotonicMs();
-    if (nowMs - (this.#toldAtMs.get(node) ?? Number.NEGATIVE_INFINITY) < AGAIN_MS) return;
-    this.#toldAtMs.set(node, nowMs);
+    if (nowMs - (this.#sentAtMs.get(node) ?? Number.NEGATIVE_INFINITY) < RESEND_MS) return;
+    this.#sentAtMs.set(node, nowMs);
     inBackground(log, 'sending the layout', this.#send(node));
   }
 

@@ -8,7 +8,7 @@ import {
   type TestCluster,
   withOldDefaults,
 } from '../../cluster.testing.ts';
-import type { WantedRegion } from '../../service/layout.ts';
+import type { RequestedRegion } from '../../service/layout.ts';
 import { startNew } from './changing-cluster.testing.ts';
 
 const THREE = { us: 1, eu: 1, ap: 1 };
@@ -16,7 +16,7 @@ const FOUR = { ...THREE, af: 1 };
 const OPTIONS = optionsOf({ timeoutMs: 5_000 });
 
 /** With an address for each node. New stores say that they are new, and nothing else about the history. */
-function regionsOf(regions: Regions): readonly WantedRegion[] {
+function regionsOf(regions: Regions): readonly RequestedRegion[] {
   const known = layoutOf(THREE).regions.flatMap(({ stores }) => stores.map(({ name }) => name));
   return layoutOf(regions).regions.map((region) => ({
     ...region,
@@ -25,7 +25,7 @@ function regionsOf(regions: Regions): readonly WantedRegion[] {
   }));
 }
 
-async function changeTo(cluster: TestCluster, regions: readonly WantedRegion[], more = 0) {
+async function changeTo(cluster: TestCluster, regions: readonly RequestedRegion[], more = 0) {
   const { version } = await cluster.node('us-1').service.layout.agreed(OPTIONS);
   return cluster.node('us-1').service.layout.change(regions, version + more, OPTIONS);
 }
@@ -175,7 +175,7 @@ describe('a request for another layout', () => {
           ...node,
           ...(region.name === ('af' as string) ? change : {}),
         })),
-      })) as unknown as readonly WantedRegion[];
+      })) as unknown as readonly RequestedRegion[];
       expect(await refusalOf(changeTo(cluster, placed))).toMatch(refusal);
     }),
   );

@@ -3,7 +3,7 @@ import { layoutFingerprint, type PlacedRegion, type Placement } from '@meridian/
 import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
-import { NOTHING, plus, rounded, type Size } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { plus, rounded, type Size, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
 import type { DefinitionRegisters } from '../../namespaces/definition-registers.ts';
 import { isDoneWithin } from '../../runtime/timing.ts';
 import type {
@@ -14,14 +14,14 @@ import type {
   LayoutPlanAnswer,
   LayoutService,
   LoneStart,
-  WantedRegion,
+  RequestedRegion,
 } from '../../service/layout.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
 import type { Strong } from '../../strong/strong.ts';
 import { acceptLoss } from '../accept-loss.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
-import { evenedLayout, planChange } from '../layout-planning.ts';
+import { balancedLayout, planChange } from '../layout-planning.ts';
 import { retireStore } from '../retirement.ts';
 import { startAlone } from '../start-alone.ts';
 import { copiedByAll } from './copied-data.ts';
@@ -99,7 +99,7 @@ export class LayoutRequests implements LayoutService {
    * they are balanced already.
    */
   async change(
-    wanted: readonly WantedRegion[] | undefined,
+    wanted: readonly RequestedRegion[] | undefined,
     version: number,
     options: RequestOptions,
   ): Promise<LayoutChangeStatus> {
@@ -108,11 +108,11 @@ export class LayoutRequests implements LayoutService {
     const { regions: present } = this.#context.placement.layout;
     const regions = wanted
       ? continuedLayout(present, completeRegions(wanted, present))
-      : await evenedLayout(this.#context);
+      : await balancedLayout(this.#context);
     if (!wanted && layoutFingerprint({ regions }) === layoutFingerprint({ regions: present })) return this.status();
     this.#refuseAfterLoss();
     await this.#settled();
-    await this.#changes.apply(regions, version, options, rounded(moves.reduce<Size>(plus, NOTHING)));
+    await this.#changes.apply(regions, version, options, rounded(moves.reduce<Size>(plus, ZERO_SIZE)));
     return this.status();
   }
 

@@ -6,7 +6,7 @@ import { reachable } from './reachable-stores.ts';
 it('a change of the layout needs every other store that is not retired to be live and bootstrapped', () => {
   const context = stub<Parameters<typeof reachable>[0]>({
     self: { store: 'own' },
-    catalog: { layout: { isWithout: (name) => name === 'retired' } },
+    catalog: { layout: { isRetiredAndAway: (name) => name === 'retired' } },
     peers: {
       ofStore: (name) => (name === 'unknown' ? undefined : { node: name, isBootstrapped: name !== 'empty' }),
       isLive: ({ node }) => node !== 'down',

@@ -10,7 +10,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'self'>;
  * @throws REPLICA_UNAVAILABLE if one of them cannot be reached or is being bootstrapped
  */
 export function reachable({ peers, self, catalog }: Dependencies, stores: Iterable<StoreName>): readonly Peer[] {
-  const wanted = [...stores].filter((name) => name !== self.store && !catalog.layout.isWithout(name));
+  const wanted = [...stores].filter((name) => name !== self.store && !catalog.layout.isRetiredAndAway(name));
   return wanted.map((name) => {
     const peer = peers.ofStore(name);
     if (!peer || !peers.isLive(peer) || !peer.isBootstrapped)

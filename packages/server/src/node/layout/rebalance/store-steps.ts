@@ -20,7 +20,7 @@ const TASK = 'layout';
  */
 export type PhaseWork = (layout: RunningLayout) => Promise<boolean>;
 
-interface StepParts {
+interface Collaborators {
   readonly linkOwner: LinkOwner;
   readonly works: Partial<Readonly<Record<LayoutPhase, PhaseWork>>>;
   /** Starts to record on this store's disk that consensus has chosen the latest layout, if the node knows that only in memory. */
@@ -35,11 +35,11 @@ interface StepParts {
 export class StoreSteps {
   readonly job: Job;
   readonly #context: Dependencies;
-  readonly #parts: StepParts;
+  readonly #collaborators: Collaborators;
 
-  constructor(context: Dependencies, parts: StepParts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
     this.job = new Job(context, {
       name: 'rebalancing',
       onTurn: () => this.#onTurn(),
@@ -55,7 +55,7 @@ export class StoreSteps {
     const running = catalog.layout.savedRunning;
     if (catalog.layout.isChanging) inBackground(log, 'counting copied keys', noteBootstrapped(this.#context));
     // Save the latest layout to disk first. Otherwise a restart could take this store back to a phase that the others have left.
-    if ((running?.epoch ?? 0) < catalog.layout.epoch) this.#parts.saveChosen();
+    if ((running?.epoch ?? 0) < catalog.layout.epoch) this.#collaborators.saveChosen();
   }
 
   /** The layout in whose phase this node has work to do, if any. */
@@ -65,7 +65,9 @@ export class StoreSteps {
     if (!running || running.epoch !== catalog.layout.epoch) return undefined;
     // Another node that shares this store has recorded a later phase than this node knows. Wait until peers send the newer layout.
     if (notedEpoch(store) > running.epoch) return undefined;
-    return layoutProgress(store, running.epoch).isDone || !this.#parts.linkOwner.isDoneHere(TASK) ? undefined : running;
+    return layoutProgress(store, running.epoch).isDone || !this.#collaborators.linkOwner.isDoneHere(TASK)
+      ? undefined
+      : running;
   }
 
   async #pass(): Promise<PassEnd> {
@@ -79,14 +81,14 @@ export class StoreSteps {
     // Wait while the store is not ready for writes: its disk may still prove to be an old copy that lacks writes which peers have seen.
     if (askToWrite()) return;
     if (mustRejoin(this.#context, running)) {
-      rejoin(this.#context, this.#parts.identity, running);
+      rejoin(this.#context, this.#collaborators.identity, running);
       return;
     }
     if (epochBefore !== running.epoch) {
       await bootstrap.noteRunning();
       await noteEpoch(store, running.epoch);
     }
-    if ((await this.#parts.works[running.phase]?.(running)) === false) return;
+    if ((await this.#collaborators.works[running.phase]?.(running)) === false) return;
     if (this.#context.catalog.layout.epoch === running.epoch) await noteDone(store, running.epoch);
   }
 }

@@ -1,13 +1,13 @@
 import { invalidBody } from '@meridian/core/base/errors';
 import type { LayoutNode, LayoutRegion } from '@meridian/core/cluster/placement/layout';
-import type { WantedRegion } from '../../service/layout.ts';
+import type { RequestedRegion } from '../../service/layout.ts';
 
 /**
  * Completes the requested regions with the coordinates and nodes of the current layout, where the request omits them.
  * @throws INVALID_BODY if a store would have no node, or a node would change its store
  */
 export function completeRegions(
-  wanted: readonly WantedRegion[],
+  wanted: readonly RequestedRegion[],
   present: readonly LayoutRegion[],
 ): readonly LayoutRegion[] {
   const regions = wanted.map((region): LayoutRegion => {

@@ -2,7 +2,7 @@ import { type Sequence, type StoreId, type StoreName, storeNameOf } from '@merid
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { memberSince } from '@meridian/core/cluster/placement/layout';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import type { ToldRollback } from '@meridian/core/protocol/extra-fields';
+import type { AnnouncedRollback } from '@meridian/core/protocol/extra-fields';
 import { join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Log } from '../../../ports/log.ts';
@@ -12,7 +12,7 @@ import type { Peers } from '../../cluster/peers.ts';
 import { Job, WHOLE_STORE_MS } from '../../runtime/job.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { changePositions } from '../notes/positions.ts';
-import { noteOwnWrites, ownWritesOf, type Rollback, surerOf } from './own-writes.ts';
+import { moreCertainOf, noteOwnWrites, ownWritesOf, type Rollback } from './own-writes.ts';
 import { SkippedStores } from './skipped-stores.ts';
 import { wasReadIncomplete } from './sources.ts';
 
@@ -48,7 +48,7 @@ const MISSING_UNREPORTED_MS = 10_000;
 /** The metadata key for `Bootstrap.currentUpTo`. Empty if the latest bootstrap is no refill. */
 const REFILL_NOTE = 'refill-after';
 
-interface BootstrapParts {
+interface BootstrapDependencies {
   readonly store: Store;
   readonly peers: Peers;
   readonly placement: PlacementTable;
@@ -71,7 +71,10 @@ interface BootstrapParts {
  * The last step of a bootstrap, which removes the records that peers have garbage-collected. `heldData` is true if the store had
  * records before this bootstrap. `mayLack` says whether the bootstrap may finish without hearing from the given stores.
  */
-export type RemoveAbsent = (heldData: boolean, mayLack: (stores: readonly StoreName[]) => boolean) => Promise<void>;
+export type RemoveAbsent = (
+  heldData: boolean,
+  mayFinishWithout: (stores: readonly StoreName[]) => boolean,
+) => Promise<void>;
 
 /**
  * Tracks the bootstrap of this node's store, and decides when it is complete. A store is bootstrapped from its peers when it is new, has a
@@ -85,7 +88,7 @@ export type RemoveAbsent = (heldData: boolean, mayLack: (stores: readonly StoreN
 export class Bootstrap {
   readonly job: Job;
   readonly skipped: SkippedStores;
-  readonly #parts: BootstrapParts;
+  readonly #dependencies: BootstrapDependencies;
   readonly #fingerprint: string;
   #followsRunning = false;
   /** True during the last step of a bootstrap: all records have been copied, and those that the peers have removed are being removed here. */
@@ -106,11 +109,11 @@ export class Bootstrap {
   #isMissingReported = false;
 
   /** `fingerprint` identifies the layout in this node's cluster file. */
-  constructor(parts: BootstrapParts, fingerprint: string) {
-    this.#parts = parts;
+  constructor(dependencies: BootstrapDependencies, fingerprint: string) {
+    this.#dependencies = dependencies;
     this.#fingerprint = fingerprint;
-    this.skipped = new SkippedStores(parts.store, parts.catalog);
-    this.job = new Job(parts, {
+    this.skipped = new SkippedStores(dependencies.store, dependencies.catalog);
+    this.job = new Job(dependencies, {
       name: 'bootstrap',
       onTurn: () => this.onProgress(),
       isDue: () => !this.isBootstrapped(),
@@ -123,19 +126,19 @@ export class Bootstrap {
    * shares the store may finish the bootstrap or begin a new one.
    */
   isBootstrapped = (): boolean => {
-    const note = this.#parts.store.note(BOOTSTRAPPED_NOTE);
+    const note = this.#dependencies.store.note(BOOTSTRAPPED_NOTE);
     return !this.#mustForget && (note === this.#fingerprint || (this.#followsRunning && note === BOOTSTRAPPED_RUNNING));
   };
 
   /** Whether this disk has yet to complete its first bootstrap. If so, it has never been part of a quorum. */
   get isNeverBootstrapped(): boolean {
-    const { store } = this.#parts;
+    const { store } = this.#dependencies;
     if (store.note(BOOTSTRAPPED_NOTE) === undefined) return true;
     return this.#hasBegunAgain && store.note(NEVER_BOOTSTRAPPED_NOTE) === 'yes';
   }
 
   get #hasBegunAgain(): boolean {
-    const note = this.#parts.store.note(BOOTSTRAPPED_NOTE) ?? '';
+    const note = this.#dependencies.store.note(BOOTSTRAPPED_NOTE) ?? '';
     return note === FORGETTING || note.startsWith(BOOTSTRAPPING_AGAIN);
   }
 
@@ -145,7 +148,7 @@ export class Bootstrap {
    */
   get currentUpTo(): Sequence | undefined {
     if (this.#mustForget) return this.#currentUpTo;
-    const note = this.#hasBegunAgain && this.#parts.store.note(REFILL_NOTE);
+    const note = this.#hasBegunAgain && this.#dependencies.store.note(REFILL_NOTE);
     return note ? (Number(note) as Sequence) : undefined;
   }
 
@@ -155,10 +158,10 @@ export class Bootstrap {
   }
 
   /** Set while the store is being bootstrapped because its disk is, or may be, an older copy. */
-  get rollback(): ToldRollback | undefined {
+  get rollback(): AnnouncedRollback | undefined {
     const found = this.#mustForget ? this.#rollback : undefined;
     if (!found && !this.#hasBegunAgain) return undefined;
-    const { rollback, held } = ownWritesOf(this.#parts.store, found, this.#hasBegunAgain);
+    const { rollback, held } = ownWritesOf(this.#dependencies.store, found, this.#hasBegunAgain);
     return rollback && [rollback === 'proven', held];
   }
 
@@ -166,7 +169,7 @@ export class Bootstrap {
    * Call this when the node begins to take its layout from the cluster instead of its cluster file. After that, a change of the file no
    * longer makes the store bootstrap again.
    */
-  followRunning(): void {
+  followRunningLayout(): void {
     this.#followsRunning = true;
   }
 
@@ -175,8 +178,8 @@ export class Bootstrap {
    * `followRunning`.
    */
   async noteRunning(): Promise<void> {
-    if (this.#parts.store.note(BOOTSTRAPPED_NOTE) === this.#fingerprint)
-      await this.#parts.store.replaceNote(BOOTSTRAPPED_NOTE, this.#fingerprint, BOOTSTRAPPED_RUNNING);
+    if (this.#dependencies.store.note(BOOTSTRAPPED_NOTE) === this.#fingerprint)
+      await this.#dependencies.store.replaceNote(BOOTSTRAPPED_NOTE, this.#fingerprint, BOOTSTRAPPED_RUNNING);
   }
 
   /**
@@ -188,8 +191,8 @@ export class Bootstrap {
    */
   async start(): Promise<void> {
     if (this.isBootstrapped()) return;
-    const former = this.#parts.store.note(BOOTSTRAPPED_NOTE);
-    const { isNew, sequence, shared } = this.#parts.store;
+    const former = this.#dependencies.store.note(BOOTSTRAPPED_NOTE);
+    const { isNew, sequence, shared } = this.#dependencies.store;
     // Only a repeated bootstrap checks whether existing records were deleted elsewhere.
     if (shared && isNew && sequence > 0) await this.begin('its database has records, but had lost its metadata');
     if (former !== undefined && !former.startsWith(BOOTSTRAPPING_AGAIN))
@@ -200,14 +203,14 @@ export class Bootstrap {
   /** Begins to bootstrap the store again from all peers. */
   async begin(reason: string, rollback?: Rollback, currentUpTo?: Sequence): Promise<void> {
     this.#currentUpTo = currentUpTo;
-    this.#rollback = this.#mustForget ? surerOf(this.#rollback, rollback) : rollback;
+    this.#rollback = this.#mustForget ? moreCertainOf(this.#rollback, rollback) : rollback;
     this.count += 1;
     this.skipped.reset();
     this.#missingSinceMs = undefined;
     this.#isMissingReported = false;
     this.#mustForget = true;
-    await this.#forget(this.count);
-    this.#parts.log.warn(
+    await this.#resetPositions(this.count);
+    this.#dependencies.log.warn(
       { event: 'bootstrap.restarted', reason },
       'this store is copying its data from its peers again; it does not count towards quorums until that finishes',
     );
@@ -217,20 +220,24 @@ export class Bootstrap {
    * Resets the replication positions at the start of a bootstrap, so that every peer is read from the beginning, whatever an earlier
    * bootstrap has read. If the write fails, `check` retries.
    */
-  async #forget(count: number): Promise<void> {
+  async #resetPositions(count: number): Promise<void> {
     this.#isForgetting = true;
     try {
       const neverBootstrapped = this.isNeverBootstrapped ? 'yes' : '';
-      if ((this.#parts.store.note(NEVER_BOOTSTRAPPED_NOTE) ?? '') !== neverBootstrapped)
-        await this.#parts.store.setNote(NEVER_BOOTSTRAPPED_NOTE, neverBootstrapped);
+      if ((this.#dependencies.store.note(NEVER_BOOTSTRAPPED_NOTE) ?? '') !== neverBootstrapped)
+        await this.#dependencies.store.setNote(NEVER_BOOTSTRAPPED_NOTE, neverBootstrapped);
       const refill = String(this.#currentUpTo ?? '');
-      if ((this.#parts.store.note(REFILL_NOTE) ?? '') !== refill) await this.#parts.store.setNote(REFILL_NOTE, refill);
-      await noteOwnWrites(this.#parts.store, ownWritesOf(this.#parts.store, this.#rollback, this.#hasBegunAgain));
-      await this.#parts.store.setNote(BOOTSTRAPPED_NOTE, FORGETTING);
-      await this.#parts.store.forgetPositions();
-      await this.#parts.store.setNote(
+      if ((this.#dependencies.store.note(REFILL_NOTE) ?? '') !== refill)
+        await this.#dependencies.store.setNote(REFILL_NOTE, refill);
+      await noteOwnWrites(
+        this.#dependencies.store,
+        ownWritesOf(this.#dependencies.store, this.#rollback, this.#hasBegunAgain),
+      );
+      await this.#dependencies.store.setNote(BOOTSTRAPPED_NOTE, FORGETTING);
+      await this.#dependencies.store.forgetPositions();
+      await this.#dependencies.store.setNote(
         BOOTSTRAPPED_NOTE,
-        `${BOOTSTRAPPING_AGAIN} ${this.#parts.random.id(BOOTSTRAP_ID_LENGTH)}`,
+        `${BOOTSTRAPPING_AGAIN} ${this.#dependencies.random.id(BOOTSTRAP_ID_LENGTH)}`,
       );
       if (count === this.count) this.#mustForget = false;
     } finally {
@@ -246,14 +253,19 @@ export class Bootstrap {
    * ids is here, so their present claims about those count too. Otherwise a second bootstrap would follow immediately.
    */
   async #inheritClaims(count: number, hasReadAll: boolean): Promise<void> {
-    const own = storeNameOf(this.#parts.store.id);
-    const ownWrites = [...(hasReadAll ? this.#parts.peers.all() : [])]
-      .filter((peer) => this.#parts.peers.isLive(peer) && peer.isBootstrapped)
+    const own = storeNameOf(this.#dependencies.store.id);
+    const ownWrites = [...(hasReadAll ? this.#dependencies.peers.all() : [])]
+      .filter((peer) => this.#dependencies.peers.isLive(peer) && peer.isBootstrapped)
       .map(({ applied }): VersionVector => new Map([...applied].filter(([id]) => storeNameOf(id) === own)));
-    const living = new Set([this.#parts.store.id, ...[...this.#parts.peers.all()].map(({ storeId }) => storeId)]);
-    const gone = [...ownWrites.reduce(join, this.#parts.inheritedClaims())].filter(([store]) => !living.has(store));
+    const living = new Set([
+      this.#dependencies.store.id,
+      ...[...this.#dependencies.peers.all()].map(({ storeId }) => storeId),
+    ]);
+    const gone = [...ownWrites.reduce(join, this.#dependencies.inheritedClaims())].filter(
+      ([store]) => !living.has(store),
+    );
     if (gone.length === 0) return;
-    await changePositions(this.#parts.store, (view) =>
+    await changePositions(this.#dependencies.store, (view) =>
       (count === this.count ? gone : []).map(([store, sequence]) => {
         const applied = Math.max(sequence, view.position(store)?.applied ?? 0) as Sequence;
         return [store, { cursor: applied, applied, isFilled: true }];
@@ -269,9 +281,9 @@ export class Bootstrap {
    * to serve.
    */
   get isAlone(): boolean {
-    if (this.isBootstrapped() || this.#parts.store.note(BOOTSTRAPPED_NOTE) !== undefined) return false;
+    if (this.isBootstrapped() || this.#dependencies.store.note(BOOTSTRAPPED_NOTE) !== undefined) return false;
     const older = this.#olderStores();
-    return older.length > 0 && !older.some((name) => this.#parts.peers.isStoreLive(name));
+    return older.length > 0 && !older.some((name) => this.#dependencies.peers.isStoreLive(name));
   }
 
   /**
@@ -279,10 +291,10 @@ export class Bootstrap {
    * the files of its peers. The only node of a cluster needs nobody's consent.
    */
   get isFileDisputed(): boolean {
-    const { catalog, peers } = this.#parts;
+    const { catalog, peers } = this.#dependencies;
     if (peers.count === 0) return false;
     if (catalog.layout.latest) return catalog.layout.isOtherThan(this.#fingerprint);
-    return [...peers.all()].some(({ isUp, placesOtherwise }) => isUp && placesOtherwise);
+    return [...peers.all()].some(({ isUp, hasDifferentPlacement }) => isUp && hasDifferentPlacement);
   }
 
   /** Called every `PING_MS`, and whenever a stream has made progress. */
@@ -297,39 +309,39 @@ export class Bootstrap {
   /** Finishes the bootstrap if enough stores have been read. */
   async check(): Promise<void> {
     if (this.isEnding || this.#isForgetting) return;
-    if (this.#mustForget) return this.#forget(this.count);
-    const note = this.#parts.store.note(BOOTSTRAPPED_NOTE);
+    if (this.#mustForget) return this.#resetPositions(this.count);
+    const note = this.#dependencies.store.note(BOOTSTRAPPED_NOTE);
     // Another node of this shared store began to reset the positions, and may have stopped halfway.
     if (note === FORGETTING)
       return this.begin('another node of this store did not finish the bootstrap', undefined, this.currentUpTo);
     // There is nothing to finish: the bootstrap is complete, or another node that shares this store has completed it under another
     // layout.
     if (note !== undefined && !note.startsWith(BOOTSTRAPPING_AGAIN)) return;
-    const own = storeNameOf(this.#parts.store.id);
-    const others = this.#parts.placement
+    const own = storeNameOf(this.#dependencies.store.id);
+    const others = this.#dependencies.placement
       .allStores()
-      .filter(({ name }) => name !== own && this.#parts.peers.ofStore(name) !== undefined);
+      .filter(({ name }) => name !== own && this.#dependencies.peers.ofStore(name) !== undefined);
     const sources = new Set<StoreName>();
     /** Stores that were read before their own bootstrap was complete, so they may not have had all records. */
     const incompleteSources: StoreName[] = [];
     const missing: StoreName[] = [];
     for (const { name } of others) {
-      const peer = this.#parts.peers.ofStore(name);
-      const isLive = this.#parts.peers.isStoreLive(name);
+      const peer = this.#dependencies.peers.ofStore(name);
+      const isLive = this.#dependencies.peers.isStoreLive(name);
       const id = peer?.storeId;
-      const isRead = id !== undefined && this.#parts.store.positions.get(id)?.isFilled;
-      if (isRead && peer?.isBootstrapped && !wasReadIncomplete(this.#parts.store, id)) sources.add(name);
+      const isRead = id !== undefined && this.#dependencies.store.positions.get(id)?.isFilled;
+      if (isRead && peer?.isBootstrapped && !wasReadIncomplete(this.#dependencies.store, id)) sources.add(name);
       // The condition leaves out a live peer that was read during its own bootstrap and has finished since. Such a peer is being read a
       // second time, so it falls through to the next branch, which waits.
       else if (isRead && !(isLive && peer?.isBootstrapped)) incompleteSources.push(name);
       else if (isLive) return;
-      else if (!this.#parts.peers.isBackWithNewDisk(name)) missing.push(name);
+      else if (!this.#dependencies.peers.isBackWithNewDisk(name)) missing.push(name);
     }
     // A peer that was read during its own bootstrap may lack records that only an unreachable store has. So such peers count as read only
     // if every store can be reached.
     if (missing.length === 0) for (const name of incompleteSources) sources.add(name);
     const unread = others.filter(({ name }) => !sources.has(name)).map(({ name }) => name);
-    if (!this.mayLack(unread) || !this.#hasReadOlder()) {
+    if (!this.mayFinishWithout(unread) || !this.#hasReadOlder()) {
       this.#reportMissing(missing);
       return;
     }
@@ -349,14 +361,14 @@ export class Bootstrap {
   #hasReadOlder(): boolean {
     const older = this.#olderStores();
     const isRead = (id: StoreId | undefined) =>
-      id !== undefined && this.#parts.store.positions.get(id)?.isFilled === true;
-    return older.length === 0 || older.some((name) => isRead(this.#parts.peers.ofStore(name)?.storeId));
+      id !== undefined && this.#dependencies.store.positions.get(id)?.isFilled === true;
+    return older.length === 0 || older.some((name) => isRead(this.#dependencies.peers.ofStore(name)?.storeId));
   }
 
   /** The stores that joined the layout earlier than this store. Empty for the first stores of a cluster. */
   #olderStores(): readonly StoreName[] {
-    const own = storeNameOf(this.#parts.store.id);
-    const stores = this.#parts.placement.layout.regions.flatMap(({ stores: present, formerStores }) =>
+    const own = storeNameOf(this.#dependencies.store.id);
+    const stores = this.#dependencies.placement.layout.regions.flatMap(({ stores: present, formerStores }) =>
       present.map((store) => ({ name: store.name, since: memberSince(store, formerStores) })),
     );
     const ownSince = stores.find(({ name }) => name === own)?.since ?? 1;
@@ -365,18 +377,18 @@ export class Bootstrap {
 
   /** Whether this is a new disk that gets the same keys as the previous disk of its store, if there was one. */
   get #replacesLostDisk(): boolean {
-    const { change, layout } = this.#parts.catalog;
+    const { change, layout } = this.#dependencies.catalog;
     return this.isNeverBootstrapped && !change && (layout.epoch > 0 || this.#olderStores().length === 0);
   }
 
   /** Logs one warning about the stores that block the bootstrap, once it has been blocked for `MISSING_UNREPORTED_MS`. */
   #reportMissing(missing: readonly StoreName[]): void {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#dependencies.clock.monotonicMs();
     this.#missingSinceMs ??= nowMs;
     if (this.#isMissingReported || nowMs - this.#missingSinceMs < MISSING_UNREPORTED_MS) return;
     this.#isMissingReported = true;
     const figures = { missing: missing.join(', ') };
-    this.#parts.log.warn(
+    this.#dependencies.log.warn(
       { event: 'bootstrap.waiting', ...figures },
       'bootstrap is waiting for unreachable stores; this store does not count towards quorums until it has copied their data',
     );
@@ -384,14 +396,14 @@ export class Bootstrap {
 
   /** Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless a newer bootstrap has begun meanwhile. */
   async #end(count: number, note: string | undefined, sources: number, hasReadAll: boolean): Promise<void> {
-    await this.#parts.noteLosses();
+    await this.#dependencies.noteLosses();
     await this.#inheritClaims(count, hasReadAll);
-    await this.#parts.removeAbsent(note !== undefined, (stores) => this.mayLack(stores));
+    await this.#dependencies.removeAbsent(note !== undefined, (stores) => this.mayFinishWithout(stores));
     if (count !== this.count) return;
     const layout = this.#followsRunning ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
-    if (!(await this.#parts.store.replaceNote(BOOTSTRAPPED_NOTE, note, layout))) return;
-    this.#parts.log.info(
-      { event: 'bootstrap.completed', origins: sources, sequence: this.#parts.store.sequence },
+    if (!(await this.#dependencies.store.replaceNote(BOOTSTRAPPED_NOTE, note, layout))) return;
+    this.#dependencies.log.info(
+      { event: 'bootstrap.completed', origins: sources, sequence: this.#dependencies.store.sequence },
       'bootstrap complete',
     );
   }
@@ -410,14 +422,14 @@ export class Bootstrap {
    *
    * A refill may leave any retired peer unread. The store keeps its data, and was voting with less before the refill.
    */
-  mayLack(stores: readonly StoreName[]): boolean {
-    const { catalog, peers, store } = this.#parts;
+  mayFinishWithout(stores: readonly StoreName[]): boolean {
+    const { catalog, peers, store } = this.#dependencies;
     const isRefill = this.currentUpTo !== undefined;
     const unread = stores.filter(
-      (name) => !peers.isBackWithNewDisk(name) && !(isRefill && catalog.layout.isWithout(name)),
+      (name) => !peers.isBackWithNewDisk(name) && !(isRefill && catalog.layout.isRetiredAndAway(name)),
     );
     // A store that is not known to have the changed file may still serve by the old one, and may have the only replica of some keys.
-    if (unread.some((name) => this.isFileDisputed && !catalog.layout.isWithout(name))) return false;
+    if (unread.some((name) => this.isFileDisputed && !catalog.layout.isRetiredAndAway(name))) return false;
     if (unread.length > 0 && this.#replacesLostDisk)
       return catalog
         .replicaListsOf(storeNameOf(store.id))

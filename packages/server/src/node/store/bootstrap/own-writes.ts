@@ -21,7 +21,7 @@ interface OwnWrites {
 export function ownWritesOf(store: Store, found: Rollback | undefined, isBootstrapping: boolean): OwnWrites {
   const note = isBootstrapping && store.note(NOTE);
   const { rollback, held }: OwnWrites = note ? JSON.parse(note) : { held: [] };
-  return { rollback: surerOf(rollback, found), held: vectorEntries(vectorOf([...held, ...formerClaims(store)])) };
+  return { rollback: moreCertainOf(rollback, found), held: vectorEntries(vectorOf([...held, ...formerClaims(store)])) };
 }
 
 /** Call this before a bootstrap forgets the claims. */
@@ -29,7 +29,7 @@ export async function noteOwnWrites(store: Store, own: OwnWrites): Promise<void>
   if (own.rollback || own.held.length > 0 || store.note(NOTE)) await store.setNote(NOTE, JSON.stringify(own));
 }
 
-export function surerOf(one: Rollback | undefined, other: Rollback | undefined): Rollback | undefined {
+export function moreCertainOf(one: Rollback | undefined, other: Rollback | undefined): Rollback | undefined {
   return one === 'proven' ? one : (other ?? one);
 }
 

@@ -103,7 +103,7 @@ export class Catalog extends KnownDefinitions {
         return regions.reduce((sum, { name }) => sum + replicasIn(wanted, name), 0);
       });
       return {
-        sources: stores.filter((name) => !(isNew && this.layout.isWithout(name))),
+        sources: stores.filter((name) => !(isNew && this.layout.isRetiredAndAway(name))),
         replicaCounts: [stores.length, ...counts],
       };
     });
@@ -201,10 +201,10 @@ export class Catalog extends KnownDefinitions {
   }
 
   /** The replicas that must have merged all writes of a deleted or expired record before it may be removed: all but the retired ones. */
-  mustHaveSeen(key: RecordKey): readonly Replica[] {
+  replicasRequiredForGc(key: RecordKey): readonly Replica[] {
     const replicas = this.replicas(key);
-    const isAnyAway = replicas.some(({ store }) => this.layout.isWithout(store));
-    return isAnyAway ? replicas.filter(({ store }) => !this.layout.isWithout(store)) : replicas;
+    const isAnyAway = replicas.some(({ store }) => this.layout.isRetiredAndAway(store));
+    return isAnyAway ? replicas.filter(({ store }) => !this.layout.isRetiredAndAway(store)) : replicas;
   }
 
   /**
@@ -300,16 +300,16 @@ export class Catalog extends KnownDefinitions {
   }
 
   /** Whether this store serves all keys of a namespace, and no other store of its region serves any. */
-  isAloneWith(namespace: Namespace): boolean {
+  isSoleRegionalReplicaOf(namespace: Namespace): boolean {
     const region = this.#placement.regionOfStore(this.#self);
     const isAlone = !this.change && region !== undefined && this.#placement.storesOf(region).length === 1;
     return isAlone && this.byId(namespace.id) === namespace && this.#holdsAllOf(namespace, this.#self);
   }
 
   /** The same for the namespace of a key. */
-  isAloneWithKeysLike(key: RecordKey): boolean {
+  isSoleRegionalReplicaOfKey(key: RecordKey): boolean {
     const namespace = this.byId(namespaceIdOf(key));
-    return namespace !== undefined && namespace !== 'dropped' && this.isAloneWith(namespace);
+    return namespace !== undefined && namespace !== 'dropped' && this.isSoleRegionalReplicaOf(namespace);
   }
 
   /**

@@ -40,7 +40,7 @@ const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
  * What a namespace id refers to. `dropped` means that its data is to be deleted. A dropped namespace that can still be restored is a
  * normal `Namespace` here.
  */
-export type Known = Namespace | 'dropped';
+export type KnownNamespace = Namespace | 'dropped';
 
 export interface ChosenDefinition<Stored> {
   readonly definition: Stored | undefined;
@@ -49,7 +49,7 @@ export interface ChosenDefinition<Stored> {
 }
 
 /** The generations of one namespace name. Each time that a name is created again, it gets a new generation. */
-interface Name {
+interface NameGenerations {
   readonly lastGeneration: number;
   /**
    * The live and the restorable namespaces of this name, placed as their definitions ask. `held` has the same namespaces with the
@@ -79,8 +79,8 @@ export interface CatalogListener {
 export class KnownDefinitions {
   readonly #hashes: Hashes;
   readonly #byName = new Map<string, Namespace>();
-  readonly #byId = new Map<NamespaceId, Known>();
-  readonly #names = new Map<string, Name>();
+  readonly #byId = new Map<NamespaceId, KnownNamespace>();
+  readonly #names = new Map<string, NameGenerations>();
   readonly #chosen = new Map<string, ChosenDefinition<object>>();
   /**
    * A 32-bit hash of the versions of all definitions, those of dropped namespaces included. Nodes compare it to detect that one is
@@ -119,7 +119,7 @@ export class KnownDefinitions {
     return running?.placements ? { ...namespace, ...placedIn(running, namespace.id, namespace.placement) } : namespace;
   };
 
-  #hold(name: string, entry: Name): void {
+  #hold(name: string, entry: NameGenerations): void {
     this.#names.set(name, entry);
     for (const namespace of entry.held) this.#byId.set(namespace.id, namespace);
     this.mayHaveQuotas ||= entry.held.some(({ quotaBytes }) => quotaBytes !== undefined);
@@ -246,7 +246,7 @@ export class KnownDefinitions {
     return [...this.#byId].filter(([, known]) => known === 'dropped').map(([id]) => id);
   }
 
-  byId(id: NamespaceId): Known | undefined {
+  byId(id: NamespaceId): KnownNamespace | undefined {
     return this.#byId.get(id);
   }
 

@@ -11,7 +11,7 @@ import type { Catalog } from './catalog.ts';
  * the old or the new replicas.
  */
 export function namespacesLostWith(catalog: Catalog, store: StoreName | undefined, side?: Side): readonly string[] {
-  const isLost = (name: StoreName): boolean => name === store || catalog.layout.isWithout(name);
+  const isLost = (name: StoreName): boolean => name === store || catalog.layout.isRetiredAndAway(name);
   const areLost = (namespace: Namespace, partition: Partition): boolean => {
     const replicas = catalog.replicasAt(namespace, partition, side);
     return (

@@ -11,7 +11,7 @@ import { above } from '../rows/pages.ts';
 /** The limits of one page of rows. They are small enough that hashing a page blocks the event loop for only a millisecond or two. */
 const PAGE = { rowsMax: 512, bytesMax: 96 * 1024 };
 
-export interface ScanParts {
+export interface ScanDependencies {
   readonly store: Store;
   readonly clock: Clock;
   /** The cluster's current time, which decides whether a value has expired. */
@@ -25,13 +25,13 @@ export interface ScanParts {
  */
 export class NamespaceChunks {
   readonly list: ChunkList;
-  readonly #parts: ScanParts;
+  readonly #dependencies: ScanDependencies;
   readonly #end: RecordKey;
   /** The most recently queued scan of a chunk. Each new scan waits for it, so that only one runs at a time. */
   #lastScan: Promise<unknown> = Promise.resolve();
 
-  constructor(namespace: NamespaceId, parts: ScanParts) {
-    this.#parts = parts;
+  constructor(namespace: NamespaceId, dependencies: ScanDependencies) {
+    this.#dependencies = dependencies;
     this.#end = endOfNamespace(namespace);
     this.list = new ChunkList(namespace);
   }
@@ -49,18 +49,18 @@ export class NamespaceChunks {
 
   /** Scans the stale chunks, until the monotonic clock shows `untilMs`. @throws StoreFailedError */
   async scanStale(untilMs: number): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#dependencies;
     for (let { after } = this.list.at(0) as PlacedChunk; after !== this.#end && clock.monotonicMs() < untilMs; )
       after = (await this.next(after)).chunk.upTo;
   }
 
   /** Adjusts a chunk by a change of one of its rows, or only flags it as stale if `isTime` is false. Returns whether the chunk is up to date. */
-  adjust(change: RowChange, isTime: boolean): boolean {
-    return this.list.adjust(change.key, (chunk) => isTime && this.#adjust(chunk, change));
+  adjust(change: RowChange, hasBudget: boolean): boolean {
+    return this.list.adjust(change.key, (chunk) => hasBudget && this.#adjust(chunk, change));
   }
 
   #adjust(chunk: Chunk, { key, record, replaced }: RowChange): boolean {
-    const { hashes, chunkKeys } = this.#parts.rules;
+    const { hashes, chunkKeys } = this.#dependencies.rules;
     const keyHash = hashes.text(key);
     // A key that ends a chunk splits or joins chunks when it comes or goes.
     if (!(record && replaced) && endsChunk(keyHash, chunkKeys)) return false;
@@ -75,10 +75,10 @@ export class NamespaceChunks {
     keyHash: bigint,
     record: Uint8Array,
     sign: 1 | -1,
-    wallMs = this.#parts.wallMs(),
+    wallMs = this.#dependencies.wallMs(),
   ): boolean {
     try {
-      countRow(chunk, { key, keyHash, record }, sign, this.#parts.rules, wallMs);
+      countRow(chunk, { key, keyHash, record }, sign, this.#dependencies.rules, wallMs);
       return true;
     } catch (error) {
       if (!(error instanceof MalformedBytes)) throw error;
@@ -105,7 +105,7 @@ export class NamespaceChunks {
   }
 
   async #scan({ chunk, after }: PlacedChunk, forMs: number): Promise<void> {
-    const { store, clock, rules } = this.#parts;
+    const { store, clock, rules } = this.#dependencies;
     const untilMs = clock.monotonicMs() + forMs;
     const reading = new ChunkReading(after);
     this.list.reading = reading;
@@ -121,7 +121,7 @@ export class NamespaceChunks {
         reading.isReading = true;
         const { rows, isComplete } = await store.scan(above(reading.upTo), end === this.#end ? end : above(end), PAGE);
         reading.isReading = false;
-        const wallMs = this.#parts.wallMs();
+        const wallMs = this.#dependencies.wallMs();
         for (const { key, record } of rows) {
           reading.upTo = key;
           const keyHash = rules.hashes.text(key);

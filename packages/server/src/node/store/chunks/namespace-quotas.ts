@@ -26,7 +26,7 @@ export class NamespaceQuotas {
   /** For each peer, the bytes of namespaces in its store. */
   readonly #reported = new Map<NodeName, Map<NamespaceId, number>>();
   /** What this node has last reported of its own store. */
-  #told = new Map<NamespaceId, number>();
+  #sent = new Map<NamespaceId, number>();
   #reportCount = 0;
 
   constructor(options: NamespaceQuotasOptions) {
@@ -43,15 +43,15 @@ export class NamespaceQuotas {
     const first = this.#reportCount++ % Math.max(1, limited.length);
     const due = [...limited.slice(first), ...limited.slice(0, first)]
       .map(({ id }) => [id, storeChunks.usage(id).bytes] as const)
-      .filter(([id, bytes], at) => at === 0 || bytes !== this.#told.get(id))
+      .filter(([id, bytes], at) => at === 0 || bytes !== this.#sent.get(id))
       .slice(0, REPORTED_NAMESPACES_MAX);
-    for (const [id, bytes] of due) this.#told.set(id, bytes);
+    for (const [id, bytes] of due) this.#sent.set(id, bytes);
     return due;
   }
 
   /** Has the next pings report all namespaces, because a peer has connected. */
   reportAllAgain(): void {
-    this.#told = new Map();
+    this.#sent = new Map();
   }
 
   onReport(node: NodeName, reported: ReportedNamespaces): void {

@@ -11,7 +11,7 @@ import type { RowChange, Store, StoreCommit } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { type Growth, growthBy } from '../writes/growth.ts';
 import { AdjustingBudget } from './adjusting-budget.ts';
-import { NamespaceChunks, type ScanParts } from './namespace-chunks.ts';
+import { NamespaceChunks, type ScanDependencies } from './namespace-chunks.ts';
 import {
   forgetChunks,
   restoreChunks,
@@ -52,7 +52,7 @@ export interface StoreChunksOptions {
   readonly onDamaged: (key: RecordKey) => void;
 }
 
-interface Scanned {
+interface TrackedNamespace {
   readonly placement: Placement;
   readonly chunks: NamespaceChunks;
 }
@@ -67,8 +67,8 @@ export class StoreChunks {
   readonly digests: PeerDigests;
   readonly #store: Store;
   readonly #catalog: Catalog;
-  readonly #parts: ScanParts;
-  readonly #namespaces = new Map<NamespaceId, Scanned>();
+  readonly #scanDependencies: ScanDependencies;
+  readonly #namespaces = new Map<NamespaceId, TrackedNamespace>();
   #scannedId: StoreId;
   /** The sizes from before the start, or before the latest phase of a change of the layout. They stand in until a scan has ended. */
   #former: Map<NamespaceId, SavedSize>;
@@ -91,7 +91,7 @@ export class StoreChunks {
       digests: this.digests,
       onDamaged,
     };
-    this.#parts = { store, clock, wallMs: () => clusterClock.wallMs(), rules };
+    this.#scanDependencies = { store, clock, wallMs: () => clusterClock.wallMs(), rules };
   }
 
   /** Follows the store's commits from now on. */
@@ -104,14 +104,20 @@ export class StoreChunks {
   }
 
   readonly #onRowChanges = (changes: readonly RowChange[]): void => {
-    const { clock } = this.#parts;
+    const { clock } = this.#scanDependencies;
     const nowMs = clock.monotonicMs();
     const hasTime = this.#budget.take(changes.length, nowMs);
     for (const change of changes) {
       const id = namespaceIdOf(change.key);
       const chunks = this.#namespaces.get(id)?.chunks ?? (this.#saved.has(id) ? this.of(id) : undefined);
       if (chunks?.adjust(change, hasTime) || !this.#catalog.mayHaveQuotas) continue;
-      const growth = growthBy(change.key, change.replaced?.record, change.record, this.#catalog, this.#parts.wallMs());
+      const growth = growthBy(
+        change.key,
+        change.replaced?.record,
+        change.record,
+        this.#catalog,
+        this.#scanDependencies.wallMs(),
+      );
       if (growth) this.onGrowth(growth);
     }
     if (hasTime) this.#budget.spend(clock.monotonicMs() - nowMs);
@@ -165,11 +171,11 @@ export class StoreChunks {
     const namespace = this.#catalog.byId(id);
     if (!namespace || namespace === 'dropped' || this.#catalog.change) return undefined;
     const stores = ALL_PARTITIONS.map((one) => this.#catalog.replicasAt(namespace, one).map(({ store }) => store));
-    return this.#parts.rules.hashes.text(JSON.stringify([this.chunkKeys, stores])).toString(16);
+    return this.#scanDependencies.rules.hashes.text(JSON.stringify([this.chunkKeys, stores])).toString(16);
   }
 
   get #wallAheadMs(): number {
-    return this.#parts.wallMs() - this.#parts.clock.monotonicMs();
+    return this.#scanDependencies.wallMs() - this.#scanDependencies.clock.monotonicMs();
   }
 
   #sizes(): Map<NamespaceId, SavedSize> {
@@ -180,7 +186,7 @@ export class StoreChunks {
   }
 
   get chunkKeys(): number {
-    return this.#parts.rules.chunkKeys;
+    return this.#scanDependencies.rules.chunkKeys;
   }
 
   /** Code that removes records must call it, because a shared store reports no removals. It flags the chunks of these keys as stale. */
@@ -195,7 +201,7 @@ export class StoreChunks {
   spotCheck(id: NamespaceId, ageMs: number): void {
     const list = this.#store.shared && this.of(id)?.list;
     if (!list) return;
-    const latestMs = this.#parts.clock.monotonicMs() - ageMs;
+    const latestMs = this.#scanDependencies.clock.monotonicMs() - ageMs;
     const oldest = Array.from({ length: list.length }, (_none, at) => list.at(at) as PlacedChunk)
       .filter(({ chunk }) => chunk.scannedAtMs <= latestMs)
       .sort((one, other) => one.chunk.scannedAtMs - other.chunk.scannedAtMs);
@@ -239,7 +245,7 @@ export class StoreChunks {
     const saved = this.#saved.get(id);
     this.#saved.delete(id);
     if (placement === undefined) return undefined;
-    const chunks = new NamespaceChunks(id, this.#parts);
+    const chunks = new NamespaceChunks(id, this.#scanDependencies);
     if (saved && saved.rules === this.#rulesOf(id)) restoreChunks(chunks.list, saved, this.digests, this.#wallAheadMs);
     this.#namespaces.set(id, { placement, chunks });
     return chunks;

@@ -14,7 +14,7 @@ import type { Peers } from '../../cluster/peers.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import type { DeferredClaims } from './deferred-claims.ts';
 
-interface Parts {
+interface Dependencies {
   readonly deferredClaims: Pick<DeferredClaims, 'positionOf'>;
   /**
    * Sessions stop waiting for a write that was lost with a disk, but only once this store has every write of that disk that survives on
@@ -47,7 +47,7 @@ const UNKNOWN_IDS_MAX = 1_000;
  * Invariant: a session is served only if this store has every relevant write that its token names, except writes that are lost for good.
  */
 export class AppliedSequences {
-  readonly #parts: Parts;
+  readonly #dependencies: Dependencies;
   readonly #store: Store;
   readonly #catalog: Catalog;
   readonly #peers: Peers;
@@ -56,8 +56,8 @@ export class AppliedSequences {
   /** For each store id whose writes may be lost: when a session token first named them. */
   readonly #unknown = new Map<StoreId, UnknownWrites>();
 
-  constructor(store: Store, catalog: Catalog, peers: Peers, clock: Clock, parts: Parts) {
-    this.#parts = parts;
+  constructor(store: Store, catalog: Catalog, peers: Peers, clock: Clock, dependencies: Dependencies) {
+    this.#dependencies = dependencies;
     this.#store = store;
     this.#catalog = catalog;
     this.#peers = peers;
@@ -67,8 +67,8 @@ export class AppliedSequences {
   /** The sequence up to which this store has merged all writes of `store`. It includes a deferred claim, so do not tell it to a peer. */
   appliedOf = (store: StoreId): Sequence => {
     if (store === this.#store.id) return this.#store.sequence;
-    if (store === SETTLED) return Number(this.#parts.isIntact()) as Sequence;
-    return this.#parts.deferredClaims.positionOf(store)?.applied ?? NO_SEQUENCE;
+    if (store === SETTLED) return Number(this.#dependencies.isIntact()) as Sequence;
+    return this.#dependencies.deferredClaims.positionOf(store)?.applied ?? NO_SEQUENCE;
   };
 
   /** For each other store, the sequence up to which this store has merged its writes. These claims are durable. */
@@ -93,7 +93,7 @@ export class AppliedSequences {
    * its own included. A session that has seen writes which were lost with a disk gets no cached copy, because other writes of that disk may
    * have survived and arrived since.
    */
-  isCopyEnough(claims: VersionVector, key: RecordKey, token: SessionToken): boolean {
+  isCachedCopyFreshEnough(claims: VersionVector, key: RecordKey, token: SessionToken): boolean {
     const appliedOf = (store: StoreId) => (store === SETTLED ? this.appliedOf(store) : sequenceIn(claims, store));
     return token.size === 0 || coversSession(appliedOf, token, this.#holders(key));
   }
@@ -110,7 +110,7 @@ export class AppliedSequences {
   isListingCovered(token: SessionToken, matters: (store: StoreName) => boolean): boolean {
     if (coversSession(this.appliedOf, token, matters)) return true;
     const isLost = (id: StoreId, sequence: Sequence): boolean =>
-      this.#isLost(id, sequence) || this.#parts.hasAllOfRetired(id, matters);
+      this.#isLost(id, sequence) || this.#dependencies.hasAllOfRetired(id, matters);
     const existing = new Map([...token].filter(([id, sequence]) => !isLost(id, sequence)));
     return existing.size < token.size && coversSession(this.appliedOf, existing, matters);
   }
@@ -132,10 +132,10 @@ export class AppliedSequences {
     if (!(isOwn || nodes.length > 0) || nodes.some(({ storeId }) => storeId === id)) return false;
     const firstSeenAtMs = this.#firstSeenAtMs(id, sequence);
     for (const { reportedAtMs, storeId, storeName, applied } of this.#peers.all()) {
-      if (storeName !== name && this.#catalog.layout.isWithout(storeName)) continue;
+      if (storeName !== name && this.#catalog.layout.isRetiredAndAway(storeName)) continue;
       if (reportedAtMs <= firstSeenAtMs || storeId === id || sequenceIn(applied, id) >= sequence) return false;
     }
-    return this.#parts.hasAllOfLostStores();
+    return this.#dependencies.hasAllOfLostStores();
   }
 
   #firstSeenAtMs(id: StoreId, sequence: Sequence): number {

@@ -38,7 +38,7 @@ export function sessionNotCovered(context: Dependencies, session: WaitingSession
       'SESSION_NOT_COVERED',
       'No replica received all writes that this session has seen in time. Try again later.',
     );
-  const isRetired = (name: StoreName): boolean => catalog.layout.isWithout(name);
+  const isRetired = (name: StoreName): boolean => catalog.layout.isRetiredAndAway(name);
   const retired = writers.filter(isRetired);
   const replicasDown = peers.unreachableStores().filter((name) => session.matters(name) && !isRetired(name));
   const down = retired.length > 0 ? replicasDown : writers;

@@ -90,7 +90,7 @@ export class CatchUp {
 
   /** Whether this node still waits for the writes of a store. */
   awaits(name: StoreName): boolean {
-    return this.#isWaiting && this.#isComing(name);
+    return this.#isWaiting && this.#isExpectedSoon(name);
   }
 
   /** Called when a peer has reported what it has, or its changes were merged. */
@@ -100,7 +100,7 @@ export class CatchUp {
     // A bootstrap brings everything, and has its own rules for requests and readiness.
     const stores = bootstrap.isBootstrapped() ? peers.otherStores().map(([name]) => name) : [];
     for (const name of stores) this.#noteBacklog(peers.ofStore(name) as Peer);
-    this.#isWaiting &&= stores.some((name) => this.#isComing(name));
+    this.#isWaiting &&= stores.some((name) => this.#isExpectedSoon(name));
     this.#isBehind = this.#isWaiting || this.#lagsRegion(stores.filter((name) => this.#isInRegion(name)));
   }
 
@@ -111,7 +111,7 @@ export class CatchUp {
     this.#backlogs.set(storeName, { id, from: this.#positionOf(id).cursor, to: sequence, claims });
   }
 
-  #isComing(name: StoreName): boolean {
+  #isExpectedSoon(name: StoreName): boolean {
     const { clock, peers } = this.#context;
     const backlog = this.#backlogs.get(name);
     const spentMs = clock.monotonicMs() - this.#returnedAtMs;

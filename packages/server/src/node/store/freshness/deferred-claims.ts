@@ -3,7 +3,7 @@ import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts';
 
 /** An origin has reported that none of its writes above `from` and up to `to` concerns this store. */
-interface Deferred {
+interface DeferredClaim {
   readonly from: Sequence;
   readonly to: Sequence;
   /** The monotonic time of the first such report that is not on disk. */
@@ -20,7 +20,7 @@ interface Deferred {
  */
 export class DeferredClaims {
   readonly #store: Pick<Store, 'positions'>;
-  readonly #deferred = new Map<StoreId, Deferred>();
+  readonly #deferred = new Map<StoreId, DeferredClaim>();
 
   constructor(store: Pick<Store, 'positions'>) {
     this.#store = store;
@@ -44,7 +44,7 @@ export class DeferredClaims {
     const stored = this.#store.positions.get(origin);
     const known = this.extend(origin, stored);
     if (!isAtRest(stored) || known?.applied !== from || to <= from) return false;
-    const sinceMs = known === stored ? nowMs : (this.#deferred.get(origin) as Deferred).sinceMs;
+    const sinceMs = known === stored ? nowMs : (this.#deferred.get(origin) as DeferredClaim).sinceMs;
     this.#deferred.set(origin, { from: stored.applied, to, sinceMs });
     return true;
   }

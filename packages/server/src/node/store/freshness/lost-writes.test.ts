@@ -14,7 +14,7 @@ function covering(situation: Partial<typeof LOST> = {}) {
   const clock = manualClock();
   const appliedSequences = new AppliedSequences(
     stub<Store>({ id: 'us.new', sequence: 0, positions: { get: () => undefined } }),
-    stub<Catalog>({ holders: () => replicasOn('us', 'eu', 'ap'), layout: { isWithout: () => false } }),
+    stub<Catalog>({ holders: () => replicasOn('us', 'eu', 'ap'), layout: { isRetiredAndAway: () => false } }),
     stub<Peers>({ all: () => [peer], nodesOf: (name) => (name === 'eu' ? [peer] : []) }),
     clock,
     {
@@ -59,7 +59,11 @@ describe('a session that has seen a write of a lost disk', () => {
 
   it('gets no cached copy that lacks the write', () => {
     const isEnough = (upTo: number) =>
-      covering().appliedSequences.isCopyEnough(vector({ 'eu.old': upTo }), storedKey('a'), vector({ 'eu.old': 5 }));
+      covering().appliedSequences.isCachedCopyFreshEnough(
+        vector({ 'eu.old': upTo }),
+        storedKey('a'),
+        vector({ 'eu.old': 5 }),
+      );
     expect([isEnough(4), isEnough(5)]).toEqual([false, true]);
   });
 });

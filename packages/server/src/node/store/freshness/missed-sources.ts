@@ -22,7 +22,7 @@ export function sourcesOf({ catchUp, peers, self }: Dependencies, replicas: read
 }
 
 /** Gives a node that has just started a moment to meet `needed` of these stores. */
-export function untilMet(
+export function untilConnected(
   { clock, lifecycle, peers }: Pick<NodeContext, 'clock' | 'lifecycle' | 'peers'>,
   stores: readonly StoreName[],
   needed: number,

@@ -45,7 +45,7 @@ export class CommitMonitor {
   }
 
   /** Forgets a stall that had another cause than slow commits. */
-  excuse(): void {
+  clearStall(): void {
     this.#ticksWithoutEnd = 0;
     this.#quickTicksLeft = 0;
   }

@@ -1,8 +1,8 @@
 import { storeNameOf } from '@meridian/core/base/ids';
-import { reasonFor, type Trouble } from '@meridian/core/cluster/node-status';
+import { type AbnormalState, reasonFor } from '@meridian/core/cluster/node-status';
 import type { NodeContext } from '../context.ts';
 import { storesIn } from '../losses/losses.ts';
-import { slowParts } from './slow-parts.ts';
+import { slowComponents } from './slow-parts.ts';
 
 export type ProblemSources = Pick<
   NodeContext,
@@ -52,7 +52,7 @@ export function problemsOf(context: ProblemSources): readonly string[] {
   ];
 }
 
-function reasonOf(state: Trouble, context: ProblemSources): string {
+function reasonOf(state: AbnormalState, context: ProblemSources): string {
   if (state === 'incomplete') return reasonFor(state).replace('STORE', storeNameOf(context.store.id));
   const rejection = state === 'no-database' ? context.store.shared?.rejection : undefined;
   return rejection ?? reasonFor(state, named(namesIn(state, context)));
@@ -90,7 +90,7 @@ function named(names: readonly string[]): string {
   return names.slice(0, NAMES_MAX).join(', ') + more;
 }
 
-function namesIn(state: Trouble, { store, lostKeys, losses, membership }: ProblemSources): readonly string[] {
+function namesIn(state: AbnormalState, { store, lostKeys, losses, membership }: ProblemSources): readonly string[] {
   if (state === 'other-cluster') return [membership.bothClusters()];
   if (state === 'damaged') return store.damagedFiles ?? [];
   if (state === 'keys-lost') return lostKeys.salvage?.files ?? [];
@@ -98,7 +98,7 @@ function namesIn(state: Trouble, { store, lostKeys, losses, membership }: Proble
 }
 
 function slowProblems(context: ProblemSources): readonly string[] {
-  const { disk, node, links } = slowParts(context);
+  const { disk, node, links } = slowComponents(context);
   const part = context.store.shared ? 'database' : 'disk';
   return [
     ...(disk && context.status.isStoreWorking ? [`its ${part} is much slower than those of the other stores`] : []),

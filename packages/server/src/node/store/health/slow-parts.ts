@@ -8,31 +8,34 @@ import type { NodeContext } from '../context.ts';
 type Dependencies = Pick<NodeContext, 'localStore' | 'peers'>;
 
 /** Pings leave out commits that are quicker than this. */
-const TOLD_FROM_MS = 5;
+const REPORTED_FROM_MS = 5;
 
 /** Grades this node's disk and links. It is called with each tick, before the pings are sent. */
-export function gradeParts(
+export function gradeComponents(
   context: Dependencies & Pick<NodeContext, 'clock' | 'links' | 'log' | 'self' | 'status'>,
 ): void {
   const { clock, links, localStore, log, peers } = context;
   const [all, before] = [[...peers.all()], peers.own.grade];
   // A database that was down or asleep is used again as soon as it answers.
-  if (!context.status.isStoreReachable) localStore.commits.excuse();
+  if (!context.status.isStoreReachable) localStore.commits.clearStall();
   const commitMs = localStore.commits.onTick() ? localStore.commits.commitMs : undefined;
   for (const peer of all) {
     const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isLeaving;
     if (peer.isLeaving) peer.link.excuse();
-    if (peer.isUp) peer.link.onWay(links.troubleOf(peer.node).via);
+    if (peer.isUp) peer.link.onRoute(links.troubleOf(peer.node).via);
     peer.link.onTick(isWorking, isWorking && !peers.isQuiet(peer) && links.isStuck(peer.node));
   }
   const othersMs = peers
     .otherStores()
-    .flatMap(([, nodes]) => nodes.find((peer) => peers.isLive(peer))?.told.commitMs ?? []);
+    .flatMap(([, nodes]) => nodes.find((peer) => peers.isLive(peer))?.reportedGrades.commitMs ?? []);
   peers.own.gradeDisk(commitMs, othersMs);
   peers.own.gradeLinks(all, clock.monotonicMs(), all.length > 0 ? peers.own.processor.grade : WELL);
   peers.own.hasBadNearLink = all.some(
     (peer) =>
-      peer.region === context.self.region && peer.isUp && peer.told.links === WELL && linkGradeOf(peer) !== WELL,
+      peer.region === context.self.region &&
+      peer.isUp &&
+      peer.reportedGrades.links === WELL &&
+      linkGradeOf(peer) !== WELL,
   );
   if ((before === WELL) === (peers.own.grade === WELL)) return;
   if (before !== WELL) log.info({ event: 'node.speed_recovered' }, 'this node is no longer slow');
@@ -46,7 +49,7 @@ export function gradeParts(
 /** What a ping tells this peer of the grades. */
 export function gradesFor({ localStore, peers: { own } }: Dependencies, { link }: Peer): Extras {
   const commitMs = Math.round(localStore.commits.commitMs);
-  const isWell = commitMs < TOLD_FROM_MS && own.grade === WELL && link.grading.grade === WELL;
+  const isWell = commitMs < REPORTED_FROM_MS && own.grade === WELL && link.grading.grade === WELL;
   const toAll: Extras = [
     ...(own.hasBadNearLink ? [[EXTRA.hasBadNearLink, true] as const] : []),
     ...(own.slowLinks.length > 0 ? [[EXTRA.slowLinks, own.slowLinks] as const] : []),
@@ -56,7 +59,7 @@ export function gradesFor({ localStore, peers: { own } }: Dependencies, { link }
 }
 
 /** The parts of this node that have been slow for a while. A link is left out if one of its ends has that trouble with most of its links. */
-export function slowParts({ peers }: Pick<Dependencies, 'peers'>): {
+export function slowComponents({ peers }: Pick<Dependencies, 'peers'>): {
   disk: boolean;
   node: boolean;
   links: readonly NodeName[];
@@ -68,10 +71,12 @@ export function slowParts({ peers }: Pick<Dependencies, 'peers'>): {
   // Two nodes cannot tell which of them is to blame.
   if (only) return { disk: disk.isLasting, node: false, links: only.link.grading.isLasting ? [only.node] : [] };
   const isNamed = (peer: Peer): boolean =>
-    peer.link.grading.isLasting && peer.told.links === WELL && peers.isLive(peer);
+    peer.link.grading.isLasting && peer.reportedGrades.links === WELL && peers.isLive(peer);
   return {
     disk: disk.isLasting,
-    node: links !== WELL && [...peers.all()].some(({ link, told }) => link.grading.isLasting || told.isLasting),
+    node:
+      links !== WELL &&
+      [...peers.all()].some(({ link, reportedGrades }) => link.grading.isLasting || reportedGrades.isLasting),
     links: links === WELL ? [...peers.all()].filter(isNamed).map(({ node }) => node) : [],
   };
 }

@@ -6,7 +6,7 @@ import type { NodeContext } from '../context.ts';
 
 type Dependencies = Pick<NodeContext, 'bootstrap' | 'clock' | 'lifecycle' | 'peers' | 'store'>;
 
-const LOOK_MS = 50;
+const POLL_MS = 50;
 /** How long to wait for a node that does not connect. It delays the first node of each new store. */
 const CONNECT_MS = 2_000;
 /** Enough for a running node to notice that its database is gone, and to say so in a ping. */
@@ -26,7 +26,7 @@ export async function rejectEmptyDatabase(
   if (nodes.length === 0 || !isUnused()) return;
   await gate.listen();
   // Counts looks instead of time, because reports wait unread while this process is paused.
-  for (let waitedMs = 0; isUnused() && !lifecycle.isStopping; waitedMs += LOOK_MS) {
+  for (let waitedMs = 0; isUnused() && !lifecycle.isStopping; waitedMs += POLL_MS) {
     const elsewhere = nodes.find((node) => {
       const report = gate.earlyReports.get(node);
       return report?.reachesStore && report.storeId !== store.id;
@@ -37,6 +37,6 @@ export async function rejectEmptyDatabase(
         'OTHER_STORE',
         `this node's database is empty, but ${elsewhere} reaches another database for the same store: make the URL lead to that one. To replace the database instead, stop all its nodes first`,
       );
-    await sleep(clock, LOOK_MS);
+    await sleep(clock, POLL_MS);
   }
 }

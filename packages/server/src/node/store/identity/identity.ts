@@ -117,15 +117,15 @@ export class StoreIdentity {
     this.#tickCount += 1;
     this.#noteHeld();
     if (this.#tickCount % TICKS_PER_FILE_NOTE === 1) this.#noteFile();
-    if (this.#gate.isHeld && this.#gate.isReady && this.#waitsInVain) this.#renewUnasked();
+    if (this.#gate.isHeld && this.#gate.isReady && this.#isWaitFutile) this.#renewAsPrecaution();
   }
 
   /** Nodes of one database greet each other only once they are verified. If they start together, only another store can do that. */
-  get #waitsInVain(): boolean {
+  get #isWaitFutile(): boolean {
     const { peers, catalog, clock } = this.#context;
     const isSilent = ({ isUp, upAtMs }: Peer): boolean => isUp && clock.monotonicMs() - upAtMs >= FIRST_GREETING_MS;
     if (this.#mustRenew || this.#isStopped || peers.isAnyGreeted || !peers.sharingStore().some(isSilent)) return false;
-    return peers.otherStores().every(([name]) => catalog.layout.isWithout(name));
+    return peers.otherStores().every(([name]) => catalog.layout.isRetiredAndAway(name));
   }
 
   /** Whether this node has exchanged handshakes with all peers, or has waited for them long enough. */
@@ -145,11 +145,11 @@ export class StoreIdentity {
     this.#waitingSinceMs = clock.monotonicMs();
     // Peers send Paxos messages as soon as they reconnect, and those count as writes. So during this wait, do not let a blocked write make
     // the store take a new id.
-    this.#gate.holdStill();
+    this.#gate.holdUnconditionally();
     this.#cancelTimer();
     this.#cancelTimer = clock.timer(this.#greetingTimeoutMs, () => {
       if (peers.isAnyGreeted) this.#stopWaiting();
-      else this.#gate.holdUntilWanted(() => (this.#mayBeCopy ? this.#renewCopy() : this.#renewUnasked()));
+      else this.#gate.holdUntilWanted(() => (this.#mayBeCopy ? this.#renewCopy() : this.#renewAsPrecaution()));
     });
   }
 
@@ -170,7 +170,7 @@ export class StoreIdentity {
     else if (leftMs > 0) this.#stopWaitingIn(leftMs);
     // A store has not answered, so take a new id as a precaution. Skip the bootstrap, because probably nothing was lost, and quorums may
     // need this store while the other is away.
-    else this.#renewUnasked();
+    else this.#renewAsPrecaution();
   }
 
   #stopWaitingIn(delayMs: number): void {
@@ -373,7 +373,7 @@ export class StoreIdentity {
    * Takes a new id as a precaution, because a peer that could prove lost writes has not answered. A new id only costs an entry in version
    * vectors, while a reused sequence loses a write.
    */
-  #renewUnasked(): void {
+  #renewAsPrecaution(): void {
     if (this.#isRenewing) return;
     const warning = 'not all peers could confirm that it is up to date';
     this.#renew(warning, undefined, (wasFull) => {
@@ -381,7 +381,7 @@ export class StoreIdentity {
       // Every other reason for a new id begins a bootstrap.
       const isOnlyPrecaution = bootstrap.isBootstrapped();
       if (wasFull && isOnlyPrecaution && peers.isAnyGreeted && peers.areAllStoresGreeted) this.#dropPrecaution();
-      else this.#renewUnasked();
+      else this.#renewAsPrecaution();
     });
   }
 

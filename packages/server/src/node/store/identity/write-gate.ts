@@ -56,7 +56,7 @@ export class WriteGate {
   }
 
   /** Keeps a write that waits at the closed gate from making the store take a new id. This undoes `holdUntilWanted`. */
-  holdStill(): void {
+  holdUnconditionally(): void {
     this.#onFirstWait = undefined;
   }
 

@@ -10,9 +10,9 @@ import type { Catalog } from '../catalog/catalog.ts';
 
 const NOTE = 'losses';
 /** So many pings name all losses after one has changed. */
-const NEWS_PINGS = 10;
+const ANNOUNCEMENT_PINGS = 10;
 
-interface Parts {
+interface Dependencies {
   readonly store: Store;
   readonly catalog: Catalog;
   readonly clusterClock: WallClock;
@@ -27,21 +27,21 @@ interface Parts {
  * Every majority of such a key includes one of these stores, so it does not matter how late the other nodes hear of it.
  */
 export class Losses {
-  readonly #parts: Parts;
+  readonly #dependencies: Dependencies;
   #known: readonly Loss[] = [];
   #note: string | undefined;
   #open: readonly Loss[] = [];
   /** What `#open` was computed from. Every strong request needs it. */
   #openFor: { readonly known: readonly Loss[]; readonly definitions: number } | undefined;
-  #told = { known: this.#known, pings: 0 };
+  #sent = { known: this.#known, pings: 0 };
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
   }
 
   /** Includes the accepted ones. The note is read each time, because another node of a shared store may have written it. */
   get known(): readonly Loss[] {
-    const note = this.#parts.store.note(NOTE);
+    const note = this.#dependencies.store.note(NOTE);
     if (note !== this.#note) this.#known = withLosses(this.#known, lossesIn(note));
     this.#note = note;
     return this.#known;
@@ -51,7 +51,7 @@ export class Losses {
   get open(): readonly Loss[] {
     const { known } = this;
     if (known.length === 0) return known;
-    const definitions = this.#parts.catalog.fingerprint;
+    const definitions = this.#dependencies.catalog.fingerprint;
     if (this.#openFor?.known !== known || this.#openFor.definitions !== definitions) {
       this.#openFor = { known, definitions };
       this.#open = known
@@ -62,21 +62,21 @@ export class Losses {
   }
 
   /** What the next pings tell: the open losses, and for a while the accepted ones too. Call it once in each tick. */
-  news(): readonly Loss[] {
+  lossesToSend(): readonly Loss[] {
     const { known } = this;
-    if (this.#told.known !== known) this.#told = { known, pings: 0 };
-    return this.#told.pings++ < NEWS_PINGS ? known : this.open;
+    if (this.#sent.known !== known) this.#sent = { known, pings: 0 };
+    return this.#sent.pings++ < ANNOUNCEMENT_PINGS ? known : this.open;
   }
 
   #acceptedBelow(id: NamespaceId): number {
-    const { catalog } = this.#parts;
+    const { catalog } = this.#dependencies;
     if (id === CATALOG_NAMESPACE) return catalog.layout.latest?.lossesAcceptedBelow ?? 0;
     const namespace = catalog.byId(id);
     return namespace === undefined || namespace === 'dropped' ? Number.POSITIVE_INFINITY : (namespace.versionBase ?? 0);
   }
 
   get #placedBy(): number {
-    return this.#parts.catalog.layout.epoch || this.#parts.layoutFingerprint;
+    return this.#dependencies.catalog.layout.epoch || this.#dependencies.layoutFingerprint;
   }
 
   /** Whether this id belongs to a disk whose loss has been accepted. */
@@ -85,14 +85,14 @@ export class Losses {
   }
 
   get isOwnDiskShutOut(): boolean {
-    return this.known.length > 0 && this.shutsOut(this.#parts.store.id);
+    return this.known.length > 0 && this.shutsOut(this.#dependencies.store.id);
   }
 
   /** The loss for which a register is refused. Definitions never are, because accepting a loss changes them. */
   of(key: RecordKey): Loss | undefined {
     const { open } = this;
     if (open.length === 0) return undefined;
-    const { catalog } = this.#parts;
+    const { catalog } = this.#dependencies;
     const id = namespaceIdOf(key);
     if (id === CATALOG_NAMESPACE) return undefined;
     const mayHaveHeld = ({ placedBy, stores }: Loss): boolean =>
@@ -114,7 +114,7 @@ export class Losses {
 
   /** Records a loss that this node has found. It is durable when the promise resolves. */
   add(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback = false): Promise<void> {
-    this.#parts.log.error(
+    this.#dependencies.log.error(
       { event: 'loss.detected', stores, namespaces },
       'acknowledged writes may be lost with a majority of their replicas',
     );
@@ -125,7 +125,7 @@ export class Losses {
   describe(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback: boolean): Loss {
     // The clock covers a base that was chosen, but that no surviving store knows to be chosen yet.
     const bases = namespaces.map((id) => this.#acceptedBelow(id)).filter(Number.isFinite);
-    const highest = Math.max(versionByClock(this.#parts.clusterClock.wallMs()), ...bases);
+    const highest = Math.max(versionByClock(this.#dependencies.clusterClock.wallMs()), ...bases);
     // Pings name a rollback by its mark, so that must differ from the mark of empty disks that are found at the same time.
     const mark = isRollback ? highest + 1 : highest;
     return { stores: stores.toSorted(), namespaces, mark, placedBy: this.#placedBy, isRollback };
@@ -141,7 +141,7 @@ export class Losses {
     const { known } = this;
     const saved = lossesIn(this.#note);
     if (withLosses(saved, known) === saved) return;
-    await this.#parts.store.update([], (view) => {
+    await this.#dependencies.store.update([], (view) => {
       const all = withLosses(lossesIn(view.note(NOTE)), known);
       return { writes: [], notes: new Map([[NOTE, JSON.stringify(all)]]), result: undefined };
     });

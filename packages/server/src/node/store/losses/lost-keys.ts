@@ -5,7 +5,7 @@ import { type KeySpan, SALVAGE_NOTE, type Salvage, type Store, salvageIn } from 
 import { type Catalog, replicasPerRegion } from '../catalog/catalog.ts';
 import { lostWithDamage } from '../store-errors.ts';
 
-interface Parts {
+interface Dependencies {
   readonly store: Store;
   readonly catalog: Catalog;
   readonly placement: PlacementTable;
@@ -20,17 +20,17 @@ interface Parts {
  * store is bootstrapped from other replicas. Keys without another replica stay unavailable until the operator accepts their loss.
  */
 export class LostKeys {
-  readonly #parts: Parts;
+  readonly #dependencies: Dependencies;
   #note: string | undefined;
   #salvage: Salvage | undefined;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
   }
 
   /** The record of the last salvage from damaged files: the lost key ranges, and how far recovery is. `undefined` if there was none. */
   get salvage(): Salvage | undefined {
-    const note = this.#parts.store.note(SALVAGE_NOTE);
+    const note = this.#dependencies.store.note(SALVAGE_NOTE);
     if (note !== this.#note) this.#salvage = salvageIn(note);
     this.#note = note;
     return this.#salvage;
@@ -38,7 +38,7 @@ export class LostKeys {
 
   /** The lost key ranges that no other replica can restore, in the given namespaces. The default is all live namespaces. */
   withoutReplica(namespaces?: readonly Namespace[]): readonly KeySpan[] {
-    const { catalog, placement, region } = this.#parts;
+    const { catalog, placement, region } = this.#dependencies;
     const { lost = [], stage } = this.salvage ?? {};
     if (lost.length === 0) return [];
     const isOnlyHere = (namespace: Namespace): boolean =>
@@ -48,14 +48,14 @@ export class LostKeys {
     return (namespaces ?? catalog.all())
       .filter((namespace) => stage === 'filled' || isOnlyHere(namespace))
       .flatMap(({ id }) =>
-        lost.flatMap((span) => shared(span, { from: recordKey(id, ''), to: endOfNamespace(id) }) ?? []),
+        lost.flatMap((span) => intersection(span, { from: recordKey(id, ''), to: endOfNamespace(id) }) ?? []),
       );
   }
 
   /** The keys that this store cannot answer for at the moment. */
   #lost(): readonly KeySpan[] {
     const { lost = [], stage } = this.salvage ?? {};
-    const isBootstrapped = stage === 'filled' || (stage === 'filling' && this.#parts.isBootstrapped());
+    const isBootstrapped = stage === 'filled' || (stage === 'filling' && this.#dependencies.isBootstrapped());
     return isBootstrapped ? this.withoutReplica() : lost;
   }
 
@@ -87,7 +87,7 @@ export class LostKeys {
    * unwrapped.
    */
   guardedStore(): Store {
-    const { store } = this.#parts;
+    const { store } = this.#dependencies;
     if (!this.salvage?.lost.length) return store;
     const guard = <Result>(keys: readonly RecordKey[], call: () => Result, to?: RecordKey) =>
       keys.some((key) => this.isWithoutReplica(key, to)) ? Promise.reject<never>(lostWithDamage()) : call();
@@ -115,11 +115,11 @@ export class LostKeys {
 }
 
 function isAmong(spans: readonly KeySpan[], from: RecordKey, to?: RecordKey): boolean {
-  return spans.some((span) => shared(span, { from, to: to ?? (`${from}\0` as RecordKey) }) !== undefined);
+  return spans.some((span) => intersection(span, { from, to: to ?? (`${from}\0` as RecordKey) }) !== undefined);
 }
 
 /** The keys that are in both spans; `undefined` if there are none. */
-function shared(one: KeySpan, other: KeySpan): KeySpan | undefined {
+function intersection(one: KeySpan, other: KeySpan): KeySpan | undefined {
   const from = compareKeys(one.from, other.from) > 0 ? one.from : other.from;
   const to = compareKeys(one.to, other.to) < 0 ? one.to : other.to;
   return compareKeys(from, to) < 0 ? { from, to } : undefined;

@@ -23,7 +23,7 @@ export interface Removed extends RemovedWrites {
   readonly unshownAtMs?: number | undefined;
 }
 
-interface Known {
+interface ParsedSummary {
   readonly text: string;
   readonly removed: Removed;
 }
@@ -42,7 +42,7 @@ export class RemovedNotes {
   /** The name of the last note is kept, because a string that was just built is slow to look up. */
   #last = { id: '', name: PREFIX };
   /** Caches the parsed notes, because every write to a new key reads one. */
-  readonly #known = new Map<NamespaceId, Known>();
+  readonly #known = new Map<NamespaceId, ParsedSummary>();
   /** The parts of the summary that was used last. Keeping them for every namespace would take much memory. */
   #recent: { readonly removed?: Removed; readonly byPartition: Map<Partition, VersionVector> } = {
     byPartition: new Map(),

@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import { type Context, NOTHING_SEEN, vectorBeyond } from '@meridian/core/record/causality/context';
+import { type Context, coveringVector, NOTHING_SEEN } from '@meridian/core/record/causality/context';
 import {
   descends,
   EMPTY_VECTOR,
@@ -26,8 +26,8 @@ import { endsIn, holdsValue, plainBytesIn } from '@meridian/core/record/view/key
 import { isNewConflict } from '@meridian/core/record/view/new-conflict';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import type { EditedRecord } from '@meridian/core/record/write/edit-record';
-import { RecordWriter, type WriteSetting } from '@meridian/core/record/write/record-writer';
-import { besideUnseen, type RefusedOverlap } from '@meridian/core/record/write/unseen-writes';
+import { RecordWriter, type WriteParameters } from '@meridian/core/record/write/record-writer';
+import { keepUnseenChanges, type RefusedOverlap } from '@meridian/core/record/write/unseen-writes';
 import type { UpdateDecision } from '../../../ports/store.ts';
 import type { WritePermit } from '../../runtime/deadline.ts';
 import { RECORD_BYTES_MAX } from '../../runtime/limits.ts';
@@ -100,7 +100,7 @@ export function nextRecord(
   write: KeyAccess,
   stored: StoredKey,
   clockMs: number,
-  setting: WriteSetting,
+  setting: WriteParameters,
 ): UpdateDecision<LocalWriteResult> {
   const { key, mutation, context, session, update, refusesOverlap } = write;
   const { held, current } = stored;
@@ -117,10 +117,10 @@ export function nextRecord(
     throw expiredBeforeClockWentBack(key);
   if (update && (hadValue !== update.hadValue || hasWrittenSince(held, context, store))) throw changedSinceRead(key);
 
-  if (context && typeof refusesOverlap === 'string' && writer.isOvertaken(context, refusesOverlap))
+  if (context && typeof refusesOverlap === 'string' && writer.hasInterveningWrite(context, refusesOverlap))
     throw changedSinceRead(key);
   // The context may name values that have not reached this replica. A tombstone must then be stored, or they would survive the delete.
-  const deletesUnseen = context !== undefined && !descends(current?.vector ?? EMPTY_VECTOR, vectorBeyond(context));
+  const deletesUnseen = context !== undefined && !descends(current?.vector ?? EMPTY_VECTOR, coveringVector(context));
   // A delete also replaces an expired value, so that its bytes leave all replicas. The client is still told that there was no value.
   const isNeeded =
     mutation?.kind === 'delete'
@@ -150,7 +150,7 @@ export function nextRecord(
     mutation.edit.kind === 'merge'
   ) {
     // A merge cannot replace fields that this store lacks.
-    record = deletesUnseen ? undefined : besideUnseen(held, record, context);
+    record = deletesUnseen ? undefined : keepUnseenChanges(held, record, context);
     if (!record) throw needsWholeWrite(key);
   }
   if (!record || !mutation || steps === 0) {
@@ -234,7 +234,11 @@ function newValue(value: ValueToStore | undefined, session: VersionVector, wallM
  * A put of one version of an object stores the losers of its fields as siblings. Readers had those values before, so they do not count
  * as added. Otherwise no whole update could follow a conflict of fields on a key that is at the limit.
  */
-function storesOnlyLosers(before: VersionedRecord | undefined, after: VersionedRecord, setting: WriteSetting): boolean {
+function storesOnlyLosers(
+  before: VersionedRecord | undefined,
+  after: VersionedRecord,
+  setting: WriteParameters,
+): boolean {
   if (!before?.changes) return false;
   const showing = { nowMs: setting.wallMs, isLww: false, decompress: setting.compression.decompress };
   return shownValues(after, showing).length <= shownValues(before, showing).length;
@@ -243,7 +247,7 @@ function storesOnlyLosers(before: VersionedRecord | undefined, after: VersionedR
 function encodedWithinLimits(
   before: VersionedRecord | undefined,
   record: VersionedRecord,
-  setting: WriteSetting,
+  setting: WriteParameters,
 ): Uint8Array {
   if (addsTooManySiblings(before, record) && !storesOnlyLosers(before, record, setting)) {
     const siblings = record.siblings.length - 1;

@@ -12,18 +12,18 @@ const COMPRESSED_SHARE_MAX = 0.8;
 export class ValueCompressor {
   /** The total size of the values that this node has compressed, before and after compression. */
   readonly bytes = { before: 0, after: 0 };
-  readonly atOnce: Compression;
+  readonly synchronous: Compression;
   /** Whether this node can compress with zstd. If not, it only decompresses. */
-  readonly canPack: boolean;
+  readonly canCompress: boolean;
   readonly #compressor: Compressor;
 
   constructor(compressor: Compressor) {
     this.#compressor = compressor;
-    this.canPack = compressor.codings.includes('zstd');
+    this.canCompress = compressor.codings.includes('zstd');
     const { zstd, decompress } = compressor.atOnce;
     const compress = (value: TypedBytes): TypedBytes =>
       this.#isWorthTrying(value) ? this.#smaller(value, zstd(value.body)) : value;
-    this.atOnce = { compress, decompress };
+    this.synchronous = { compress, decompress };
   }
 
   /**
@@ -36,7 +36,7 @@ export class ValueCompressor {
   }
 
   #isWorthTrying({ body, contentType }: TypedBytes): boolean {
-    return body.length >= COMPRESSED_FROM_BYTES && this.canPack && !isCompressedType(contentType);
+    return body.length >= COMPRESSED_FROM_BYTES && this.canCompress && !isCompressedType(contentType);
   }
 
   #smaller(value: TypedBytes, frame: Uint8Array | undefined): TypedBytes {

@@ -44,12 +44,12 @@ function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
   };
   const notices = {
     distanceMs: (_id: string, node: string) => distancesMs[node],
-    tellDistance: vi.fn(),
-    tellHot: vi.fn(),
-    tellUsed: vi.fn(),
+    announceDistance: vi.fn(),
+    announceHot: vi.fn(),
+    announceUsed: vi.fn(),
   };
   return {
-    hotKeys: new HotKeys(context as never, notices, { nodesInLine: () => [], vacate: () => undefined }),
+    hotKeys: new HotKeys(context as never, notices, { nodesInQueue: () => [], vacate: () => undefined }),
     notices,
     now,
   };
@@ -74,7 +74,7 @@ it.each([
 ])('a hot key %s', (_title, changes, others, node) => {
   const { hotKeys } = hotKeysWith(changes);
   hotKeys.mark(KEY);
-  for (const region of others) hotKeys.onToldUsed(KEY, region as RegionName, 0);
+  for (const region of others) hotKeys.onUsedNotice(KEY, region as RegionName, 0);
   hotKeys.onUsed([KEY]);
   expect(hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us').toBe(node);
 });
@@ -88,7 +88,7 @@ it('takes a key to be shared for a second after it has turned hot by a lost ball
     nodes.push(hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us');
   }
   expect(nodes).toEqual(['eu', 'eu', 'us']);
-  expect(notices.tellUsed.mock.calls).toEqual([
+  expect(notices.announceUsed.mock.calls).toEqual([
     [KEY, 1_000],
     [KEY, 0],
   ]);
@@ -109,7 +109,7 @@ it('tells the others of a hot key once a second, and at once when it begins to c
   hotKeys.mark(definitionKey('shop'));
   for (now.ms of [0, 999, 1_000]) hotKeys.mark(KEY);
   hotKeys.mark(KEY, true);
-  expect(notices.tellHot.mock.calls).toEqual([
+  expect(notices.announceHot.mock.calls).toEqual([
     [KEY, false],
     [KEY, false],
     [KEY, true],
@@ -129,6 +129,6 @@ it.each([
   ['eu', 0],
 ])('offers itself as the meeting node of a namespace in %s %i times', (region, times) => {
   const { hotKeys, notices } = hotKeysWith({ placedIn: [region] });
-  hotKeys.onTold(KEY, true);
-  expect(notices.tellDistance).toHaveBeenCalledTimes(times);
+  hotKeys.onHotNotice(KEY, true);
+  expect(notices.announceDistance).toHaveBeenCalledTimes(times);
 });

@@ -24,7 +24,7 @@ export class KeyUsers {
    * Notes that a node of `region` uses the key, and takes it to be shared for `sharedMs` more. Returns whether that node must be
    * corrected, because it has not heard of another user.
    */
-  onTold(region: RegionName, sharedMs: number, nowMs: number): boolean {
+  onUsedNotice(region: RegionName, sharedMs: number, nowMs: number): boolean {
     this.onUse(region, nowMs);
     if (this.sharedMs(nowMs) > sharedMs + DISAGREEMENT_MS_MAX) return true;
     // A region that has taken the key home sends no further requests, so nobody may go on waiting for them.

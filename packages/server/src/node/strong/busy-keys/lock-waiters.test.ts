@@ -60,7 +60,7 @@ it('calls a waiter again whose create was refused', () =>
   onLine(async ({ turns, waiters, wait }) => {
     for (const name of ['one', 'two']) void wait(name);
     waiters.callNext(KEY);
-    turns.giveBack('one');
+    turns.cancel('one');
     waiters.onRefused(KEY, 'one');
     waiters.callNext(KEY);
     expect(turns.has('one')).toBe(true);

@@ -49,7 +49,7 @@ it('keeps other writes back until the holder has written, and drops one that thi
     expect(await Promise.all([...writes, take('next')])).toEqual([20, 'refused', 10, 20]);
   }));
 
-it.each(['giveBack', 'stop'] as const)('ends a turn at once with %s', (end) =>
+it.each(['cancel', 'stop'] as const)('ends a turn at once with %s', (end) =>
   onTurns(async ({ turns, take }) => {
     await take('one');
     const next = take('two');

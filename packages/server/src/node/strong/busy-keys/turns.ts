@@ -3,7 +3,7 @@ import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
 import type { CancelTimer, Clock } from '../../../ports/clock.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
-import { KeyLine } from '../../runtime/key-line.ts';
+import { KeyQueue } from '../../runtime/key-line.ts';
 import { TURN_LIMITS } from '../../runtime/limits.ts';
 
 const CALLERS_MAX = 10_000;
@@ -76,7 +76,7 @@ export class Turns {
   readonly #held = new Set<RecordKey>();
   /** How many writes of each key are under way. A turn begins only after them. */
   readonly #writes = new Map<RecordKey, number>();
-  readonly #line = new KeyLine<Waiter>();
+  readonly #line = new KeyQueue<Waiter>();
   #arrivals = 0;
 
   constructor(clock: Clock) {
@@ -92,7 +92,7 @@ export class Turns {
   }
 
   /** The nodes whose requests wait for the key, or have a turn on it. */
-  nodesInLine(key: RecordKey): readonly NodeName[] {
+  nodesInQueue(key: RecordKey): readonly NodeName[] {
     return [...this.#turns.values(), ...this.#line.waiters].flatMap(({ from, keys }) =>
       from && keys.includes(key) ? from : [],
     );
@@ -162,7 +162,7 @@ export class Turns {
   }
 
   /** The caller will not write after all. */
-  giveBack(name: string | undefined): void {
+  cancel(name: string | undefined): void {
     if (name === undefined) return;
     this.#drop(name);
     this.#callers.delete(name);

@@ -22,7 +22,7 @@ type Dependencies = Pick<
   'calls' | 'catalog' | 'clock' | 'clusterClock' | 'metrics' | 'peers' | 'self' | 'status'
 >;
 
-interface Parts {
+interface Collaborators {
   readonly localRequests: LocalRequests;
   readonly hotKeys: HotKeys;
   readonly turns: Turns;
@@ -48,11 +48,11 @@ const KEYS_AT_ONCE = 16;
  */
 export class Guesses {
   readonly #context: Dependencies;
-  readonly #parts: Parts;
+  readonly #collaborators: Collaborators;
 
-  constructor(context: Dependencies, parts: Parts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
   }
 
   /** Returns `undefined` if the key should be read linearizably. Never rejects. */
@@ -77,8 +77,9 @@ export class Guesses {
 
   /** The guess of this node's own store, which must be a replica of the key. */
   async here(key: RecordKey, hasTurn = false): Promise<Guess | undefined> {
-    if ((!hasTurn && this.#isBusy(key)) || !this.#isInTouch(key) || this.#isMajorityNear(key)) return undefined;
-    const [chosen, accepted = null] = await this.#parts.localRequests.latestValues(key);
+    if ((!hasTurn && this.#isBusy(key)) || !this.#isSteadilyConnected(key) || this.#isMajorityNear(key))
+      return undefined;
+    const [chosen, accepted = null] = await this.#collaborators.localRequests.latestValues(key);
     if (chosen === undefined || isChanging(chosen, accepted)) return undefined;
     // Only a majority decides that a value has expired.
     if (!isAbsent(chosen) && !isLive(chosen, this.#context.clusterClock.wallMs())) return undefined;
@@ -106,14 +107,14 @@ export class Guesses {
 
   /** The reads of a busy key wait for their turns, which a guess would jump. */
   #isBusy(key: RecordKey): boolean {
-    return this.#parts.hotKeys.isHot(key) || this.#parts.turns.isHeld(key);
+    return this.#collaborators.hotKeys.isHot(key) || this.#collaborators.turns.isHeld(key);
   }
 
   /**
    * Whether this store has its data, and has been connected to a majority for long enough to get what it had missed. Its bound on
    * staleness would be the wrong measure, because that rises while writes keep coming, although their notices arrive.
    */
-  #isInTouch(key: RecordKey): boolean {
+  #isSteadilyConnected(key: RecordKey): boolean {
     const { catalog, clock, status } = this.#context;
     if (!status.mayVote || !status.isReady || catalog.layout.isChanging) return false;
     const nowMs = clock.monotonicMs();

@@ -5,7 +5,7 @@ import type { Peers } from '../../cluster/peers.ts';
 const NOTE_PREFIX = 'known-store/';
 
 /** What this node has learned of another store. */
-interface Learned {
+interface KnownStore {
   readonly note: string;
   /** The other store's id, as it was last read from this store's disk. */
   id: StoreId | undefined;
@@ -30,7 +30,7 @@ type Meet = (id: StoreId, write: (() => Promise<void>) | undefined) => Promise<v
 export class KnownStores {
   readonly #store: Store;
   readonly #peers: Peers;
-  readonly #learned = new Map<StoreName, Learned>();
+  readonly #learned = new Map<StoreName, KnownStore>();
   /** This store's id, with the store name parsed from it. */
   #own: { readonly id: StoreId; readonly name: StoreName };
 
@@ -44,7 +44,7 @@ export class KnownStores {
     for (const [name] of peers.otherStores()) this.#add(name);
   }
 
-  #add(name: StoreName): Learned {
+  #add(name: StoreName): KnownStore {
     const note = NOTE_PREFIX + name;
     const learned = { note, id: this.#store.note(note) as StoreId | undefined, former: new Set<StoreId>() };
     this.#learned.set(name, learned);
@@ -65,8 +65,8 @@ export class KnownStores {
       learned.id = id;
     }
     const peer = this.#peers.ofStore(name);
-    const told = peer?.isShutOut ? undefined : peer?.storeId;
-    return told === undefined || learned.former.has(told) ? id : told;
+    const reported = peer?.isShutOut ? undefined : peer?.storeId;
+    return reported === undefined || learned.former.has(reported) ? id : reported;
   };
 
   /** Records the id of another store. It is durable when the promise resolves. */

@@ -18,7 +18,7 @@ import { bytesOf, type ValueBytes, valueBytesOf } from '../../store/rows/recent-
 type Dependencies = Pick<NodeContext, 'hashes' | 'links' | 'localStore'>;
 
 /** A batch of questions as it is sent. */
-export interface Shortened {
+export interface ShortenedBatch {
   /** An accept that travels as a delta has a query in its place here, so that it can never be taken for an accept of another value. */
   readonly questions: readonly Question[];
   readonly known: KnownValues;
@@ -31,7 +31,7 @@ export function shortened(
   context: Dependencies,
   keys: readonly RecordKey[],
   asked: readonly Question[],
-): Shortened | undefined {
+): ShortenedBatch | undefined {
   const { hashes, links } = context;
   let short: { questions: Question[]; known: KnownValues[number][]; bases: Map<number, Uint8Array> } | undefined;
   asked.forEach((question, at) => {
@@ -59,7 +59,7 @@ export function valueAtHand(
 ): ValueBytes | undefined {
   const recent = localStore.recent.get(key);
   try {
-    const row = localStore.readBytesAtHand(key);
+    const row = localStore.readBytesIfLocal(key);
     const stored = row && row.length >= links.limits.deltasFromBytes && valueBytesOf(decodeRegister(row).accepted);
     return stored && (!recent || compareBallots(stored.ballot, recent.ballot) >= 0) ? stored : recent;
   } catch {
@@ -99,7 +99,7 @@ export async function expanded(
 }
 
 /** Leaves those values out of the replies that the proposer has, and returns the indexes of these replies. */
-export function leaveOutKnownValues(
+export function omitKnownValues(
   { hashes }: Dependencies,
   replies: (PaxosReply | undefined)[],
   known: KnownValues,

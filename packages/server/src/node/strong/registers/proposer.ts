@@ -2,12 +2,12 @@ import type { RecordKey, StoreId, StoreName } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { haveSameStores } from '@meridian/core/cluster/placement/quorum';
-import { CHANGES_TOGETHER_MAX } from '@meridian/core/consensus/paxos/applied-requests';
+import { CHANGES_PER_PROPOSAL_MAX } from '@meridian/core/consensus/paxos/applied-requests';
 import { type Ballot, compareBallots, type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
 import { cannotBeRemoved } from '@meridian/core/consensus/paxos/cache-entry';
 import type { ChangeRequest } from '@meridian/core/consensus/paxos/change';
 import { witnessesOfWrite } from '@meridian/core/consensus/paxos/local-read';
-import type { Found, Transition } from '@meridian/core/consensus/paxos/operation';
+import type { ReadEvidence, Transition } from '@meridian/core/consensus/paxos/operation';
 import { startChanges, startIdentity, startRead } from '@meridian/core/consensus/paxos/proposer';
 import { isAbsent, type RegisterState, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { addReply, replyAt } from '@meridian/core/consensus/paxos/tally';
@@ -63,7 +63,7 @@ export const HINT_MS_MAX = 100;
 /** Each change of a shared proposal may have to go through the whole value. Together they should go through no more than this. */
 const EDITED_BYTES_MAX = 1024 * 1024;
 
-interface Parts {
+interface Collaborators {
   readonly acceptor: DurableAcceptor;
   readonly knownStores: KnownStores;
   readonly notices: ChosenNotices;
@@ -81,7 +81,7 @@ export interface RegisterAnswer {
   readonly asked: number;
   readonly answered: number;
   readonly hops: readonly Hop[];
-  readonly found?: Found | undefined;
+  readonly found?: ReadEvidence | undefined;
   readonly isByLease?: true;
 }
 
@@ -118,8 +118,8 @@ export class Proposer {
   readonly #runContext: RunContext;
   readonly #askReplicas: AskReplicas;
 
-  constructor(context: Dependencies, parts: Parts) {
-    const { acceptor, knownStores, notices, leaseEnds, confirmed, random, onConflict } = parts;
+  constructor(context: Dependencies, collaborators: Collaborators) {
+    const { acceptor, knownStores, notices, leaseEnds, confirmed, random, onConflict } = collaborators;
     const { clock, self, status } = context;
     this.#context = context;
     this.#acceptor = acceptor;
@@ -189,12 +189,12 @@ export class Proposer {
    * Sends the query of a finished read to those replicas in `stores` that have not answered it yet. Returns the earlier replies
    * (`queries`) together with the new ones. Does not throw.
    */
-  async askAlso(
+  async queryRemaining(
     key: RecordKey,
-    queries: Found['queries'],
+    queries: ReadEvidence['queries'],
     stores: readonly StoreName[],
     requestId: string,
-  ): Promise<Found['queries']> {
+  ): Promise<ReadEvidence['queries']> {
     const { members } = queries;
     const open = members.filter(({ name }, at) => stores.includes(name) && !replyAt(queries, at));
     const timeout = { timeoutMs: LEASE_HELD_MS };
@@ -236,7 +236,7 @@ export class Proposer {
     // This store replies first, so its reply may be outdated: the value often arrives before the other replicas have replied.
     const wasMissing =
       chosenButNotHere !== undefined || done.behind.includes(this.#context.self.store) || this.#hasGivenUp(key);
-    this.#notices.tell(key, chosen, wasMissing && !this.#acceptor.isKnownToHave(key, chosen));
+    this.#notices.announce(key, chosen, wasMissing && !this.#acceptor.isKnownToHave(key, chosen));
     return outcome;
   }
 
@@ -357,7 +357,7 @@ export class Proposer {
 
   #changeWithOthers(call: OperationCall, request: ChangeRequest): Promise<ChangeAnswer> {
     const { key, deadline } = call;
-    const countMax = Math.min(CHANGES_TOGETHER_MAX - 1, Math.floor(EDITED_BYTES_MAX / this.#cache.bytesOf(key)));
+    const countMax = Math.min(CHANGES_PER_PROPOSAL_MAX - 1, Math.floor(EDITED_BYTES_MAX / this.#cache.bytesOf(key)));
     const others = this.#queues.companions<ChangeRequest, ChangeAnswer>(key, deadline, countMax);
     const requests = [request, ...others.map(({ change }) => change)];
     const answers = this.#change({ ...call, companions: others }, requests);

@@ -5,7 +5,7 @@ import type { Proposal, RegisterValue } from '@meridian/core/consensus/paxos/reg
 import { unlessBlank } from '@meridian/core/consensus/transactions/markers';
 import { isFreshEnough } from '../../routing/freshness.ts';
 import type { ReadOutcome, Served } from '../../routing/outcomes.ts';
-import { hereFirst, readBootstrapped, readNearest, readUndamaged } from '../../routing/replica-reads.ts';
+import { readBootstrapped, readLocalFirst, readNearest, readUndamaged } from '../../routing/replica-reads.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import { UNFLAGGED_MS } from '../../runtime/limits.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
@@ -74,7 +74,7 @@ export class RelaxedReads {
       const reading = localStore.readBytes(key);
       if (!(reading instanceof Promise)) return this.#answerHere(key, reading, before);
       const here = reading.then((bytes) => this.#answerHere(key, bytes, before));
-      return await hereFirst(this.#context, read, here, answerOf);
+      return await readLocalFirst(this.#context, read, here, answerOf);
     } catch (error) {
       return answerOf(await readUndamaged(this.#context, read, error));
     }

@@ -8,7 +8,7 @@ import type { NodeContext } from '../../store/context.ts';
 import type { IntentResolver } from './intent-resolver.ts';
 import { MarkerSweep } from './marker-sweep.ts';
 import { ATTEMPT, CLEAN, chosenState, WITH_COMMIT_MARKER, WITH_INTENT } from './markers.testing.ts';
-import type { IntentParts } from './parts.ts';
+import type { IntentDependencies } from './parts.ts';
 
 const KEY = storedKey('a');
 const rowOf = (value: RegisterValue, key = KEY) => ({
@@ -22,7 +22,7 @@ function sweeping(value: RegisterValue, { isHeld = true, isStopping = false } = 
   const [resolveMarkers, learn, held] = [vi.fn(), vi.fn(), vi.fn().mockResolvedValue(chosenState(value))];
   const sweep = new MarkerSweep(
     stub<NodeContext>({ clock, log: SILENT_LOG, lifecycle: { isStopping }, catalog: { isHeldHere: () => isHeld } }),
-    stub<IntentParts>({ acceptor: { held }, statusCache: { learn } }),
+    stub<IntentDependencies>({ acceptor: { held }, statusCache: { learn } }),
     stub<IntentResolver>({ resolveMarkers }),
     () => {},
   );

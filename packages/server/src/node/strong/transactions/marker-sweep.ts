@@ -10,15 +10,15 @@ import type { StoredRow } from '../../../ports/store.ts';
 import { Job } from '../../runtime/job.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { IntentResolver } from './intent-resolver.ts';
-import type { IntentParts } from './parts.ts';
+import type { IntentDependencies } from './parts.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'log'>;
 
 /** The interval at which a row with an intent is inspected. An attempt that is found in two consecutive inspections is resolved. */
-const LOOK_MS = 2_000;
+const INSPECT_INTERVAL_MS = 2_000;
 /** A row that has only commit markers skips this many intervals before each inspection, as coordinators keep commit markers for some seconds on purpose. */
 const PASSES_MAX = 2;
-const AT_ONCE = 256;
+const CONCURRENCY = 256;
 /** At most this many rows are tracked in memory. Further rows with markers are found later, by a scan of the store. */
 const KEYS_MAX = 100_000;
 
@@ -34,21 +34,26 @@ interface Marked {
 export class MarkerSweep {
   readonly job: Job;
   readonly #context: Dependencies;
-  readonly #parts: IntentParts;
+  readonly #collaborators: IntentDependencies;
   readonly #resolver: IntentResolver;
   readonly #scanAgain: () => void;
   /** The rows with markers, ordered so that the row that has waited longest for an inspection comes first. */
   readonly #marked = new Map<RecordKey, Marked>();
   #hasMore = false;
 
-  constructor(context: Dependencies, parts: IntentParts, resolver: IntentResolver, scanAgain: () => void) {
+  constructor(
+    context: Dependencies,
+    collaborators: IntentDependencies,
+    resolver: IntentResolver,
+    scanAgain: () => void,
+  ) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
     this.#resolver = resolver;
     this.#scanAgain = scanAgain;
     this.job = new Job(context, {
       name: 'transactions',
-      onTurn: () => this.#lookAtDue(),
+      onTurn: () => this.#inspectDue(),
       isDue: () => this.count > 0,
       backlog: () => this.count,
     });
@@ -95,25 +100,25 @@ export class MarkerSweep {
     else this.#marked.set(key, { sinceMs: this.#context.clock.monotonicMs(), ids, passes, hasIntent });
   }
 
-  #lookAtDue(): void {
+  #inspectDue(): void {
     const { clock, lifecycle } = this.#context;
     if (this.#hasMore && this.#marked.size < KEYS_MAX / 2) {
       this.#hasMore = false;
       this.#scanAgain();
     }
-    const dueMs = clock.monotonicMs() - LOOK_MS;
+    const dueMs = clock.monotonicMs() - INSPECT_INTERVAL_MS;
     for (const [key, { sinceMs, ids, passes, hasIntent }] of this.#marked) {
-      if (sinceMs > dueMs || this.job.running >= AT_ONCE || lifecycle.isStopping) break;
+      if (sinceMs > dueMs || this.job.running >= CONCURRENCY || lifecycle.isStopping) break;
       this.#marked.delete(key);
       const isPassedOver = !hasIntent && passes < PASSES_MAX;
       this.#track(key, ids, hasIntent, isPassedOver ? passes + 1 : 0);
       if (isPassedOver) continue;
-      void this.job.track(() => this.#look(key, ids)).then(() => this.#lookAtDue());
+      void this.job.track(() => this.#inspect(key, ids)).then(() => this.#inspectDue());
     }
   }
 
-  async #look(key: RecordKey, before: readonly string[]): Promise<void> {
-    const { acceptor, statusCache } = this.#parts;
+  async #inspect(key: RecordKey, before: readonly string[]): Promise<void> {
+    const { acceptor, statusCache } = this.#collaborators;
     const state = this.#context.catalog.isHeldHere(key) ? await acceptor.held(key) : undefined;
     const { intent, commitMarkers } = state?.accepted?.value?.markers ?? NO_MARKERS;
     const attempts = intent ? [intent.attempt, ...commitMarkers] : commitMarkers;

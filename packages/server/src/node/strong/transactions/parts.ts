@@ -9,7 +9,7 @@ import type { StatusCache } from '../registers/intents/status-cache.ts';
 import type { OperationCall } from '../registers/proposing/operation-run.ts';
 
 /** What transactions need from the registers. */
-export interface IntentParts {
+export interface IntentDependencies {
   readonly intentProposer: IntentProposer;
   readonly decisions: Decisions;
   readonly statusCache: StatusCache;
@@ -31,6 +31,6 @@ export function callFor({ namespace, requestId, deadline }: NamespaceCall, key: 
 }
 
 /** The room that an attempt of so many keys takes in the `LoadWindow`. */
-export function placesFor(keys: number): number {
+export function windowSlotsFor(keys: number): number {
   return keys === 1 ? 1 : keys >> 1;
 }

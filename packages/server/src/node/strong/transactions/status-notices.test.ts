@@ -1,5 +1,5 @@
 import { type NamespaceId, type NodeName, type RecordKey, recordKey } from '@meridian/core/base/ids';
-import { HOT_KEYS_TOLD_MAX } from '@meridian/core/protocol/extra-fields';
+import { SENT_HOT_KEYS_MAX } from '@meridian/core/protocol/extra-fields';
 import type { Decided } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
 import { PING_MS } from '../../runtime/limits.ts';
@@ -22,7 +22,8 @@ async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusN
       replicasInRegion: (_key: string, region: string) => (region === 'eu' ? [{}] : []),
     },
     peers: {
-      all: () => ['eu', 'us'].map((region, node) => ({ region, node, storeName: region, isUp: true, told: {} })),
+      all: () =>
+        ['eu', 'us'].map((region, node) => ({ region, node, storeName: region, isUp: true, reportedGrades: {} })),
       get: () => ({ region: 'eu' }),
     },
     links: { send: (node: number, notice: Decided): void => others[node]?.receive(notice) },
@@ -31,8 +32,8 @@ async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusN
     const [statusCache, hot] = [new StatusCache(), [] as RecordKey[]];
     const intentProposer = { replicasOf: () => ({ roundMs: 10, farthestMs: () => 20 }) };
     const notices = new StatusNotices(context as never, { statusCache, intentProposer } as never);
-    const onTold = (key: RecordKey) => hot.push(key);
-    const receive = (notice: Decided) => notices.onDecided(SENDER, notice, { onTold, onToldUsed: onTold });
+    const onHotNotice = (key: RecordKey) => hot.push(key);
+    const receive = (notice: Decided) => notices.onDecided(SENDER, notice, { onHotNotice, onUsedNotice: onHotNotice });
     return { notices, statusCache, hot, receive };
   };
   const others = [start(), start()] as const;
@@ -42,14 +43,14 @@ async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusN
 }
 
 it.each([
-  ['hot', (notices: StatusNotices, key: RecordKey) => notices.tellHot(key, true)],
-  ['used', (notices: StatusNotices, key: RecordKey) => notices.tellUsed(key, 0.5)],
+  ['hot', (notices: StatusNotices, key: RecordKey) => notices.announceHot(key, true)],
+  ['used', (notices: StatusNotices, key: RecordKey) => notices.announceUsed(key, 0.5)],
 ])('names %s keys only to the regions that hold them, and no more than fit in a message', (_kind, tell) =>
   onStore(async (alone) => {
     const others = await afterTelling(alone, (notices) => {
-      for (let at = 0; at <= HOT_KEYS_TOLD_MAX; at++) tell(notices, recordKey(SHOP, `${at}`));
+      for (let at = 0; at <= SENT_HOT_KEYS_MAX; at++) tell(notices, recordKey(SHOP, `${at}`));
     });
-    expect(others.map(({ hot }) => hot.length)).toEqual([HOT_KEYS_TOLD_MAX, 0]);
+    expect(others.map(({ hot }) => hot.length)).toEqual([SENT_HOT_KEYS_MAX, 0]);
   }),
 );
 
@@ -57,7 +58,7 @@ it('tells the outcomes of its attempts, and its distance, only to the stores of 
   onStore(async (alone) => {
     const statuses = ['committed', 'resolved'] as const;
     const [peer, other] = await afterTelling(alone, (notices) => {
-      for (const status of statuses) notices.tell([KEY], status, status, false);
+      for (const status of statuses) notices.announce([KEY], status, status, false);
     });
     expect(statuses.map(peer.statusCache.of)).toEqual(statuses);
     expect(peer.notices.distanceMs(SHOP, SENDER)).toBe(30);

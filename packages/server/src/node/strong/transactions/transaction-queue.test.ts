@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../../test/simulation/ports/virtual-time.ts';
 import { Deadline } from '../../runtime/deadline.ts';
 import { LoadWindow } from '../../runtime/load-window.ts';
-import type { Ended } from './coordinator.ts';
+import type { FinishedAttempt } from './coordinator.ts';
 import { TransactionQueue } from './transaction-queue.ts';
 
 const [SENT, TIMEOUT_MS, ATTEMPT_MS] = [1_000, 5_000, 1_000];
@@ -20,7 +20,7 @@ async function burst(isOn: boolean) {
   const queue = new TransactionQueue(clock, new LoadWindow(clock, shedding), async (_group, { deadline }) => {
     leftAtBeginMs.push(deadline.leftMs);
     await time.sleep(ATTEMPT_MS);
-    return { outcomes: [] } as unknown as Ended;
+    return { outcomes: [] } as unknown as FinishedAttempt;
   });
   const refusals: MeridianError[] = [];
   let ended = 0;

@@ -9,18 +9,18 @@ import {
   type TransactionOutcome,
 } from '@meridian/core/consensus/transactions/transaction';
 import type { CancelTimer, Clock } from '../../../ports/clock.ts';
-import { givenUp } from '../../runtime/errors.ts';
-import { KeyLine } from '../../runtime/key-line.ts';
+import { permitExpired } from '../../runtime/errors.ts';
+import { KeyQueue } from '../../runtime/key-line.ts';
 import { CHANGE_BYTES_PENDING_MAX } from '../../runtime/limits.ts';
 import { isOverloaded, type LoadWindow } from '../../runtime/load-window.ts';
-import { hasWaitedTooLong, type InQueue } from '../../runtime/waiting.ts';
-import { GaveWay } from '../registers/proposing/operation-run.ts';
-import { type Ended, tooLate } from './coordinator.ts';
-import { type NamespaceCall, placesFor } from './parts.ts';
+import { hasWaitedTooLong, type QueuedRequest } from '../../runtime/waiting.ts';
+import { MustReroute } from '../registers/proposing/operation-run.ts';
+import { type FinishedAttempt, tooLate } from './coordinator.ts';
+import { type NamespaceCall, windowSlotsFor } from './parts.ts';
 
 /** How many transactions may wait for their keys at one node. */
 export const TRANSACTIONS_WAITING_MAX = 2_000;
-const TOGETHER_MAX = 128;
+const BATCH_SIZE_MAX = 128;
 const TOO_MANY = 'Too many transactions are queued at this node. Nothing was written. Try again later.';
 
 export interface Queued {
@@ -31,13 +31,13 @@ export interface Queued {
 }
 
 /** Runs a batch of transactions in one attempt. Returns an outcome for each, or `undefined` if another node should run the batch. */
-type Run = (group: readonly Queued[], call: NamespaceCall) => Promise<Ended | undefined>;
+type Run = (group: readonly Queued[], call: NamespaceCall) => Promise<FinishedAttempt | undefined>;
 
-export interface Answered extends Pick<Ended, 'values'> {
+export interface Answered extends Pick<FinishedAttempt, 'values'> {
   readonly outcome: TransactionOutcome;
 }
 
-interface Job extends Queued, InQueue {
+interface Job extends Queued, QueuedRequest {
   readonly keys: readonly RecordKey[];
   readonly bytes: number;
   readonly outcome: PromiseWithResolvers<Answered | undefined>;
@@ -60,7 +60,7 @@ export class TransactionQueue {
   readonly #run: Run;
   readonly #window: LoadWindow;
   readonly #busy = new Set<RecordKey>();
-  readonly #line = new KeyLine<Job>();
+  readonly #line = new KeyQueue<Job>();
   #bytes = 0;
   #isDue = false;
   #wasWindowFull = false;
@@ -126,13 +126,13 @@ export class TransactionQueue {
       if (another || job.keys.some((key) => this.#busy.has(key)) || !fits(job, group)) return false;
       job.cancelTimer?.();
       group.jobs.push(job);
-      room += placesFor(group.keys.size);
+      room += windowSlotsFor(group.keys.size);
       group.bytes += job.bytes;
       for (const key of job.keys) {
         group.keys.add(key);
         groupOf.set(key, group);
       }
-      room -= placesFor(group.keys.size);
+      room -= windowSlotsFor(group.keys.size);
       return true;
     };
     if (room > 0) this.#line.advance(joinsBatch);
@@ -168,32 +168,32 @@ export class TransactionQueue {
   #putBack(jobs: readonly Job[]): void {
     for (const job of jobs.toReversed()) {
       job.cancelTimer = undefined;
-      if (isGivenUp(job)) job.outcome.reject(givenUp());
+      if (isGivenUp(job)) job.outcome.reject(permitExpired());
       else this.#line.add(job, 0);
     }
   }
 
   async #work({ jobs, keys }: Group): Promise<void> {
     for (const key of keys) this.#busy.add(key);
-    this.#window.onBegin(placesFor(keys.size));
+    this.#window.onBegin(windowSlotsFor(keys.size));
     const first = jobs.reduce((one, other) => (other.call.deadline.atMs < one.call.deadline.atMs ? other : one));
     try {
       const ended = await this.#run(jobs, { ...first.call, hasGivenUp: () => jobs.some(isGivenUp) });
       for (const [at, job] of jobs.entries())
         job.outcome.resolve(ended && { outcome: ended.outcomes[at] as TransactionOutcome, values: ended.values });
     } catch (error) {
-      if (error instanceof GaveWay) this.#putBack(jobs);
+      if (error instanceof MustReroute) this.#putBack(jobs);
       else for (const job of jobs) job.outcome.reject(error);
     }
     for (const key of keys) this.#busy.delete(key);
-    this.#window.onEnd(placesFor(keys.size));
+    this.#window.onEnd(windowSlotsFor(keys.size));
     this.#hasEnded = true;
     this.#startSoon();
   }
 }
 
 function isGivenUp({ call }: Job): boolean {
-  return call.deadline.isGivenUp;
+  return call.deadline.isPermitExpired;
 }
 
 /**
@@ -203,7 +203,7 @@ function isGivenUp({ call }: Job): boolean {
 function fits(job: Job, { jobs, keys, bytes }: Group): boolean {
   const [first] = jobs;
   if (!first) return true;
-  if (jobs.length >= TOGETHER_MAX) return false;
+  if (jobs.length >= BATCH_SIZE_MAX) return false;
   const [leftMs, firstLeftMs] = [job.call.deadline.leftMs, first.call.deadline.leftMs];
   const isAlike = leftMs <= 2 * firstLeftMs && firstLeftMs <= 2 * leftMs;
   return isAlike && keys.size + job.keys.length <= TRANSACTION_KEYS_MAX && bytes + job.bytes <= TRANSACTION_BYTES_MAX;

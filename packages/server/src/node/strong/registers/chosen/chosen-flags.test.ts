@@ -281,7 +281,7 @@ describe('a flag for a chosen ballot', () => {
     onAcceptor(async (acceptor) => {
       const { flags } = flagsOf(acceptor);
       const rows: number[] = [];
-      acceptor.store.onCommit((commit) => rows.push(flags.newToSome(commit.rows).length));
+      acceptor.store.onCommit((commit) => rows.push(flags.rowsToReplicate(commit.rows).length));
       const choose = async (round: number, follow: () => void): Promise<void> => {
         await acceptor.answer(accept(round));
         flags.add(KEY, ballot(round));

@@ -17,7 +17,7 @@ import type { DurableAcceptor } from '../durable-acceptor.ts';
  * written in batches.
  */
 const KEPT_MS = 5_000;
-const LOOK_MS = 250;
+const CHECK_INTERVAL_MS = 250;
 const OVERDUE_MS = KEPT_MS + 1_000;
 /** With more flags than this in memory, the oldest are written without waiting for `KEPT_MS`. */
 const KEYS_MAX = 32_768;
@@ -98,8 +98,8 @@ export class ChosenFlags {
       { clock, log },
       {
         name: 'chosen-flags',
-        everyMs: () => LOOK_MS,
-        retryMs: { min: LOOK_MS, max: LOOK_MS },
+        everyMs: () => CHECK_INTERVAL_MS,
+        retryMs: { min: CHECK_INTERVAL_MS, max: CHECK_INTERVAL_MS },
         onTurn: () => this.#writeDue(),
         isDue: () => this.count > 0,
         backlog: () => this.count,
@@ -161,11 +161,11 @@ export class ChosenFlags {
     // that it is chosen.
     if (namespaceIdOf(key) === CATALOG_NAMESPACE) this.#write(new Map([[key, ballot]]));
     else if (this.#flags.size > KEYS_MAX) this.#writeDue();
-    if (this.#flags.size > KEYS_HELD_MAX) this.#letGo();
+    if (this.#flags.size > KEYS_HELD_MAX) this.#evictOldest();
     this.#onUnwritten(key);
   }
 
-  #letGo(): void {
+  #evictOldest(): void {
     for (let left = WRITTEN_AT_ONCE; left > 0; left--) {
       const key = this.#flags.oldest as RecordKey;
       const { ballot } = this.#flags.take(key) as ChosenFlag;
@@ -194,7 +194,7 @@ export class ChosenFlags {
    * chosen, and all replicas have already accepted that value and were told that it is chosen. A replica that was disconnected still
    * gets the row, when it catches up from the store's index of changes.
    */
-  newToSome(rows: readonly StoredRow[]): readonly StoredRow[] {
+  rowsToReplicate(rows: readonly StoredRow[]): readonly StoredRow[] {
     if (this.#heldByAll.size === 0) return rows;
     return rows.filter(({ key, record }) => {
       const ballot = this.#heldByAll.get(key);

@@ -11,7 +11,7 @@ import type { ChosenFlags } from './chosen-flags.ts';
 type Dependencies = Pick<NodeContext, 'links' | 'catalog' | 'clock' | 'peers' | 'store'>;
 
 /** Messages that tell other replicas which ballots are chosen are collected for this long, and then sent in one batch. */
-const TELL_MS = 5;
+const BATCH_DELAY_MS = 5;
 const ENTRIES_MAX = 2_048;
 
 interface ChosenListener {
@@ -34,7 +34,7 @@ export class ChosenNotices {
   readonly #flags: ChosenFlags;
   readonly #pending = new PendingBatch<Map<NodeName, Map<ProposerId, Entries>>>({
     create: () => new Map(),
-    schedule: (send) => this.#context.clock.timer(TELL_MS, send),
+    schedule: (send) => this.#context.clock.timer(BATCH_DELAY_MS, send),
     send: (byNode) => {
       for (const [node, byProposer] of byNode) this.#send(node, byProposer);
     },
@@ -49,14 +49,14 @@ export class ChosenNotices {
    * Flags a ballot as chosen on this node, and queues notices for the other replicas. `isMissingHere` is true if this store has not
    * accepted the ballot.
    */
-  tell(key: RecordKey, ballot: Ballot, isMissingHere = false): void {
+  announce(key: RecordKey, ballot: Ballot, isMissingHere = false): void {
     const { catalog, peers } = this.#context;
     const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
     if (!isMissingHere || catalog.isReplicaHere(key)) this.#flags.add(key, ballot, isOwn && !isMissingHere);
     // If this store proposed the value but has not accepted it, do not tell the replicas that it is chosen. They would rely on this
     // store to replicate the value, which it cannot do. Left untold, one of them proposes the value again (`UnfinishedProposals`).
     if (isOwn && isMissingHere) {
-      peers.onUntold();
+      peers.onUnannounced();
       return;
     }
     // Notify every node of each store. Several nodes can share one store (PostgreSQL), and each keeps in its own memory which ballots
@@ -96,7 +96,7 @@ export class ChosenNotices {
    * Called when a peer reconnects, or subscribes to this store's changes again. The peer may have missed messages that ballots are
    * chosen, or forgotten them in a restart.
    */
-  onReturn(): void {
+  onPeerReconnected(): void {
     this.#flags.onNoticeMissed();
   }
 
@@ -117,7 +117,7 @@ export class ChosenNotices {
       count.sent += 1;
       if (links.send(node, withExtras([CHOSEN, proposer, keys, rounds], [[EXTRA.notices, count.sent]]))) continue;
       this.#flags.onNoticeMissed();
-      peers.onUntold();
+      peers.onUnannounced();
     }
   }
 }

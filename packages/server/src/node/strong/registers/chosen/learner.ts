@@ -5,7 +5,7 @@ import type { DurableAcceptor } from '../durable-acceptor.ts';
 import { ChosenFlags } from './chosen-flags.ts';
 import { ChosenNotices } from './chosen-notices.ts';
 import { PromptFlags } from './prompt-flags.ts';
-import { type Finishing, UnfinishedProposals } from './unfinished-proposals.ts';
+import { type FinishingCollaborators, UnfinishedProposals } from './unfinished-proposals.ts';
 import { VisibleRegister } from './visible-register.ts';
 
 type Dependencies = Pick<
@@ -26,7 +26,7 @@ export class Learner {
   readonly view: VisibleRegister;
   readonly #acceptor: DurableAcceptor;
 
-  constructor(context: Dependencies, acceptor: DurableAcceptor, finishing: Finishing) {
+  constructor(context: Dependencies, acceptor: DurableAcceptor, finishing: FinishingCollaborators) {
     const { clock, log, store } = context;
     this.#acceptor = acceptor;
     this.flags = new ChosenFlags(

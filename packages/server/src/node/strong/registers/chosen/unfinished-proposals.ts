@@ -23,11 +23,11 @@ type Dependencies = ClusterView &
  * died.
  */
 const UNSETTLED_MS = 3_000;
-const LOOK_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 /** A proposal that is finished within this time of being accepted is replicated within `UNFLAGGED_MS`, like any other. */
 const IN_TIME_MS = UNFLAGGED_MS - 1_000;
 /** How many unfinished proposals are resolved concurrently. The number is low, so that client requests are not slowed down. */
-const AT_ONCE = 64;
+const CONCURRENCY = 64;
 /** How many unfinished proposals are tracked in memory. Any beyond that are found later, by a scan of the store. */
 const KEYS_MAX = 20_000;
 const PAGE = { rowsMax: 512, bytesMax: 1024 * 1024 };
@@ -37,7 +37,7 @@ const TIMEOUT_MS = { small: 5_000, large: 320_000 };
 const ARRIVAL_MS_MAX = 60_000;
 
 /** What it takes to find and finish proposals. */
-export interface Finishing {
+export interface FinishingCollaborators {
   readonly random: Random;
   /** The proposer reports to the learner, and so is built after it. */
   readonly proposer: () => Pick<Proposer, 'handOver' | 'isProposerOf' | 'settle'>;
@@ -69,7 +69,7 @@ export class UnfinishedProposals {
   readonly scanJob: Job;
   readonly #context: Dependencies;
   readonly #flags: ChosenFlags;
-  readonly #finishing: Finishing;
+  readonly #finishing: FinishingCollaborators;
   /** The unfinished proposal of each key, oldest first. */
   readonly #unsettled = new Map<RecordKey, Unsettled>();
   readonly #unreplicated: UnreplicatedValues;
@@ -79,7 +79,7 @@ export class UnfinishedProposals {
   /** When an attempt to finish a proposal last failed, or ended late. */
   #lateAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: Dependencies, flags: ChosenFlags, finishing: Finishing) {
+  constructor(context: Dependencies, flags: ChosenFlags, finishing: FinishingCollaborators) {
     this.#flags = flags;
     this.#context = context;
     this.#finishing = finishing;
@@ -88,8 +88,8 @@ export class UnfinishedProposals {
     this.job = new Job(context, {
       name: 'proposals',
       // The pause is random, so that one replica usually checks first and finishes the proposals for all.
-      everyMs: () => LOOK_MS + (finishing.random.uint32() % LOOK_MS),
-      onTurn: () => this.#look(),
+      everyMs: () => CHECK_INTERVAL_MS + (finishing.random.uint32() % CHECK_INTERVAL_MS),
+      onTurn: () => this.#check(),
       isDue: () => this.#hasOld(),
       backlog: () => this.count + this.#running.size,
     });
@@ -101,7 +101,7 @@ export class UnfinishedProposals {
 
   /** Whether a value may have been chosen long ago, although no store replicates it yet. That holds until after the retry of a failure. */
   get isOverdue(): boolean {
-    const wasJustLate = this.#context.clock.monotonicMs() - this.#lateAtMs < UNSETTLED_MS + 2 * LOOK_MS;
+    const wasJustLate = this.#context.clock.monotonicMs() - this.#lateAtMs < UNSETTLED_MS + 2 * CHECK_INTERVAL_MS;
     return !this.knowsAll || wasJustLate || [...this.#running.values()].some((unsettled) => this.#isLate(unsettled));
   }
 
@@ -192,7 +192,7 @@ export class UnfinishedProposals {
     return sameBallot(tracked?.ballot, ballot) && proposerStoreOf(ballot.proposer) !== this.#context.store.id;
   }
 
-  #look(): void {
+  #check(): void {
     const { bootstrap } = this.#context;
     this.#unreplicated.keepOnly((key) => this.#unsettled.has(key) || this.#running.has(key));
     if (!bootstrap.isBootstrapped()) return;
@@ -212,7 +212,7 @@ export class UnfinishedProposals {
     const { links } = this.#context;
     const isMoving = this.#unsettled.size > 0 && links.hasLargeCalls;
     for (const [key, unsettled] of this.#unsettled) {
-      if (unsettled.seenAtMs > dueMs || this.#running.size >= AT_ONCE || this.job.isStopped) break;
+      if (unsettled.seenAtMs > dueMs || this.#running.size >= CONCURRENCY || this.job.isStopped) break;
       const mayBeCrossing = isMoving || this.#isOfLiveSibling(unsettled) || this.#isOfLiveNeighbour(key, unsettled);
       const mayWait = mayBeCrossing && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX;
       if (this.#running.has(key) || (mayWait && this.#mayBeLarge(key, unsettled))) continue;

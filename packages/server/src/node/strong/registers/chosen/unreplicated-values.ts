@@ -18,13 +18,13 @@ export class UnreplicatedValues {
   /** Nodes that share a store each have their own note. */
   readonly #note: string;
   readonly #keys = new Set<RecordKey>();
-  #owesComparisons: boolean;
+  #needsComparisons: boolean;
   #isWriting = false;
 
   constructor(context: Dependencies) {
     this.#context = context;
     this.#note = `${NOTE} ${context.self.node}`;
-    this.#owesComparisons = context.store.note(this.#note) === SOME;
+    this.#needsComparisons = context.store.note(this.#note) === SOME;
   }
 
   add(key: RecordKey): void {
@@ -41,7 +41,7 @@ export class UnreplicatedValues {
   #updateNote(): void {
     const { store, log } = this.#context;
     const text = this.#keys.size > 0 ? SOME : NONE;
-    if (this.#isWriting || (!this.#owesComparisons && text === (store.note(this.#note) ?? NONE))) return;
+    if (this.#isWriting || (!this.#needsComparisons && text === (store.note(this.#note) ?? NONE))) return;
     this.#isWriting = true;
     const written = this.#write(text).finally(() => {
       this.#isWriting = false;
@@ -51,10 +51,10 @@ export class UnreplicatedValues {
 
   async #write(text: string): Promise<void> {
     const { store, placement, self } = this.#context;
-    if (this.#owesComparisons) {
+    if (this.#needsComparisons) {
       const others = placement.allStores().flatMap(({ name }) => (name === self.store ? [] : name));
       await scheduleComparisons(store, others);
-      this.#owesComparisons = false;
+      this.#needsComparisons = false;
     }
     await store.setNote(this.#note, text);
   }

@@ -10,8 +10,8 @@ import {
   extraOf,
   type InspectedResult,
   inspectedResult,
-  OUTCOMES_TOLD_MAX,
-  type ToldOutcomes,
+  type ReportedOutcomes,
+  SENT_OUTCOMES_MAX,
 } from '@meridian/core/protocol/extra-fields';
 import { REQUEST_FIELD, type Request } from '@meridian/core/protocol/messages';
 import { forwardRead } from '../../../routing/forward.ts';
@@ -59,7 +59,7 @@ type PeekedHere = Peeked & { readonly accepted: RegisterValue | null };
 
 const WANTS_OUTCOMES = [[EXTRA.wantsOutcomes, true]] as const;
 
-interface Parts {
+interface Collaborators {
   readonly reads: LeasedReads;
   readonly acceptor: DurableAcceptor;
   readonly intentProposer: IntentProposer;
@@ -73,11 +73,11 @@ interface Parts {
  */
 export class IntentReads {
   readonly #context: Dependencies;
-  readonly #parts: Parts;
+  readonly #collaborators: Collaborators;
 
-  constructor(context: Dependencies, parts: Parts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
   }
 
   /**
@@ -103,8 +103,8 @@ export class IntentReads {
     const open = stored?.markers?.intent;
     if (!open || !this.#hasExpired(value)) return value;
     // An expiry takes effect only once its tombstone is chosen, and no change may pass an undecided intent. So decide the attempt first.
-    await this.#parts.decisions.decide(open.attempt, call);
-    return this.shown(await this.#parts.intentProposer.rewrite(call), call);
+    await this.#collaborators.decisions.decide(open.attempt, call);
+    return this.shown(await this.#collaborators.intentProposer.rewrite(call), call);
   }
 
   #hasExpired(value: RegisterValue | null): boolean {
@@ -112,7 +112,7 @@ export class IntentReads {
   }
 
   async #hasCommitted({ id, keys }: TransactionAttempt, call: OperationCall): Promise<boolean> {
-    const { statusCache } = this.#parts;
+    const { statusCache } = this.#collaborators;
     if (isCommitted(statusCache.of(id))) return true;
     const [namespace, own] = [namespaceIdOf(call.key), plainKeyOf(call.key)];
     const others = keys.filter((key) => key !== own);
@@ -129,7 +129,8 @@ export class IntentReads {
   /** A linearizable read of the value as it is stored, with any intent left unresolved. */
   async stored(call: OperationCall): Promise<RegisterValue | null> {
     const { key, requestId, deadline } = call;
-    if (this.#context.catalog.isReplicaHere(key)) return (await this.#parts.reads.read(key, requestId, deadline)).value;
+    if (this.#context.catalog.isReplicaHere(key))
+      return (await this.#collaborators.reads.read(key, requestId, deadline)).value;
     return (await this.#inspect(call, true)).value;
   }
 
@@ -142,7 +143,7 @@ export class IntentReads {
   }
 
   async #peekHere(key: RecordKey, withRemovals: boolean): Promise<PeekedHere> {
-    const state = await this.#parts.acceptor.held(key);
+    const state = await this.#collaborators.acceptor.held(key);
     const value = state.committed?.value ?? null;
     const floor = floorOf(this.#context.store, key);
     const promisedRound = state.accepted ? state.promised.round : Math.max(state.promised.round, floor.round);
@@ -171,7 +172,8 @@ export class IntentReads {
     const call: InspectCall = [INSPECT, key, isLinearizable];
     const { result } = await forwardRead(this.#context, key, call, inspectedResult, request, WANTS_OUTCOMES);
     const [bytes, promisedRound, removals, outcomes = []] = result;
-    for (const [id, isResolved] of outcomes) this.#parts.statusCache.learn(id, isResolved ? 'resolved' : 'committed');
+    for (const [id, isResolved] of outcomes)
+      this.#collaborators.statusCache.learn(id, isResolved ? 'resolved' : 'committed');
     return { value: decodeRegisterValue(bytes), promisedRound, removals };
   }
 
@@ -191,13 +193,13 @@ export class IntentReads {
     return outcomes.length > 0 ? [...result, outcomes] : result;
   }
 
-  #outcomesIn(values: readonly (RegisterValue | null)[]): ToldOutcomes {
-    const { statusCache } = this.#parts;
+  #outcomesIn(values: readonly (RegisterValue | null)[]): ReportedOutcomes {
+    const { statusCache } = this.#collaborators;
     const ids = values.flatMap((value) => {
       const { intent, commitMarkers } = value?.markers ?? NO_MARKERS;
       return (intent ? [intent.attempt, ...commitMarkers] : commitMarkers).map(({ id }) => id);
     });
     const committed = [...new Set(ids)].filter((id) => isCommitted(statusCache.of(id)));
-    return committed.slice(0, OUTCOMES_TOLD_MAX).map((id) => [id, statusCache.of(id) === 'resolved']);
+    return committed.slice(0, SENT_OUTCOMES_MAX).map((id) => [id, statusCache.of(id) === 'resolved']);
   }
 }

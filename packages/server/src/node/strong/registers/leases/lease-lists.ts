@@ -22,7 +22,7 @@ export interface LeaseAnswer {
   readonly numbers: LeaseResult;
 }
 
-interface Kept {
+interface KeptList {
   readonly id: string;
   readonly list: LeaseList;
   answer: LeaseAnswer | undefined;
@@ -39,7 +39,7 @@ export class LeaseLists {
   readonly #clock: Clock;
   readonly #grants: Pick<Grantor, 'onLease'>;
   readonly #random: Random;
-  readonly #kept = new Map<NodeName, Kept>();
+  readonly #kept = new Map<NodeName, KeptList>();
 
   constructor(clock: Clock, grants: Pick<Grantor, 'onLease'>, random: Random) {
     this.#clock = clock;

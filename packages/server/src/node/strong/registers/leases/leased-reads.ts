@@ -1,6 +1,6 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { isAnswer, witnessesOf } from '@meridian/core/consensus/paxos/local-read';
-import type { Found } from '@meridian/core/consensus/paxos/operation';
+import type { ReadEvidence } from '@meridian/core/consensus/paxos/operation';
 import type { Deadline } from '../../../runtime/deadline.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
@@ -10,7 +10,7 @@ import type { HeldLeases, Lease } from './held-leases.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'metrics' | 'store'>;
 
-interface Parts {
+interface Collaborators {
   readonly proposer: Proposer;
   readonly acceptor: DurableAcceptor;
   readonly held: HeldLeases;
@@ -20,11 +20,11 @@ interface Parts {
 /** Linearizable reads: from this store's own row if leases allow it, else from a majority. The rules are in docs/internals/registers.md. */
 export class LeasedReads {
   readonly #context: Dependencies;
-  readonly #parts: Parts;
+  readonly #collaborators: Collaborators;
 
-  constructor(context: Dependencies, parts: Parts) {
+  constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
-    this.#parts = parts;
+    this.#collaborators = collaborators;
   }
 
   /**
@@ -32,13 +32,13 @@ export class LeasedReads {
    * @throws QUORUM_UNAVAILABLE
    */
   read(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterAnswer> {
-    const { held, proposer } = this.#parts;
+    const { held, proposer } = this.#collaborators;
     held.onRead(key);
     return held.isReader ? this.#readLeased(key, requestId, deadline) : proposer.read(key, requestId, deadline);
   }
 
   async #readLeased(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterAnswer> {
-    const { acceptor, confirmed, proposer } = this.#parts;
+    const { acceptor, confirmed, proposer } = this.#collaborators;
     const { clusterClock, metrics, store } = this.#context;
     const leases = confirmed.leasesFor(key);
     const confirmation = confirmed.under(key, leases);
@@ -64,14 +64,14 @@ export class LeasedReads {
    */
   async #confirm(
     key: RecordKey,
-    { queries, ballot }: Found,
+    { queries, ballot }: ReadEvidence,
     leases: readonly Lease[],
     requestId: string,
   ): Promise<void> {
-    const { confirmed, proposer } = this.#parts;
+    const { confirmed, proposer } = this.#collaborators;
     if (confirmed.confirm(key, { ballot, leases }, witnessesOf(queries, ballot))) return;
     const grantors = leases.map(({ grantor }) => grantor);
-    const more = await proposer.askAlso(key, queries, grantors, requestId);
+    const more = await proposer.queryRemaining(key, queries, grantors, requestId);
     confirmed.confirm(key, { ballot, leases }, witnessesOf(more, ballot));
   }
 }

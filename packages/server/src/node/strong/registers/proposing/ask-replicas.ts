@@ -4,10 +4,10 @@ import { decodeReplies } from '@meridian/core/consensus/codec/register-reply-cod
 import type { Accept, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import { withReaders } from '@meridian/core/consensus/paxos/readers';
 import {
-  type FencedRegisterResult,
-  fencedRegisterResult,
   REGISTER,
   type RegisterCall,
+  type RegisterResultWithReaders,
+  registerResultWithReaders,
   type ShortRegisterResult,
   shortRegisterResult,
 } from '@meridian/core/protocol/calls';
@@ -19,7 +19,7 @@ import type { NodeContext } from '../../../store/context.ts';
 import { storeWithin } from '../../../store/health/readiness.ts';
 import { bytesOf } from '../../../store/rows/recent-values.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
-import { type Shortened, shortened, withKnownValue } from '../known-values.ts';
+import { type ShortenedBatch, shortened, withKnownValue } from '../known-values.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -47,9 +47,9 @@ export class AskReplicas {
   #pending = 0;
   /** These cache the forms of a batch of questions, because the same batch goes to several replicas. */
   readonly #bytesOf = new WeakMap<readonly Question[], Uint8Array>();
-  #lastShortened: { readonly of: readonly Question[]; readonly short: Shortened | undefined } | undefined;
+  #lastShortened: { readonly of: readonly Question[]; readonly short: ShortenedBatch | undefined } | undefined;
   /** The accepts of large values that are on their way, by key and replica. */
-  readonly #moving = new Map<RecordKey, Map<StoreName, Promise<unknown>>>();
+  readonly #largeInFlight = new Map<RecordKey, Map<StoreName, Promise<unknown>>>();
 
   constructor(context: Dependencies, acceptor: DurableAcceptor) {
     this.#context = context;
@@ -58,7 +58,7 @@ export class AskReplicas {
 
   /** Whether this question may have to wait for the link, and so must not share a batch with others. */
   isSlow(key: RecordKey, question: Question): boolean {
-    return isLarge(question) || (this.#moving.size > 0 && this.#moving.has(key));
+    return isLarge(question) || (this.#largeInFlight.size > 0 && this.#largeInFlight.has(key));
   }
 
   /**
@@ -92,21 +92,25 @@ export class AskReplicas {
   async #askInTurn(to: StoreName, batch: QuestionBatch): Promise<Replies | undefined> {
     const key = batch.keys[0] as RecordKey;
     const short = this.#shortenedFor(to, batch);
-    for (let earlier = this.#moving.get(key)?.get(to); earlier; earlier = this.#moving.get(key)?.get(to)) {
+    for (
+      let earlier = this.#largeInFlight.get(key)?.get(to);
+      earlier;
+      earlier = this.#largeInFlight.get(key)?.get(to)
+    ) {
       await earlier;
       if (batch.timeout.isWanted?.() === false) return undefined;
     }
     const asking = this.#askPeer(to, batch, short);
     if (!isLarge(batch.questions[0] as Question)) return asking;
-    const byReplica = this.#moving.get(key) ?? new Map<StoreName, Promise<unknown>>();
+    const byReplica = this.#largeInFlight.get(key) ?? new Map<StoreName, Promise<unknown>>();
     const end = (): void => {
-      if (byReplica.delete(to) && byReplica.size === 0) this.#moving.delete(key);
+      if (byReplica.delete(to) && byReplica.size === 0) this.#largeInFlight.delete(key);
     };
-    this.#moving.set(key, byReplica.set(to, asking.then(end, end)));
+    this.#largeInFlight.set(key, byReplica.set(to, asking.then(end, end)));
     return asking;
   }
 
-  #shortenedFor(to: StoreName, { keys, questions }: QuestionBatch): Shortened | undefined {
+  #shortenedFor(to: StoreName, { keys, questions }: QuestionBatch): ShortenedBatch | undefined {
     const { peers, self } = this.#context;
     if (peers.ofStore(to)?.region === self.region) return undefined;
     if (this.#lastShortened?.of !== questions)
@@ -114,19 +118,19 @@ export class AskReplicas {
     return this.#lastShortened.short;
   }
 
-  async #askPeer(to: StoreName, batch: QuestionBatch, short: Shortened | undefined): Promise<Replies> {
+  async #askPeer(to: StoreName, batch: QuestionBatch, short: ShortenedBatch | undefined): Promise<Replies> {
     const { keys, questions, requestId, timeout } = batch;
     const { peers, calls, localStore } = this.#context;
     const call: RegisterCall = [REGISTER, keys, this.#encoded(short?.questions ?? questions)];
     const { node } = peers.ofStore(to) as Peer;
     const [, bytes, named, leftOut] = await (short
       ? calls.call(node, requestId, timeout, call, shortRegisterResult, [[EXTRA.known, short.known]])
-      : calls.call<ShortRegisterResult | readonly [...FencedRegisterResult, undefined?]>(
+      : calls.call<ShortRegisterResult | readonly [...RegisterResultWithReaders, undefined?]>(
           node,
           requestId,
           timeout,
           call,
-          fencedRegisterResult,
+          registerResultWithReaders,
         ));
     const all = [...decodeReplies(bytes, questions)];
     for (const [at, readers] of named ?? []) all[at] &&= withReaders(all[at], readers);

@@ -20,8 +20,8 @@ function seen(rtts: Record<string, number>) {
   const time = { nowMs: 0 };
   const peerOf = (name: string) =>
     rtts[name] === undefined
-      ? { name, told: ALL_WELL }
-      : { name, told: ALL_WELL, rttMs: rtts[name], nearestRttMs: rtts[name] };
+      ? { name, reportedGrades: ALL_WELL }
+      : { name, reportedGrades: ALL_WELL, rttMs: rtts[name], nearestRttMs: rtts[name] };
   const context = {
     self: { store: 'us-1' },
     clock: { monotonicMs: () => time.nowMs },

@@ -16,7 +16,7 @@ const NEAR_MS = 5;
  */
 const KEPT_MS = 10;
 
-interface Kept<Answer> {
+interface Cached<Answer> {
   readonly atMs: number;
   readonly answer: Answer;
 }
@@ -32,8 +32,8 @@ interface Rtts {
 /** Estimates round-trip times to a key's replicas from this node's measurements. Proposers derive timeouts and backoffs from them. */
 export class Distances {
   readonly #context: Dependencies;
-  readonly #rtts = new WeakMap<readonly Replica[], Kept<Rtts>>();
-  readonly #enough = new WeakMap<Members, Kept<Members>>();
+  readonly #rtts = new WeakMap<readonly Replica[], Cached<Rtts>>();
+  readonly #enough = new WeakMap<Members, Cached<Members>>();
 
   constructor(context: Dependencies) {
     this.#context = context;
@@ -59,13 +59,13 @@ export class Distances {
   }
 
   #rttsTo(places: readonly Replica[]): Rtts {
-    return this.#kept(this.#rtts, places, () => {
+    return this.#cached(this.#rtts, places, () => {
       const peers = places.map(({ store }) => this.#context.peers.ofStore(store));
       const shortest = peers.map((peer) => peer?.nearestRttMs ?? 0).sort((one, other) => one - other);
       const latestUpTo = (grade: Grade): number[] =>
         peers
           .filter((peer) => !peer || this.#context.peers.gradeOf(peer) <= grade)
-          .map((peer) => (peer?.rttMs ?? 0) + (peer?.told.commitMs ?? 0))
+          .map((peer) => (peer?.rttMs ?? 0) + (peer?.reportedGrades.commitMs ?? 0))
           .sort((one, other) => one - other);
       return { shortest, latest: latestUpTo(VERY_SLOW), slowestWellMs: latestUpTo(WELL).at(-1) ?? 0 };
     });
@@ -74,7 +74,7 @@ export class Distances {
   /** Chooses the replicas that a read asks first: the nearest `required` ones if all are near, and otherwise all. */
   enoughOf(members: Members, required: number): Members {
     if (members.length <= required) return members;
-    return this.#kept(this.#enough, members, () => this.#nearest(members)?.slice(0, required) ?? members);
+    return this.#cached(this.#enough, members, () => this.#nearest(members)?.slice(0, required) ?? members);
   }
 
   /** Sorts the replicas by distance, nearest first. Returns `undefined` if any of them is far away, slow or down. */
@@ -92,7 +92,7 @@ export class Distances {
   }
 
   /** Caches the result of `find` for `KEPT_MS`. The cache key is the array of replicas, which all keys with the same replicas share. */
-  #kept<Of extends object, Answer>(known: WeakMap<Of, Kept<Answer>>, of: Of, find: () => Answer): Answer {
+  #cached<Of extends object, Answer>(known: WeakMap<Of, Cached<Answer>>, of: Of, find: () => Answer): Answer {
     const nowMs = this.#context.clock.monotonicMs();
     const before = known.get(of);
     if (before && nowMs - before.atMs < KEPT_MS) return before.answer;

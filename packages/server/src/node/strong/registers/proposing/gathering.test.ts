@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Gathering } from './gathering.ts';
+import { BatchTrigger } from './gathering.ts';
 
 /** Each text is a turn of the event loop, and each letter a question of the request with that name. Capital letters are writes. */
 function turnsThatSend(turns: readonly string[], turnMs: number): readonly number[] {
@@ -7,7 +7,7 @@ function turnsThatSend(turns: readonly string[], turnMs: number): readonly numbe
   const sent: number[] = [];
   let turn = 0;
   const clock = { soon: (fire: () => void) => void due.push(fire), monotonicMs: () => turn * turnMs };
-  const gathering = new Gathering(clock, () => sent.push(turn));
+  const gathering = new BatchTrigger(clock, () => sent.push(turn));
   for (; turn < turns.length || due.length > 0; turn++) {
     for (const name of turns[turn] ?? '') gathering.onQuestion(name, name === name.toUpperCase());
     for (const fire of due.splice(0)) fire();

@@ -9,7 +9,7 @@ const WAIT_MS_MAX = 50;
  * Decides when the questions that a proposer has collected are sent. Each round of writes costs every replica a sync, so they wait as long as
  * each turn of the event loop brings further writes. A turn that brings none takes only microseconds, where a timer would take a millisecond.
  */
-export class Gathering {
+export class BatchTrigger {
   readonly #clock: Pick<Clock, 'soon' | 'monotonicMs'>;
   readonly #send: () => void;
   /** The request of the first question that waits. It is `undefined` if none does. */

@@ -3,7 +3,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import type { Clock } from '../../../../ports/clock.ts';
 import type { Deadline } from '../../../runtime/deadline.ts';
 import { CHANGE_BYTES_PENDING_MAX, SMALL_BYTES, WRITES_PENDING_MAX } from '../../../runtime/limits.ts';
-import { hasWaitedTooLong, type InQueue } from '../../../runtime/waiting.ts';
+import { hasWaitedTooLong, type QueuedRequest } from '../../../runtime/waiting.ts';
 
 /** How many changes of one key may be queued at this node. */
 export const WAITING_MAX = 1_000;
@@ -15,7 +15,7 @@ export interface Companion<Change, Answer> {
   readonly settle: (answer: Promise<Answer>) => void;
 }
 
-interface Waiting extends InQueue {
+interface Waiting extends QueuedRequest {
   readonly begin: () => void;
   /** The change, if it may be batched with an earlier one. `undefined` if it must run alone. */
   readonly change: unknown;
@@ -24,7 +24,7 @@ interface Waiting extends InQueue {
 }
 
 /** What the queue needs to know about the replicas of a key. */
-interface Deciding {
+interface KeyReplicas {
   /** The shortest time that a round can take. */
   readonly roundMs: number;
   /**
@@ -44,7 +44,7 @@ interface WorkOptions {
 }
 
 /** An empty queue, shared by all keys that have one running change and none waiting, which is the usual case. It is never modified. */
-const NOBODY: Waiting[] = [];
+const EMPTY_QUEUE: Waiting[] = [];
 
 /**
  * Runs this node's changes of one key one after another, in the order of their arrival. If they ran concurrently, they would compete as
@@ -52,13 +52,13 @@ const NOBODY: Waiting[] = [];
  */
 export class KeyQueues {
   readonly #clock: Clock;
-  readonly #replicasOf: (key: RecordKey) => Deciding;
+  readonly #replicasOf: (key: RecordKey) => KeyReplicas;
   readonly #waiting = new Map<RecordKey, Waiting[]>();
   /** The number of running and queued changes, over all keys. */
   #pending = 0;
   #pendingBytes = 0;
 
-  constructor(clock: Clock, replicasOf: (key: RecordKey) => Deciding) {
+  constructor(clock: Clock, replicasOf: (key: RecordKey) => KeyReplicas) {
     this.#clock = clock;
     this.#replicasOf = replicasOf;
   }
@@ -87,7 +87,7 @@ export class KeyQueues {
     this.#pending += 1;
     this.#pendingBytes += bytes;
     if (waiting) return this.#wait(key, deadline, work, bytes, change);
-    this.#waiting.set(key, NOBODY);
+    this.#waiting.set(key, EMPTY_QUEUE);
     return this.#work(key, work, bytes);
   }
 
@@ -127,7 +127,7 @@ export class KeyQueues {
     { leftMs }: Deadline,
     countMax: number,
   ): readonly Companion<Change, Answer>[] {
-    const waiting = this.#waiting.get(key) ?? NOBODY;
+    const waiting = this.#waiting.get(key) ?? EMPTY_QUEUE;
     const { roundMs } = this.#replicasOf(key);
     const isFit = (next: Waiting | undefined): boolean =>
       next?.change !== undefined && next.deadline.leftMs > roundMs && next.deadline.leftMs <= 2 * leftMs;
@@ -146,7 +146,7 @@ export class KeyQueues {
   ): Promise<Result> {
     const late = (): unknown => this.#lateness(key, deadline.timeoutMs);
     return new Promise((resolve, reject) => {
-      const tell = (result: Promise<Result>): void => {
+      const deliver = (result: Promise<Result>): void => {
         cancelTimer();
         result.then(resolve, (error: unknown) => reject(hasFoundNoQuorum(error) ? late() : error));
       };
@@ -159,20 +159,20 @@ export class KeyQueues {
           // Do not start a change that has no time left for one Paxos round, because it could only end with an unknown outcome.
           const isLate = () => deadline.leftMs <= this.#replicasOf(key).roundMs || hasWaitedTooLong(entry, last);
           const begin = () => (isLate() ? Promise.reject(late()) : work());
-          tell(this.#work(key, begin, bytes));
+          deliver(this.#work(key, begin, bytes));
         },
-        settle: (answer) => tell((answer as Promise<Result>).finally(() => this.#leave(bytes))),
+        settle: (answer) => deliver((answer as Promise<Result>).finally(() => this.#leave(bytes))),
       };
       const cancelTimer = this.#clock.timer(deadline.leftMs, () => {
         this.#waiting.set(
           key,
-          (this.#waiting.get(key) ?? NOBODY).filter((other) => other !== entry),
+          (this.#waiting.get(key) ?? EMPTY_QUEUE).filter((other) => other !== entry),
         );
         this.#leave(bytes);
         reject(late());
       });
-      const others = this.#waiting.get(key) ?? NOBODY;
-      if (others === NOBODY) this.#waiting.set(key, [entry]);
+      const others = this.#waiting.get(key) ?? EMPTY_QUEUE;
+      if (others === EMPTY_QUEUE) this.#waiting.set(key, [entry]);
       else others.push(entry);
     });
   }

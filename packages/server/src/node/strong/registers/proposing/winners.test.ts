@@ -14,7 +14,9 @@ it.each([
 ])('tells whether an offer and a cached ballot were only outdated if %s', (_title, winner, excuses) => {
   const winners = new Winners();
   if (winner) winners.onChosen(KEY, ballotOf(winner.round), winner.atMs);
-  expect([winners.excusesOffer(KEY, 1_000), winners.excusesCached(KEY, 1_000, ballotOf(5))]).toEqual(excuses);
+  expect([winners.wasOfferOnlyStale(KEY, 1_000), winners.wasCachedBallotOnlyStale(KEY, 1_000, ballotOf(5))]).toEqual(
+    excuses,
+  );
 });
 
 it('takes only the ballot of a notice for chosen', () => {

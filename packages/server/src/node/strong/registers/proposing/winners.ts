@@ -36,14 +36,14 @@ export class Winners {
   }
 
   /** Whether an offer that all have declined was only outdated, for a request that began at `sinceMs`. */
-  excusesOffer(key: RecordKey, sinceMs: number): boolean {
+  wasOfferOnlyStale(key: RecordKey, sinceMs: number): boolean {
     const latest = this.#latest.get(key);
     return !latest || latest.atMs <= sinceMs + SLACK_MS;
   }
 
   /** The same for a cached ballot. A rival's prepare refuses that too, so the winner must be known. */
-  excusesCached(key: RecordKey, sinceMs: number, ballot: Ballot): boolean {
+  wasCachedBallotOnlyStale(key: RecordKey, sinceMs: number, ballot: Ballot): boolean {
     const latest = this.#latest.get(key);
-    return latest !== undefined && compareBallots(latest.ballot, ballot) > 0 && this.excusesOffer(key, sinceMs);
+    return latest !== undefined && compareBallots(latest.ballot, ballot) > 0 && this.wasOfferOnlyStale(key, sinceMs);
   }
 }
