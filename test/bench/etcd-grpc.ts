@@ -8,7 +8,7 @@ import { VALUE } from './workload.ts';
 const HEAD_BYTES = 5;
 /** The numbers of fields in etcd's `rpc.proto` and `kv.proto`. */
 const TXN = { compare: 1, success: 2 } as const;
-const TXN_ANSWER = { succeeded: 2, responses: 3 } as const;
+const TXN_RESPONSE = { succeeded: 2, responses: 3 } as const;
 const OPERATION = { range: 1, put: 2 } as const;
 const RANGE = { key: 1, kvs: 2, serializable: 7 } as const;
 const PUT = { key: 1, value: 2 } as const;
@@ -71,7 +71,7 @@ export class EtcdAccounts {
       this.#session,
       keys.map((key) => field(TXN.success, field(OPERATION.range, field(RANGE.key, Buffer.from(key))))),
     );
-    const rows = fieldsIn(read, TXN_ANSWER.responses)
+    const rows = fieldsIn(read, TXN_RESPONSE.responses)
       .flatMap((response) => fieldsIn(response, OPERATION.range))
       .flatMap((range) => fieldsIn(range, RANGE.kvs));
     const commit = keys.flatMap((key, at) => {
@@ -83,7 +83,7 @@ export class EtcdAccounts {
         putOf(key, key === from ? balance - 1 : balance + 1),
       ];
     });
-    return numberIn(await txn(this.#session, commit), TXN_ANSWER.succeeded) === 1;
+    return numberIn(await txn(this.#session, commit), TXN_RESPONSE.succeeded) === 1;
   };
 
   close(): void {
@@ -111,8 +111,8 @@ export class EtcdCounters {
   async update(key: string): Promise<void> {
     for (let isLocal = true; ; isLocal = false) {
       const { count, modRevision } = await this.#range(key, isLocal);
-      const answer = await txn(this.#session, [unchanged(key, modRevision), putOf(key, count + 1)]);
-      if (numberIn(answer, TXN_ANSWER.succeeded) === 1) return;
+      const response = await txn(this.#session, [unchanged(key, modRevision), putOf(key, count + 1)]);
+      if (numberIn(response, TXN_RESPONSE.succeeded) === 1) return;
     }
   }
 

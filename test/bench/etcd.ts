@@ -96,8 +96,8 @@ async function waitUntilReady(urls: readonly string[]): Promise<void> {
   const deadlineMs = performance.now() + READY_MS_MAX;
   for (const url of urls) {
     for (;;) {
-      const answer = await http.send('GET', `${url}/health`).catch(() => undefined);
-      if (answer?.status === 200 && answer.text.includes('"true"')) break;
+      const response = await http.send('GET', `${url}/health`).catch(() => undefined);
+      if (response?.status === 200 && response.text.includes('"true"')) break;
       if (performance.now() > deadlineMs) throw new Error('etcd did not start. Its log is in the folder of this run.');
       await sleep(READY_POLL_MS);
     }

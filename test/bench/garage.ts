@@ -106,7 +106,7 @@ async function fill(url: string): Promise<void> {
       ct: null,
       v: value,
     }));
-    const answer = await fetch(`${url}/bench`, { method: 'POST', headers, body: JSON.stringify(items) });
-    if (!answer.ok) throw new Error(`Garage has refused a batch: ${await answer.text()}`);
+    const response = await fetch(`${url}/bench`, { method: 'POST', headers, body: JSON.stringify(items) });
+    if (!response.ok) throw new Error(`Garage has refused a batch: ${await response.text()}`);
   }
 }

@@ -2,7 +2,7 @@ import { Agent, request } from 'node:http';
 
 const TIMEOUT_MS = 10_000;
 
-export interface Answer {
+export interface Result {
   readonly status: number;
   readonly text: string;
 }
@@ -26,7 +26,7 @@ export class HttpClient {
     url: string,
     body?: string | Uint8Array,
     more: Readonly<Record<string, string>> = {},
-  ): Promise<Answer> {
+  ): Promise<Result> {
     return new Promise((resolve, reject) => {
       const type = typeof body === 'string' ? 'application/json' : 'application/octet-stream';
       const headers = body === undefined ? more : { ...more, 'Content-Type': type, 'Content-Length': body.length };

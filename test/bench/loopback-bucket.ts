@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-const ANSWER_MS = 30;
+const RESPONSE_MS = 30;
 const PAGE_OBJECTS = 1_000;
 
 export interface LoopbackBucket {
@@ -29,7 +29,7 @@ export async function serveBucket(objects: ReadonlyMap<string, Uint8Array>): Pro
   const server = createServer((request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? '', 'http://bucket');
     const body = searchParams.has('list-type') ? pageOf(searchParams) : objects.get(pathname.slice('/bucket/'.length));
-    void sleep(ANSWER_MS).then(() =>
+    void sleep(RESPONSE_MS).then(() =>
       response.writeHead(body ? 200 : 404).end(body ?? '<Error><Code>NoSuchKey</Code></Error>'),
     );
   }).listen(0, '127.0.0.1');

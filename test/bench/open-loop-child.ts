@@ -9,7 +9,7 @@ const { hostname, port } = new URL(url);
 const CONNECTING_MAX = 100;
 /** A node refuses requests only if the load stays high. */
 const SETTLE_MS = 2_000;
-const ANSWER_MS_MAX = 1_000;
+const RESPONSE_MS_MAX = 1_000;
 
 const requests = Array.from({ length: KEYS }, (_none, at) => {
   const { method, path, body = '' } = loadRequest(kind, at);
@@ -37,10 +37,10 @@ function open(): Promise<void> {
       resolve();
     });
     // Each answer is small, and arrives as a whole.
-    socket.on('data', (answer) => {
+    socket.on('data', (response) => {
       free.push(connection);
       if (connection.sentAtMs < measuredFromMs) return;
-      if (answer.toString('latin1', 9, 10) === '2') acceptedMs.push(performance.now() - connection.sentAtMs);
+      if (response.toString('latin1', 9, 10) === '2') acceptedMs.push(performance.now() - connection.sentAtMs);
       else refused += 1;
     });
   });
@@ -60,7 +60,7 @@ for (let sent = 0; performance.now() < untilMs; await sleep(1)) {
     connection.socket.write(requests[sent % KEYS] as Buffer);
   }
 }
-const deadlineMs = performance.now() + ANSWER_MS_MAX;
+const deadlineMs = performance.now() + RESPONSE_MS_MAX;
 while (free.length < connections && performance.now() < deadlineMs) await sleep(10);
 const result: OpenLoadResult = {
   acceptedPerSecond: acceptedMs.length / seconds,

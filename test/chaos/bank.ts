@@ -45,11 +45,11 @@ export async function runBank(recorder: Recorder, workload: Workload, random: Se
 /** Takes a snapshot of all accounts and tellers. Returns whether the node has answered. */
 export async function readBooks(recorder: Recorder, workload: Workload, node: string): Promise<boolean> {
   const complete = recorder.invoke(recorder.newProcess(), { f: 'snapshot', key: 'books', at: node });
-  const answer = await transact(workload, node, { operations: [...ACCOUNTS, ...TELLERS].map(getOf) });
-  if (answer.type !== 'ok') complete({ type: 'fail', error: answer.error });
+  const response = await transact(workload, node, { operations: [...ACCOUNTS, ...TELLERS].map(getOf) });
+  if (response.type !== 'ok') complete({ type: 'fail', error: response.error });
   else
-    complete({ type: 'ok', value: Object.fromEntries(resultsOf(answer).map(({ key, value }) => [key, value ?? 0])) });
-  return answer.type === 'ok';
+    complete({ type: 'ok', value: Object.fromEntries(resultsOf(response).map(({ key, value }) => [key, value ?? 0])) });
+  return response.type === 'ok';
 }
 
 /** Makes one transfer at a time, and counts it under its own key in the same transaction. */
@@ -92,9 +92,9 @@ class Teller {
   /** Reads both accounts. Returns the operations of the commit, or why there is none. */
   async #putsOf({ from, to, amount }: Transfer, node: string, id: string): Promise<readonly object[] | string> {
     const read = { operations: [from, to].map(getOf), forUpdate: this.#random.chance(0.7) };
-    const answer = await transact(this.#workload, node, read, id);
-    if (answer.type !== 'ok') return answer.error;
-    const results = resultsOf(answer);
+    const response = await transact(this.#workload, node, read, id);
+    if (response.type !== 'ok') return response.error;
+    const results = resultsOf(response);
     if ((results[0]?.value ?? 0) < amount) return 'TOO_LITTLE';
     return results.flatMap(({ key, value = 0, etag }) => [
       { op: 'check', key, ifMatch: etag },
@@ -111,14 +111,14 @@ class Teller {
     let isCancelling = false;
     let giveUpMs = Number.POSITIVE_INFINITY;
     for (;;) {
-      const answer = await transact(this.#workload, this.#anyNode(), isCancelling ? cancellation : body, id);
-      if (answer.type === 'ok') return isCancelling ? { type: 'fail', error: 'CANCELLED' } : { type: 'ok' };
-      if (isCancelling && answer.error === 'IDEMPOTENCY_KEY_REUSED') return { type: 'ok' };
-      if (answer.error === 'CONDITION_FAILED') isCancelling = true;
+      const response = await transact(this.#workload, this.#anyNode(), isCancelling ? cancellation : body, id);
+      if (response.type === 'ok') return isCancelling ? { type: 'fail', error: 'CANCELLED' } : { type: 'ok' };
+      if (isCancelling && response.error === 'IDEMPOTENCY_KEY_REUSED') return { type: 'ok' };
+      if (response.error === 'CONDITION_FAILED') isCancelling = true;
       if (this.#workload.isOver()) giveUpMs = Math.min(giveUpMs, performance.now() + DOUBT_MS_MAX);
-      if (performance.now() > giveUpMs) return outcomeOf({ ...answer, type: 'info' });
+      if (performance.now() > giveUpMs) return outcomeOf({ ...response, type: 'info' });
       // The transfer ends well in the history, which would hide an answer that no client should get.
-      if (answer.error === 'INTERNAL') this.#invoke('retry', id)({ type: 'fail', error: answer.error });
+      if (response.error === 'INTERNAL') this.#invoke('retry', id)({ type: 'fail', error: response.error });
       await sleep(RETRY_MS);
     }
   }
@@ -127,11 +127,11 @@ class Teller {
   async #repeat(body: object, id: string): Promise<void> {
     const node = this.#anyNode();
     const complete = this.#invoke('repeat', id, node);
-    const answer = await transact(this.#workload, node, body, id);
-    if (answer.type === 'ok') complete({ type: 'ok', value: answer.body?.repeated === true });
-    else if (['CONDITION_FAILED', 'IDEMPOTENCY_KEY_REUSED'].includes(answer.error))
-      complete({ type: 'ok', value: answer.error });
-    else complete(outcomeOf(answer));
+    const response = await transact(this.#workload, node, body, id);
+    if (response.type === 'ok') complete({ type: 'ok', value: response.body?.repeated === true });
+    else if (['CONDITION_FAILED', 'IDEMPOTENCY_KEY_REUSED'].includes(response.error))
+      complete({ type: 'ok', value: response.error });
+    else complete(outcomeOf(response));
   }
 
   #invoke(f: string, value: unknown, at?: string): (completion: Completion) => void {
@@ -168,6 +168,6 @@ function resultsOf({ body }: { readonly body: Record<string, unknown> | undefine
   return body?.results as readonly Result[];
 }
 
-function outcomeOf(answer: RequestResult): Completion {
-  return answer.type === 'ok' ? { type: 'ok' } : { type: answer.type, error: answer.error };
+function outcomeOf(response: RequestResult): Completion {
+  return response.type === 'ok' ? { type: 'ok' } : { type: response.type, error: response.error };
 }

@@ -84,9 +84,9 @@ class Churn {
       headers: { 'Content-Type': 'application/json' },
       body: JSON.stringify({ operations }),
     });
-    const answer = (await response.json()) as { readonly results?: readonly { readonly status: number }[] };
-    const failed = answer.results?.find(({ status }) => status >= 300 && status !== 404);
-    if (!answer.results || failed) throw new Error(`a batch failed: ${JSON.stringify(failed ?? answer)}`);
+    const result = (await response.json()) as { readonly results?: readonly { readonly status: number }[] };
+    const failed = result.results?.find(({ status }) => status >= 300 && status !== 404);
+    if (!result.results || failed) throw new Error(`a batch failed: ${JSON.stringify(failed ?? result)}`);
     this.#written += operations.length;
   }
 

@@ -49,7 +49,7 @@ export async function readCounter(
     { method: 'GET', url: keyUrl(workload, node, namespace, KEY, workload.access.level) },
     workload.requestMs,
   );
-  const isAnswered = result.type === 'ok' || result.error === 'KEY_NOT_FOUND';
-  complete(isAnswered ? { type: 'ok', value: result.type === 'ok' ? result.body?.value : null } : { type: 'fail' });
-  return isAnswered;
+  const hasResponded = result.type === 'ok' || result.error === 'KEY_NOT_FOUND';
+  complete(hasResponded ? { type: 'ok', value: result.type === 'ok' ? result.body?.value : null } : { type: 'fail' });
+  return hasResponded;
 }

@@ -7,7 +7,7 @@ import { type ClusterFile, type FileNode, layoutIn } from '../support/layout-in-
 import type { MeridianProcess } from '../support/meridian-process.ts';
 
 const POLL_MS = 200;
-const ANSWER_MS_MAX = 10_000;
+const RESPONSE_MS_MAX = 10_000;
 
 /** One more store of the first region. It joins the running cluster and leaves it again, so half of the region's keys move each time. */
 export class JoiningStore {
@@ -128,10 +128,10 @@ export class JoiningStore {
   }
 
   /** Asks one node after the other until one answers. */
-  async #ask<Answer>(question: (node: string) => Promise<Answer>): Promise<Answer | undefined> {
+  async #ask<Result>(question: (node: string) => Promise<Result>): Promise<Result | undefined> {
     for (const node of this.#others) {
-      const answer = await Promise.race([question(node).catch(() => undefined), sleep(ANSWER_MS_MAX, undefined)]);
-      if (answer !== undefined) return answer;
+      const response = await Promise.race([question(node).catch(() => undefined), sleep(RESPONSE_MS_MAX, undefined)]);
+      if (response !== undefined) return response;
     }
     return undefined;
   }

@@ -121,8 +121,8 @@ export class LinkProbe {
     let endMs = Number.POSITIVE_INFINITY;
     while (!(this.#isWritten && this.#unseen.size === 0) && performance.now() < endMs) {
       if (this.#isWritten) endMs = Math.min(endMs, performance.now() + DRAIN_MS_MAX);
-      const answer = await ask(this.#url(this.#to), { timeoutMs: REQUEST_MS_MAX }).catch(() => undefined);
-      if (answer?.status === 200) this.#saw(Number(answer.body?.value));
+      const response = await ask(this.#url(this.#to), { timeoutMs: REQUEST_MS_MAX }).catch(() => undefined);
+      if (response?.status === 200) this.#saw(Number(response.body?.value));
       await sleep(READ_EVERY_MS);
     }
   }

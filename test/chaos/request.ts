@@ -1,4 +1,4 @@
-import { ask, type HttpAnswer, wasRefused } from '../support/http.ts';
+import { ask, type HttpResponse, wasRefused } from '../support/http.ts';
 
 export interface ChaosRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
@@ -59,6 +59,6 @@ export async function send(
   }
 }
 
-function codeOf({ status, body }: HttpAnswer): string {
+function codeOf({ status, body }: HttpResponse): string {
   return typeof body?.code === 'string' ? body.code : String(status);
 }

@@ -248,7 +248,9 @@ describe('each call of a batch', () => {
     const client = await batchingClient(node);
     for (const key of keys(20)) await node.put(key, `"${'x'.repeat(length)}"`);
     expect(await values(client, 20)).toEqual(Array(20).fill('x'.repeat(length)));
-    expect(node.requests.map(({ answerHeaders }) => answerHeaders?.['content-encoding'])).toEqual([coding]);
+    expect(node.requests.map(({ answerHeaders: responseHeaders }) => responseHeaders?.['content-encoding'])).toEqual([
+      coding,
+    ]);
   });
 
   it('does not wait for a slow key', async () => {

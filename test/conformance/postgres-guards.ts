@@ -118,8 +118,8 @@ export function describePostgresGuards(server: () => PostgresServer): void {
         connectionsTo(server().settings('postgres', { user: schema, password: 'secret', statementTimeoutMs: 70_000 })),
       );
       onTestFinished(() => session.drop());
-      const answers = await session.run(...session.begin, bind({ name: 'all', text: 'SHOW ALL' }));
-      expect(Object.fromEntries(answers.at(-1)?.rows as [string, string][])).toMatchObject({
+      const responses = await session.run(...session.begin, bind({ name: 'all', text: 'SHOW ALL' }));
+      expect(Object.fromEntries(responses.at(-1)?.rows as [string, string][])).toMatchObject({
         synchronous_commit: 'on',
         transaction_isolation: 'read committed',
         bytea_output: 'hex',

@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { ANSWER, ANSWER_FIELD, type Message, PING } from '@meridian/core/protocol/messages';
+import { type Message, PING, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import type { Transport, TransportHandler } from '@meridian/server/ports/transport';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
@@ -49,11 +49,11 @@ export class Listener implements TransportHandler {
 
 /** A message with any content. */
 export function carrying(id: number, body: unknown = null): Message {
-  return [ANSWER, id, null, body];
+  return [RESPONSE, id, null, body];
 }
 
 export function idOf(message: Message): number {
-  return message[ANSWER_FIELD.id] as number;
+  return message[RESPONSE_FIELD.id] as number;
 }
 
 function filled(length: number, seed: number): Uint8Array {
@@ -148,7 +148,7 @@ export function describeTransport(name: string, open: () => Promise<TransportNet
       await network.until(() => b.listener.messages.length === lengths.length);
       b.listener.messages.forEach(({ message }, id) => {
         expect(idOf(message)).toBe(id);
-        expect(Buffer.compare(message[ANSWER_FIELD.result] as Uint8Array, filled(lengths[id] as number, id))).toBe(0);
+        expect(Buffer.compare(message[RESPONSE_FIELD.result] as Uint8Array, filled(lengths[id] as number, id))).toBe(0);
       });
     });
 
@@ -195,7 +195,7 @@ export function describeTransport(name: string, open: () => Promise<TransportNet
       expect(a.transport.send(B, carrying(1, body))).toBe(true);
       expect(a.transport.bufferedBytes(B)).toBeGreaterThanOrEqual(0);
       await network.until(() => b.listener.messages.length === 1);
-      const received = b.listener.messages[0]?.message[ANSWER_FIELD.result];
+      const received = b.listener.messages[0]?.message[RESPONSE_FIELD.result];
       expect(received).toBeInstanceOf(Uint8Array);
       expect(Buffer.compare(received as Uint8Array, body)).toBe(0);
       await network.until(() => a.transport.bufferedBytes(B) === 0);
@@ -209,7 +209,7 @@ export function describeTransport(name: string, open: () => Promise<TransportNet
       await network.until(() => b.listener.messages.length === 3_000);
       const kept = b.listener.messages
         .slice(0, 1_000)
-        .map(({ message }) => message[ANSWER_FIELD.result] as [Uint8Array, Uint8Array]);
+        .map(({ message }) => message[RESPONSE_FIELD.result] as [Uint8Array, Uint8Array]);
       kept.forEach(([first, second], id) => {
         expect(Buffer.compare(first, filled(id, id))).toBe(0);
         expect(Buffer.compare(second, filled(7, id))).toBe(0);

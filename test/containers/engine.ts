@@ -68,8 +68,8 @@ export class Engine {
     symlinkSync(compose, at('cli-plugins/docker-compose'));
     writeFileSync(at('daemon.json'), '{}');
     const paths = ['--config-file', at('daemon.json'), '--data-root', at('data'), '--host', `unix://${at('socket')}`];
-    const answers = async () => Boolean(await new Running(['docker', 'version'], this.#environment()).output());
-    this.#daemon = await isolated(['dockerd', '--cgroup-parent', '/containers', ...paths], answers);
+    const responses = async () => Boolean(await new Running(['docker', 'version'], this.#environment()).output());
+    this.#daemon = await isolated(['dockerd', '--cgroup-parent', '/containers', ...paths], responses);
     await copyOfRepository(this.clone);
     for (const name of images) await this.#import(BASE_IMAGES[name]);
   }

@@ -9,7 +9,7 @@ type Schema = Released & { readonly description?: string };
 const FILE = join(import.meta.dirname, '../../packages/client/src/api-answers.ts');
 
 /** Types of the client: the operation whose answer they are, and the field of it, if it is a list in the answer. */
-const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: string]>> = {
+const RESPONSES: Readonly<Record<string, readonly [operation: string, list?: string]>> = {
   HealthAnswer: ['getHealth'],
   RegionRings: ['getRings'],
   RegionStatus: ['getRegions', 'regions'],
@@ -50,10 +50,10 @@ const HEAD = `/**
 export async function clientTypes(): Promise<string> {
   const today = (await (await openHttp()).call('GET', '/openapi.json')).json() as OpenApi;
   const released = JSON.parse(releasedText(OLDEST_SERVER, 'openapi.json')) as OpenApi;
-  const types = Object.entries(ANSWERS).map(([name, [operation, list]]) => {
-    const schema = answerOf(today, operation, list) as Schema;
+  const types = Object.entries(RESPONSES).map(([name, [operation, list]]) => {
+    const schema = toReadResult(today, operation, list) as Schema;
     const about = aboutOf(schema);
-    return `${about}export interface ${name} ${typeOf(schema, answerOf(released, operation, list))}\n`;
+    return `${about}export interface ${name} ${typeOf(schema, toReadResult(released, operation, list))}\n`;
   });
   for (const name of MODELS) {
     const [schema, before] = [today, released].map((api) => withoutReferences(api.components?.schemas?.[name], api));
@@ -66,11 +66,11 @@ export function committedTypes(): string {
   return readFileSync(FILE, 'utf8');
 }
 
-function answerOf(document: OpenApi, id: string, list: string | undefined): Schema | undefined {
+function toReadResult(document: OpenApi, id: string, list: string | undefined): Schema | undefined {
   const operations = Object.values(document.paths).flatMap((path) => Object.values(path));
   const operation = operations.find((one) => one.operationId === id);
-  const answer = operation?.responses['200'] ?? operation?.responses['201'] ?? operation?.responses['202'];
-  const schema = withoutReferences(answer?.content?.['application/json']?.schema, document);
+  const response = operation?.responses['200'] ?? operation?.responses['201'] ?? operation?.responses['202'];
+  const schema = withoutReferences(response?.content?.['application/json']?.schema, document);
   const whole = schema?.anyOf?.[0] ?? schema;
   return list === undefined ? whole : whole?.properties?.[list]?.items;
 }

@@ -6,8 +6,8 @@ import { NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
 import type { Member, Members, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import type { Attempt, Done, Operation, OperationResult, Transition } from '@meridian/core/consensus/paxos/operation';
 import {
-  onAnswers,
   onLeaseOver,
+  onReplies,
   outcomeIfStopped,
   retry,
   settleNow,
@@ -78,14 +78,14 @@ export const begin = memoized((client: Client, seen: Seen, members: Members, bef
 /** Without a reply, the call to that replica has failed. */
 export const hear = memoized((client: Client, from: number, reply: PaxosReply | undefined): Reaction => {
   const operation = client.operation as Operation;
-  return react(client, onAnswers(operation, [{ member: operation.attempt.members[from] as Member, reply }]));
+  return react(client, onReplies(operation, [{ member: operation.attempt.members[from] as Member, reply }]));
 });
 
 export const timeOut = memoized((client: Client): Reaction => {
   const operation = client.operation as Operation;
   return react(
     client,
-    onAnswers(
+    onReplies(
       operation,
       operation.attempt.members.map((member) => ({ member, reply: undefined })),
     ),

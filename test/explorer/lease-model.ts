@@ -2,7 +2,6 @@ import type { Question } from '@meridian/core/consensus/paxos/messages';
 import { begin, type Client, giveUpOnReader, hear, newClient, type Reaction } from './client.ts';
 import { type Interned, memoized } from './interning.ts';
 import {
-  answerAsGrantor,
   confirming,
   forgotten,
   GRANTOR,
@@ -10,6 +9,7 @@ import {
   localRead,
   NEW_LEASES,
   READER,
+  replyAsGrantor,
   type Told,
 } from './lease.ts';
 import { membersOf, NAMES } from './members.ts';
@@ -163,7 +163,7 @@ function hearing(state: State, at: number, reaction: Reaction): State {
 
 function answering({ disks, lease, told }: Replicas, to: number, question: Interned<Question>) {
   const before = disks[to] as Disk;
-  const after = to === GRANTOR ? answerAsGrantor(before, question, lease, told) : { ...answer(before, question), told };
+  const after = to === GRANTOR ? replyAsGrantor(before, question, lease, told) : { ...answer(before, question), told };
   return { replicas: { disks: disks.with(to, after.disk), lease, told: after.told }, reply: after.reply };
 }
 

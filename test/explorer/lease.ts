@@ -4,7 +4,7 @@
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
 import { awaitedReaders, type LeaseScope } from '@meridian/core/consensus/paxos/lease-scope';
-import { isAnswer, witnessesOf, witnessesOfWrite } from '@meridian/core/consensus/paxos/local-read';
+import { canServeRead, witnessesOf, witnessesOfWrite } from '@meridian/core/consensus/paxos/local-read';
 import type { Accept, Member, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import type { Done } from '@meridian/core/consensus/paxos/operation';
 import { withReaders } from '@meridian/core/consensus/paxos/readers';
@@ -38,7 +38,7 @@ export const forgotten = memoized((lease: Lease): Lease => intern({ ...lease, is
 /** What the grantor remembers of the last proposal that told it a `baseHome`. */
 export type Told = Interned<Pick<Accept, 'kind' | 'ballot' | 'baseHome'>>;
 
-export const answerAsGrantor = memoized(
+export const replyAsGrantor = memoized(
   (disk: Disk, question: Interned<Question>, lease: Lease | undefined, told: Told | undefined) => {
     const answered = answer(disk, question);
     if (!lease || lease.isForgotten) return { ...answered, told };
@@ -84,7 +84,7 @@ export const localRead = memoized((lease: Lease, { row = EMPTY_REGISTER }: Disk)
   const { keys, leases } = readerWith(lease);
   const confirmation = keys.under(KEY, leases);
   const value = row.accepted?.value ?? null;
-  return confirmation && isAnswer(row, confirmation.ballot, 0) && keys.cover(KEY, confirmation.leases, value)
+  return confirmation && canServeRead(row, confirmation.ballot, 0) && keys.cover(KEY, confirmation.leases, value)
     ? intern({ actions: { k: 'read' }, outcome: 'answered', answer: { k: numberIn(value) }, after: [] } as const)
     : undefined;
 });

@@ -7,7 +7,6 @@ import { membersOf, NAMES, UNLUCKY } from './members.ts';
 import { probe } from './probes.ts';
 import {
   answer,
-  answerRemoval,
   askToRemove,
   type Disk,
   describeDisk,
@@ -18,6 +17,7 @@ import {
   mergeRow,
   type Removal,
   removeRow,
+  replyRemoval,
 } from './replica.ts';
 import type { Model, Step } from './search.ts';
 import { faultOf, type Numbers, nameOf, numberIn, sentAfter } from './serial-order.ts';
@@ -203,7 +203,7 @@ function* removing(state: State, removers: readonly string[]): Generator<Step<St
     const asked = mayRemove && !removal && askToRemove(disk, at, disks.length);
     if (asked) yield [`${NAMES[at]} asks to remove its tombstone`, { ...state, removal: asked }];
     if (removal?.open.includes(at)) {
-      const after = answerRemoval(disk, at, removal);
+      const after = replyRemoval(disk, at, removal);
       yield [
         `${NAMES[at]} ${after.removal ? 'agrees' : 'disagrees'}`,
         { ...withDisk(state, at, after.disk), removal: after.removal },

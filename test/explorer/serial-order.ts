@@ -42,13 +42,13 @@ export const sentAfter = memoized(
 export const faultOf = memoized((atFirst: Numbers, ...requests: Seen[]): string | undefined => {
   const canGoOn = (done: readonly number[], numbers: Numbers, lastVersion: number): boolean =>
     requests.every(({ outcome }, at) => outcome !== 'answered' || done.includes(at)) ||
-    requests.some(({ actions, outcome, answer, version, after }, at) => {
+    requests.some(({ actions, outcome, answer: reply, version, after }, at) => {
       if (outcome === 'refused' || done.includes(at) || !after.every((other) => done.includes(other))) return false;
       if (version !== undefined && version <= lastVersion) return false;
       const next = { ...numbers };
       for (const [key, action] of Object.entries(actions)) {
         if (action !== 'read') next[key] = action === 'delete' ? null : (numbers[key] ?? 0) + action;
-        if (answer && answer[key] !== (action === 'delete' ? numbers[key] && 1 : next[key])) return false;
+        if (reply && reply[key] !== (action === 'delete' ? numbers[key] && 1 : next[key])) return false;
       }
       return canGoOn([...done, at], next, version ?? lastVersion);
     });
@@ -61,6 +61,6 @@ export function nameOf(actions: Actions): string {
     .join(', ');
 }
 
-function textOf({ actions, outcome, answer, version }: Seen): string {
-  return `${nameOf(actions)}: ${answer ? Object.values(answer).map(String).join(', ') : outcome}${version ? ` (version ${version})` : ''}`;
+function textOf({ actions, outcome, answer: reply, version }: Seen): string {
+  return `${nameOf(actions)}: ${reply ? Object.values(reply).map(String).join(', ') : outcome}${version ? ` (version ${version})` : ''}`;
 }

@@ -1,5 +1,5 @@
 import type { Edit } from '@meridian/core/record/edits/edit';
-import type { KeyOperation, OperationAnswer, PutValue } from '@meridian/server/node/service/key-values';
+import type { KeyOperation, KeyOperationResult, PutValue } from '@meridian/server/node/service/key-values';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -42,7 +42,7 @@ function operationIn(words: readonly string[]): KeyOperation {
   }
 }
 
-export function shownResult({ key, action }: KeyOperation, { values, counter }: OperationAnswer): string {
+export function shownResult({ key, action }: KeyOperation, { values, counter }: KeyOperationResult): string {
   if (action === 'get') return values[0] ? `${key}=${decoder.decode(values[0].body)}` : `${key} not found`;
   return counter === undefined ? `${key} written` : `${key}=${counter}`;
 }

@@ -1,7 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import type { Layout, LayoutRegion } from '@meridian/core/cluster/placement/layout';
-import type { KeyOperation, ReadAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyOperation, KeyReadResult } from '@meridian/server/node/service/key-values';
 import type { Level, RequestOptions, WriteConditions } from '@meridian/server/node/service/request';
 import { type Member, ownDisk } from '../simulation/cluster/member.ts';
 import { SimulatedCluster } from '../simulation/cluster/simulated-cluster.ts';
@@ -56,7 +56,7 @@ function layout(): Layout {
 class Player {
   readonly #time = new VirtualTime();
   readonly #cluster: SimulatedCluster;
-  readonly #readers = new Map<string, ReadAnswer>();
+  readonly #readers = new Map<string, KeyReadResult>();
   readonly #brokenInvariants: string[] = [];
   readonly #sessions = new Map<string, string>();
   readonly #watchers = new Map<string, ScriptedWatcher>();
@@ -91,8 +91,8 @@ class Player {
     await this.#time.sleep(SETTLE_MS);
     for (const line of lines) {
       const isCommand = line.trim() !== '' && !line.startsWith('#');
-      const answer = isCommand ? await this.#playOne(line) : '';
-      transcript.push(answer === '' ? line : `${line}  -> ${answer}`);
+      const response = isCommand ? await this.#playOne(line) : '';
+      transcript.push(response === '' ? line : `${line}  -> ${response}`);
     }
   }
 
@@ -145,32 +145,32 @@ class Player {
         const reader = option('of');
         const body = valueOfText(value, option('ttl'));
         const context = reader && this.#readers.get(reader)?.head.context;
-        const answer = await this.#node(option('at')).service.keyValues.put(namespace, key, body, context, options);
-        remember(answer.head.session);
-        return answer.existed ? 'replaced' : 'created';
+        const response = await this.#node(option('at')).service.keyValues.put(namespace, key, body, context, options);
+        remember(response.head.session);
+        return response.existed ? 'replaced' : 'created';
       }
       case 'get': {
-        const answer = await this.#node(option('at')).service.keyValues.get(namespace, rest[0] ?? '', options);
+        const response = await this.#node(option('at')).service.keyValues.get(namespace, rest[0] ?? '', options);
         const reader = option('as');
-        if (reader) this.#readers.set(reader, answer);
-        remember(answer.head.session);
-        return shown(answer);
+        if (reader) this.#readers.set(reader, response);
+        remember(response.head.session);
+        return shown(response);
       }
       case 'delete': {
-        const answer = await this.#node(option('at')).service.keyValues.delete(
+        const response = await this.#node(option('at')).service.keyValues.delete(
           namespace,
           rest[0] ?? '',
           undefined,
           options,
         );
-        return answer.existed ? 'deleted' : 'not found';
+        return response.existed ? 'deleted' : 'not found';
       }
       case 'add':
       case 'merge': {
         const { key, edit } = editIn([verb, ...rest]);
-        const answer = await this.#node(option('at')).service.keyValues.edit(namespace, key, edit, options);
-        remember(answer.head.session);
-        return answer.counter ?? 'merged';
+        const response = await this.#node(option('at')).service.keyValues.edit(namespace, key, edit, options);
+        remember(response.head.session);
+        return response.counter ?? 'merged';
       }
       case 'transact': {
         const operations = operationsIn(rest.join(' '));
@@ -257,6 +257,6 @@ class Player {
   }
 }
 
-function shown({ values }: ReadAnswer): string {
+function shown({ values }: KeyReadResult): string {
   return values.map(({ body, region }) => `${decoder.decode(body)} of ${region}`).join(' | ') || 'not found';
 }

@@ -19,7 +19,7 @@ describe('the linearizability checker on answers with versions', () => {
     first?.();
     readAgain({ type: 'ok', value: 1, tag: `v${firstTwo[1]}.1` });
     read()({ type: 'ok', value: 1, tag: `v${firstTwo[1]}.1` });
-    for (const answer of others) answer();
+    for (const response of others) response();
     return operationsIn(recorder);
   }
 

@@ -98,12 +98,12 @@ class Examples {
     const login = this.#login;
     const headers = { ...sent, ...(login && { authorization: `Bearer ${login.token}` }) };
     return new Promise((resolve, reject) => {
-      (login ? tlsRequest : plainRequest)(this.#url + path, { method, headers, ca: login?.ca }, (answer) => {
+      (login ? tlsRequest : plainRequest)(this.#url + path, { method, headers, ca: login?.ca }, (response) => {
         // A watch does not end.
-        const isWatch = answer.headers['content-type']?.startsWith('text/event-stream');
-        if (isWatch) answer.destroy();
-        const body = isWatch ? Promise.resolve('') : text(answer);
-        body.then((whole) => resolve({ status: answer.statusCode as number, body: whole }), reject);
+        const isWatch = response.headers['content-type']?.startsWith('text/event-stream');
+        if (isWatch) response.destroy();
+        const body = isWatch ? Promise.resolve('') : text(response);
+        body.then((whole) => resolve({ status: response.statusCode as number, body: whole }), reject);
       })
         .on('error', reject)
         .end(payload);
@@ -234,9 +234,9 @@ describe('the other examples work after their first step', () => {
     const read = (file: string) => readFileSync(join(folder, file), 'utf8').trim();
     const login = { ca: read('tls/ca.pem'), token: read('admin.token') };
     const examples = await new Examples(`https://127.0.0.1:${port}`, login).load();
-    let answer = '';
+    let response = '';
     for (const id of OF_ACCESS)
-      answer = await examples.send(id, id === 'revokeToken' ? { parameters: { id: JSON.parse(answer).id } } : {});
+      response = await examples.send(id, id === 'revokeToken' ? { parameters: { id: JSON.parse(response).id } } : {});
   });
 });
 

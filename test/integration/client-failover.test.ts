@@ -35,9 +35,9 @@ afterAll(async () => {
 async function proxyTo(node: string, isLost: (request: IncomingMessage) => boolean): Promise<string> {
   const network = createServer((request, response) => {
     const { method, url, headers } = request;
-    const passed = passOn(`${node}${url}`, { method, headers }, (answer) => {
-      if (isLost(request)) answer.resume().on('end', () => response.destroy());
-      else answer.pipe(response.writeHead(answer.statusCode as number, answer.headers));
+    const passed = passOn(`${node}${url}`, { method, headers }, (result) => {
+      if (isLost(request)) result.resume().on('end', () => response.destroy());
+      else result.pipe(response.writeHead(result.statusCode as number, result.headers));
     });
     request.pipe(passed);
   });

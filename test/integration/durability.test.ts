@@ -9,7 +9,7 @@ import { NO_SEQUENCE, type StoreName } from '@meridian/core/base/ids';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { onSmallDisk } from '../support/disks/small-disk.ts';
-import { type StoreAnswer, StoreProcess, type StoreProcessOptions } from '../support/disks/store-process.ts';
+import { StoreProcess, type StoreProcessOptions, type StoreResponse } from '../support/disks/store-process.ts';
 import { requireSystemPackage } from '../support/system-packages.ts';
 import { systemRandom } from '../support/system-random.ts';
 
@@ -154,7 +154,7 @@ describe('an embedded store in its own process', () => {
     /**
      * Writes `a`, checks that the store does not show it before it can be durable, and waits for the acknowledgement.
      */
-    async function putUnderDelay(store: StoreProcess): Promise<StoreAnswer> {
+    async function putUnderDelay(store: StoreProcess): Promise<StoreResponse> {
       const startMs = performance.now();
       const update = store.ask({ do: 'put', key: 'a', value: '1' });
       let looks = 0;

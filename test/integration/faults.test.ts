@@ -6,7 +6,7 @@ import { contentsOf, differences, type StoreContents } from '../support/changes.
 import { faultsIn } from '../support/check-contents.ts';
 import { type Demo, REGIONS, type Region, startDemo } from '../support/demo.ts';
 import { eventually } from '../support/eventually.ts';
-import { ask, type HttpAnswer, missingRegions } from '../support/http.ts';
+import { ask, type HttpResponse, missingRegions } from '../support/http.ts';
 import { type AttemptedWrite, Load } from '../support/load.ts';
 import { moveSession, type SessionReads } from '../support/moving-session.ts';
 
@@ -19,8 +19,8 @@ const LEVELS = ['eventual', 'session', 'quorum'];
 const EVENTUAL_WRITES = 20;
 
 interface Sides {
-  readonly minority: HttpAnswer;
-  readonly majority: HttpAnswer;
+  readonly minority: HttpResponse;
+  readonly majority: HttpResponse;
 }
 
 describe('three regions under load, split and healed, one killed, another paused', () => {
@@ -29,7 +29,7 @@ describe('three regions under load, split and healed, one killed, another paused
   let contents: readonly StoreContents[];
   let cutQuorumWrite: Sides;
   let cutQuorumRead: Sides;
-  let cutEventual: readonly HttpAnswer[];
+  let cutEventual: readonly HttpResponse[];
   const sessionReads: SessionReads = { reads: 0, readsElsewhere: 0, unserved: 0, faults: [] };
   const url = (region: Region, key: string, query = '') => `${demo.urls[region]}/kv/${encodeURIComponent(key)}${query}`;
 
@@ -228,13 +228,13 @@ describe('three regions under load, split and healed, one killed, another paused
       ['both-write', ['of-ap-northeast', 'of-us-east']],
       ['blind-both', ['blind-ap-northeast', 'blind-us-east']],
     ] as const) {
-      const answers = await Promise.all(REGIONS.map((region) => ask(url(region, key))));
-      const seen = answers.map(({ body }) => [body?.value, body?.siblings, body?.context]);
-      const siblings = (answers[0]?.body?.siblings ?? []) as readonly { value: string }[];
+      const responses = await Promise.all(REGIONS.map((region) => ask(url(region, key))));
+      const seen = responses.map(({ body }) => [body?.value, body?.siblings, body?.context]);
+      const siblings = (responses[0]?.body?.siblings ?? []) as readonly { value: string }[];
       expect(siblings.map(({ value }) => value).sort()).toEqual(expected);
-      expect(answers[0]?.body?.conflict).toBe(true);
+      expect(responses[0]?.body?.conflict).toBe(true);
       for (const other of seen) expect(other).toEqual(seen[0]);
-      for (const { headers } of answers) expect(headers.get('etag')).toBe(answers[0]?.headers.get('etag'));
+      for (const { headers } of responses) expect(headers.get('etag')).toBe(responses[0]?.headers.get('etag'));
     }
   });
 

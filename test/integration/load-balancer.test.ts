@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { AnswerCutter } from '../proxies/answer-cutter.ts';
+import { ResponseCutter } from '../proxies/answer-cutter.ts';
 import {
   APACHE_OF_MANUAL,
   CONFIGURATIONS,
@@ -32,7 +32,7 @@ const nodes = new ProxiedCluster();
 itRunsClientBehind(OF_MANUAL, nodes);
 
 it.each(NGINX_WITHOUT_TICKETS)('a strong write is not retried behind $name', async (configuration) => {
-  using cutter = await AnswerCutter.before(nodes.addresses);
+  using cutter = await ResponseCutter.before(nodes.addresses);
   await using proxy = await startProxy(configuration, cutter.addresses);
   const [client, key] = [clientAt(proxy.url, { namespace: STRONG }), freshName()];
   await client.increment(key);
@@ -68,15 +68,15 @@ describe('a plain PUT whose answer is lost', () => {
     { ...NGINX_OF_MANUAL, status: 502, outcome: 'is not repeated' },
     { ...HAPROXY_OF_MANUAL, status: 502, outcome: 'is not repeated' },
   ])('$outcome behind $name', async (configuration) => {
-    using cutter = await AnswerCutter.before(nodes.addresses);
+    using cutter = await ResponseCutter.before(nodes.addresses);
     await using proxy = await startProxy(configuration, cutter.addresses);
     cutter.cutAfter(0);
-    const answer = await fetch(`${proxy.url}/namespaces/${STRONG}/kv/${freshName()}`, {
+    const response = await fetch(`${proxy.url}/namespaces/${STRONG}/kv/${freshName()}`, {
       method: 'PUT',
       headers: { ...AUTHORIZED, 'if-none-match': '*' },
       body: 'text',
     });
-    expect(answer.status).toBe(configuration.status);
+    expect(response.status).toBe(configuration.status);
   });
 });
 
@@ -101,7 +101,7 @@ describe('a plain write behind nginx as in the manual, while two of three nodes 
   });
 
   it('gets a 502 if the third is stopped too', async () => {
-    const cutter = await AnswerCutter.before(nodes.addresses);
+    const cutter = await ResponseCutter.before(nodes.addresses);
     await using proxy = await proxyBefore(cutter.addresses);
     cutter[Symbol.dispose]();
     // This ends the connection that nginx has kept alive.

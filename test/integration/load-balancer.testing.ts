@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it, vi } from 'vitest';
-import { AnswerCutter } from '../proxies/answer-cutter.ts';
+import { ResponseCutter } from '../proxies/answer-cutter.ts';
 import * as calls from '../proxies/client-calls.ts';
 import type { Configuration } from '../proxies/configurations.ts';
 import { clientAt, freshName, type ProxiedCluster, STRONG } from '../proxies/proxied-cluster.ts';
@@ -82,7 +82,7 @@ export function itRunsClientBehind(configurations: readonly Configuration[], nod
     });
 
     it('a call is applied once and answered truly, whichever of its answers is lost', async () => {
-      using cutter = await AnswerCutter.before(nodes.addresses);
+      using cutter = await ResponseCutter.before(nodes.addresses);
       const trials: Trial[] = [];
       for (const write of SINGLE_WRITES)
         for (let passed = 0; passed === 0 || cutter.hasCut; passed++) {

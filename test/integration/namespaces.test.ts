@@ -132,11 +132,11 @@ describe('namespaces in three regions', () => {
       };
       // The same in both: with another one, a creation that comes a moment later begins to move the data.
       const placement = { 'us-east': 1, 'eu-central': 1, 'ap-northeast': race % 2 };
-      const answers = await Promise.all([
+      const responses = await Promise.all([
         createAndUse(one, { conflict: 'siblings', defaultTtl: 111, placement }),
         createAndUse(other, { conflict: 'lww', defaultTtl: 222, placement }),
       ]);
-      expect(answers.toSorted(([one], [other]) => Number(one) - Number(other))).toEqual(
+      expect(responses.toSorted(([one], [other]) => Number(one) - Number(other))).toEqual(
         [200, 201].map((status) => [status, undefined, 201, undefined]),
       );
       const shown = await eventually(

@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MERGE, READ } from '@meridian/core/protocol/calls';
 import {
-  ANSWER,
   FOLLOW,
   GREETING,
   type Message,
   ORIGIN,
   REPLICATION_BATCH,
   REQUEST,
+  RESPONSE,
 } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { packSmall } from '@meridian/server/adapters/tcp/message-codec';
@@ -208,7 +208,7 @@ describe('a connection to the peer port', () => {
       packed([REQUEST, 7, 'lie', 1_000, [MERGE, [['default.1\0undisturbed-0', new Uint8Array([1, 2, 3])]]]]),
     );
     await impostor.send(packed([REQUEST, 8, 'lie', 1_000, [READ, '\0\0\0', null]]));
-    await impostor.send(packed([ANSWER, 1, null, 'never asked']));
+    await impostor.send(packed([RESPONSE, 1, null, 'never asked']));
     await sleep(300);
     impostor.disconnect();
     expect((await ask(`${cluster.url(HOST)}/kv/undisturbed-0`)).body).toMatchObject({ value: 0, conflict: false });

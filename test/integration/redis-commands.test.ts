@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../support/cluster.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { RedisServerProcess } from '../support/redis/redis.ts';
-import { itAnswersAsTheOtherServer } from '../support/redis/redis-comparison.ts';
+import { itRepliesAsTheOtherServer } from '../support/redis/redis-comparison.ts';
 import { RespClient, type RespReply } from '../support/redis/resp-client.ts';
 
 let cluster: Cluster;
@@ -35,7 +35,7 @@ describe.each([
   ['last', '3'],
   ['exact', '3'],
 ])('the namespace %s over RESP%s', (namespace, protocol) => {
-  itAnswersAsTheOtherServer({ ports: () => [port, redis.port], namespace, protocol, runs: 24, comparesTexts: false });
+  itRepliesAsTheOtherServer({ ports: () => [port, redis.port], namespace, protocol, runs: 24, comparesTexts: false });
 
   it('loses no change of clients that change one key at once', async () => {
     const clients = await Promise.all(Array.from({ length: 8 }, () => clientOf(namespace)));

@@ -5,7 +5,7 @@ import type { Receipt } from '@meridian/client/types';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Demo, REGIONS, type Region, startDemo } from '../support/demo.ts';
 import { eventually } from '../support/eventually.ts';
-import { ask, type HttpAnswer, missingRegions, wasRefused } from '../support/http.ts';
+import { ask, type HttpResponse, missingRegions, wasRefused } from '../support/http.ts';
 
 const ROUNDS = 15;
 const WRITERS_PER_REGION = 3;
@@ -32,7 +32,7 @@ describe('a namespace of mode strong in three regions', () => {
   const get = (region: Region, key: string, query = '') => ask(url(region, key, query));
   const put = (region: Region, key: string, value: unknown, headers: Record<string, string> = {}) =>
     ask(url(region, key), { method: 'PUT', body: { value }, headers });
-  const etagOf = ({ headers }: HttpAnswer): string => headers.get('etag') ?? '';
+  const etagOf = ({ headers }: HttpResponse): string => headers.get('etag') ?? '';
 
   beforeAll(async () => {
     demo = await startDemo({ wan: { rttMs: 0 } });
@@ -75,7 +75,7 @@ describe('a namespace of mode strong in three regions', () => {
       expect(tried.map(({ status }) => status).toSorted((left, right) => left - right)).toEqual([200, 412, 412]);
       const winner = REGIONS[tried.findIndex(({ status }) => status === 200)] as Region;
       wins.set(winner, (wins.get(winner) ?? 0) + 1);
-      etag = etagOf(tried[REGIONS.indexOf(winner)] as HttpAnswer);
+      etag = etagOf(tried[REGIONS.indexOf(winner)] as HttpResponse);
       for (const region of REGIONS) {
         const found = await get(region, 'contended');
         expect([found.body?.value, etagOf(found)]).toEqual([`${round} of ${winner}`, etag]);
@@ -238,7 +238,7 @@ describe('a namespace of mode strong in three regions', () => {
           const some = created.slice(at, at + 32);
           const response = await Promise.all(some.map(({ key }) => get(region, key)));
           some.forEach(({ key, etag }, index) => {
-            const found = response[index] as HttpAnswer;
+            const found = response[index] as HttpResponse;
             if (found.body?.value !== key || etagOf(found) !== etag)
               lost.push(`${key}: ${found.status} ${etagOf(found)}`);
           });
@@ -300,7 +300,7 @@ describe('a namespace of mode strong in three regions', () => {
     );
     for (const response of [write, read]) {
       expect(response?.body).toMatchObject({ code: 'QUORUM_UNAVAILABLE', required: 2, reached: 1 });
-      expect(missingRegions(response as HttpAnswer)).toEqual(['ap-northeast', 'eu-central']);
+      expect(missingRegions(response as HttpResponse)).toEqual(['ap-northeast', 'eu-central']);
     }
     expect((await get('us-east', 'alone', '?consistency=eventual')).body?.value).toBe('value');
     await demo.heal();

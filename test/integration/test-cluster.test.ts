@@ -11,7 +11,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../support/eventually.ts';
 import { ROOT } from '../support/installed-packages.ts';
 
-const answers = (endpoint: string) =>
+const responses = (endpoint: string) =>
   fetch(`${endpoint}/health`).then(
     () => true,
     () => false,
@@ -35,7 +35,7 @@ describe('the cluster of meridian/testing', () => {
     redis.destroy();
     expect(() => cluster.client('asia')).toThrow('The cluster has no region "asia". It has us, eu, ap.');
     await cluster.stop();
-    expect(await answers(cluster.endpoint)).toBe(false);
+    expect(await responses(cluster.endpoint)).toBe(false);
   });
 
   it('ends with a process that is killed', async () => {
@@ -49,9 +49,9 @@ describe('the cluster of meridian/testing', () => {
     });
     onTestFinished(() => void parent.kill('SIGKILL'));
     const [endpoint] = await once(createInterface({ input: parent.stdout }), 'line');
-    expect(await answers(endpoint)).toBe(true);
+    expect(await responses(endpoint)).toBe(true);
     parent.kill('SIGKILL');
-    await eventually(async () => !(await answers(endpoint)), { what: 'the end of the node' });
+    await eventually(async () => !(await responses(endpoint)), { what: 'the end of the node' });
     const left = () =>
       readdirSync(tmpdir()).filter((name) => new RegExp(`^meridian-test-\\w*-${parent.pid}-`).test(name));
     // The node closes its port before its files, so the first start may come too early.

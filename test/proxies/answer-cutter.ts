@@ -7,15 +7,15 @@ const WRITE = /^(?:PUT|POST|PATCH|DELETE) \//;
  * Stands between a proxy and its nodes, and can close the connection of one write when its answer begins. To the proxy, that is a node
  * that has crashed just after it applied the write.
  */
-export class AnswerCutter implements Disposable {
+export class ResponseCutter implements Disposable {
   /** In place of those of the nodes. */
   readonly addresses: string[] = [];
   hasCut = false;
   readonly #servers: Server[] = [];
   #writesLeft = Number.POSITIVE_INFINITY;
 
-  static async before(nodes: readonly string[]): Promise<AnswerCutter> {
-    const cutter = new AnswerCutter();
+  static async before(nodes: readonly string[]): Promise<ResponseCutter> {
+    const cutter = new ResponseCutter();
     for (const node of nodes) {
       const server = createServer({ noDelay: true }, (socket) => cutter.#relay(socket, node)).listen(0, '127.0.0.1');
       await once(server, 'listening');

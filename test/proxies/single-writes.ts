@@ -93,8 +93,8 @@ export class Trial {
       error instanceof MeridianUnreachableError || (error instanceof MeridianRequestError && error.status >= 500);
     const allowed = error === undefined ? [values[1]] : !isOutage ? [] : mayBeApplied(error) ? values : [values[0]];
     if (!entry?.conflict && allowed.some((value) => isDeepStrictEqual(value, entry?.value))) return undefined;
-    const answer = error instanceof Error ? error.message : 'success';
+    const response = error instanceof Error ? error.message : 'success';
     const found = JSON.stringify(entry?.siblings?.map(({ value }) => value) ?? entry?.value);
-    return `${name} of ${this.#key} in ${namespace}: ${answer}, and the key has ${found}`;
+    return `${name} of ${this.#key} in ${namespace}: ${response}, and the key has ${found}`;
   }
 }

@@ -9,7 +9,7 @@ interface Side {
  * One line for each way in which an answer of `now` lacks what a program could read `before`, or has it in another form.
  * Further fields and further values of an enumeration are no change: programs pass over what they do not know.
  */
-export function answerChanges(what: string, before: Side, now: Side): readonly string[] {
+export function respondToChanges(what: string, before: Side, now: Side): readonly string[] {
   const known = choicesOf(before.schema, before.document);
   return choicesOf(now.schema, now.document).flatMap((told) => {
     const candidates = known.map((choice) => changesOf(what, choice, told, before.document, now.document));
@@ -19,7 +19,7 @@ export function answerChanges(what: string, before: Side, now: Side): readonly s
 
 function changesOf(what: string, known: Plain, told: Plain, before: OpenApi, now: OpenApi): readonly string[] {
   const inner = (name: string, one: Schema, other: Schema) =>
-    answerChanges(name, { schema: one, document: before }, { schema: other, document: now });
+    respondToChanges(name, { schema: one, document: before }, { schema: other, document: now });
   if (!isKnownType(known.type, told.type))
     return [`${what} can be ${told.type ?? 'any JSON'}, before only ${known.type}`];
   const changes: string[] = [];

@@ -1,5 +1,5 @@
-import { answerChanges } from './answer-changes.ts';
-import type { Answer, Content, OpenApi, Operation, Parameter, Schema } from './openapi.ts';
+import { respondToChanges } from './answer-changes.ts';
+import type { Content, OpenApi, Operation, Parameter, Result, Schema } from './openapi.ts';
 import { requestChanges } from './request-changes.ts';
 
 /** Of a call, or a part of it, that is not built yet, programs expect nothing. */
@@ -25,9 +25,9 @@ function operationChanges(old: Operation, kept: Operation, before: OpenApi, now:
     ...bodyChanges(old, kept, before, now),
     ...Object.entries(old.responses)
       .filter(([status]) => status !== NOT_BUILT)
-      .flatMap(([status, answer]) => {
+      .flatMap(([status, response]) => {
         const told = kept.responses[status];
-        return told ? statusChanges(status, answer, told, before, now) : [`no longer answers ${status}`];
+        return told ? statusChanges(status, response, told, before, now) : [`no longer answers ${status}`];
       }),
   ];
 }
@@ -82,19 +82,19 @@ function bodyChanges(old: Operation, kept: Operation, before: OpenApi, now: Open
   return [...needed, ...changed];
 }
 
-function statusChanges(status: string, old: Answer, told: Answer, before: OpenApi, now: OpenApi): readonly string[] {
-  const answer = `the answer ${status}`;
+function statusChanges(status: string, old: Result, told: Result, before: OpenApi, now: OpenApi): readonly string[] {
+  const response = `the answer ${status}`;
   const headers = Object.keys(old.headers ?? {})
     .filter((name) => !(name in (told.headers ?? {})))
-    .map((name) => `${answer} no longer has the header "${name}"`);
+    .map((name) => `${response} no longer has the header "${name}"`);
   const codes = codesOf(old)
     .filter((code) => !codesOf(told).includes(code))
-    .map((code) => `${answer} no longer has the code ${code}`);
+    .map((code) => `${response} no longer has the code ${code}`);
   const bodies = Object.entries(old.content ?? {}).flatMap(([type, { schema }]) => {
     const sent = contentFor(type, told.content);
-    if (!sent) return [`${answer} no longer comes as ${type}`];
-    return answerChanges(
-      `${answer}`,
+    if (!sent) return [`${response} no longer comes as ${type}`];
+    return respondToChanges(
+      `${response}`,
       { schema: schema ?? {}, document: before },
       { schema: sent.schema ?? {}, document: now },
     );
@@ -107,6 +107,6 @@ function contentFor(type: string, content: Content = {}): Content[string] | unde
 }
 
 /** The description of an answer names the codes that can come with its status. */
-function codesOf({ description = '' }: Answer): readonly string[] {
+function codesOf({ description = '' }: Result): readonly string[] {
   return [...description.matchAll(/`([A-Z][A-Z_]+)`/g)].map(([, code]) => code as string);
 }

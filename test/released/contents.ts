@@ -1,4 +1,4 @@
-import { ask, type HttpAnswer } from '../support/http.ts';
+import { ask, type HttpResponse } from '../support/http.ts';
 
 /** What a reader of a released store finds under a key. */
 interface Found {
@@ -23,7 +23,7 @@ export interface Contents {
 
 /** The contents of the cluster as the node at `url` shows them, of those keys that `expected` names. */
 export async function contentsAt(url: string, expected: Contents): Promise<Contents> {
-  const { count: _, answers, ...namespaces } = expected;
+  const { count: _, answers: responses, ...namespaces } = expected;
   const shown: Record<string, unknown> = {};
   for (const [namespace, keys] of Object.entries(namespaces as Record<string, Readonly<Record<string, Found>>>)) {
     const found = Object.entries(keys).map(async ([key, wanted]) => {
@@ -33,7 +33,7 @@ export async function contentsAt(url: string, expected: Contents): Promise<Conte
     shown[namespace] = Object.fromEntries(await Promise.all(found));
   }
   const { body: many } = await ask(`${url}/kv/?prefix=many:&limit=1000&values=false`);
-  const told = Object.entries(answers).map(async ([path, wanted]) => {
+  const told = Object.entries(responses).map(async ([path, wanted]) => {
     const { body } = await ask(url + path);
     return [path, knownPart(body, wanted) as object] as const;
   });
@@ -53,7 +53,7 @@ function knownPart(found: unknown, wanted: unknown): unknown {
   );
 }
 
-function foundIn({ status, headers, body }: HttpAnswer, wanted: Found): Found {
+function foundIn({ status, headers, body }: HttpResponse, wanted: Found): Found {
   const siblings = (body?.siblings as readonly { readonly value: unknown }[] | undefined)?.map(({ value }) => value);
   return fieldsOf({ ...body, status, siblings, value: shortened(body?.value), etag: headers.get('etag') }, wanted);
 }

@@ -15,18 +15,18 @@ export const JSON_BODY = { 'Content-Type': 'application/json' };
 
 /** Requests that were refused because too few nodes answered are sent again, as the table of errors advises. */
 export async function send(method: string, url: string, headers: Sent = {}, body?: string | Uint8Array): Promise<Told> {
-  const answer = await fetch(url, {
+  const response = await fetch(url, {
     method,
     headers: { 'Meridian-Timeout': '30000', ...headers },
     ...(body === undefined ? {} : { body: body as string }),
   });
-  const text = await answer.text();
-  if (answer.status === 503) {
+  const text = await response.text();
+  if (response.status === 503) {
     await sleep(100);
     return send(method, url, headers, body);
   }
-  const isJson = /^application\/(problem\+)?json/.test(answer.headers.get('content-type') ?? '') && text !== '';
-  return { status: answer.status, headers: answer.headers, text, body: isJson ? JSON.parse(text) : {} };
+  const isJson = /^application\/(problem\+)?json/.test(response.headers.get('content-type') ?? '') && text !== '';
+  return { status: response.status, headers: response.headers, text, body: isJson ? JSON.parse(text) : {} };
 }
 
 export const get = (url: string, headers?: Sent) => send('GET', url, headers);

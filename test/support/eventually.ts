@@ -16,16 +16,16 @@ const PAUSE_MS_MIN = 50;
  * Calls `ask` until it returns neither `undefined` nor `false`, and returns the result.
  * @throws Error with the error of the last call, if the time is up
  */
-export async function eventually<Answer>(
-  ask: () => Promise<Answer | undefined | false>,
+export async function eventually<Result>(
+  ask: () => Promise<Result | undefined | false>,
   { what, withinMs = WAIT_MS_MAX, everyMs }: WaitOptions,
-): Promise<Answer> {
+): Promise<Result> {
   const startedMs = performance.now();
   let lastError = '';
   for (;;) {
     try {
-      const answer = await ask();
-      if (answer !== undefined && answer !== false) return answer;
+      const response = await ask();
+      if (response !== undefined && response !== false) return response;
       lastError = '';
     } catch (error) {
       lastError = `: ${(error as Error).message}`;

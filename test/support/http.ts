@@ -5,7 +5,7 @@ export interface HttpOptions {
   readonly timeoutMs?: number;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: Headers;
   /** `undefined` if the answer has no body. */
@@ -16,7 +16,7 @@ export interface HttpAnswer {
 export async function ask(
   url: string,
   { method = 'GET', headers = {}, body, timeoutMs = 10_000 }: HttpOptions = {},
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const sent = Object.entries({ ...headers, ...(body === undefined ? {} : { 'content-type': 'application/json' }) });
   const response = await fetch(url, {
     method,
@@ -39,6 +39,6 @@ export function wasRefused(error: unknown): boolean {
 }
 
 /** The regions that an error names as missing, sorted by name. */
-export function missingRegions({ body }: HttpAnswer): readonly string[] {
+export function missingRegions({ body }: HttpResponse): readonly string[] {
   return (body?.missingRegions as readonly string[] | undefined)?.toSorted() ?? [];
 }

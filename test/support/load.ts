@@ -10,7 +10,7 @@ import { keyedSeal } from '@meridian/server/adapters/system/keyed-seal';
 import { readSecret } from '@meridian/server/config/secret-file';
 import { Tokens } from '@meridian/server/node/kv/tokens';
 import { type Demo, REGIONS, type Region } from './demo.ts';
-import { ask, type HttpAnswer, wasRefused } from './http.ts';
+import { ask, type HttpResponse, wasRefused } from './http.ts';
 
 export type Outcome = 'acknowledged' | 'refused' | 'unknown';
 
@@ -98,8 +98,8 @@ export class Load {
   }
 
   async #contextAt(region: Region, key: string): Promise<string | undefined> {
-    const answer = await ask(this.#url(region, key, 'eventual')).catch(() => undefined);
-    return answer?.headers.get('meridian-context') ?? undefined;
+    const response = await ask(this.#url(region, key, 'eventual')).catch(() => undefined);
+    return response?.headers.get('meridian-context') ?? undefined;
   }
 
   #url(region: Region, key: string, level: string): string {
@@ -112,7 +112,7 @@ export class Load {
     key: string,
     value: string | null,
     { level, context }: { level: string; context?: string | undefined },
-  ): Promise<{ attempt: AttemptedWrite; context?: string; response?: HttpAnswer }> {
+  ): Promise<{ attempt: AttemptedWrite; context?: string; response?: HttpResponse }> {
     const past = context === undefined ? undefined : this.#tokens.openContext(keyOf(key), context);
     const attempt: AttemptedWrite = {
       key,
@@ -138,7 +138,7 @@ export class Load {
     }
   }
 
-  #recordOutcome(attempt: AttemptedWrite, { status, headers, body }: HttpAnswer): void {
+  #recordOutcome(attempt: AttemptedWrite, { status, headers, body }: HttpResponse): void {
     if (status >= 400) {
       attempt.code = String(body?.code);
       if (NOTHING_WRITTEN.has(attempt.code)) attempt.outcome = 'refused';

@@ -84,10 +84,10 @@ export class SeaweedServer {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  #bucket(bucket: string, answerMsMax = 30_000): S3Bucket {
+  #bucket(bucket: string, responseMsMax = 30_000): S3Bucket {
     const credentials = async () => KEYS;
     const endpoint = new URL(this.endpoint);
-    return new S3Bucket({ bucket, prefix: '', region: 'us-east-1', endpoint, credentials, answerMsMax });
+    return new S3Bucket({ bucket, prefix: '', region: 'us-east-1', endpoint, credentials, responseMsMax });
   }
 
   readonly #atExit = (): void => {

@@ -4,45 +4,45 @@ import { textOf } from './internal/utf8.ts';
 import type { AnswerHead, Receipt, ValueHead } from './types.ts';
 
 /** @throws MeridianRequestError for statuses of 400 and above */
-export function ensureSuccess(answer: HttpAnswer): HttpAnswer {
-  if (answer.status < 400) return answer;
-  throw problemOf(answer);
+export function ensureSuccess(response: HttpAnswer): HttpAnswer {
+  if (response.status < 400) return response;
+  throw problemOf(response);
 }
 
 /**
  * Returns `undefined` if the key has no live value.
  * @throws MeridianRequestError for other statuses of 400 and above
  */
-export function unlessNotFound(answer: HttpAnswer): HttpAnswer | undefined {
-  if (answer.status < 400) return answer;
-  if (answer.status === 404 && codeOf(answer) === 'KEY_NOT_FOUND') return undefined;
-  throw problemOf(answer);
+export function unlessNotFound(response: HttpAnswer): HttpAnswer | undefined {
+  if (response.status < 400) return response;
+  if (response.status === 404 && codeOf(response) === 'KEY_NOT_FOUND') return undefined;
+  throw problemOf(response);
 }
 
 /** Unlike `problemOf`, it creates no error, whose stack would cost more than the rest of a read. */
-function codeOf(answer: HttpAnswer): unknown {
+function codeOf(response: HttpAnswer): unknown {
   try {
-    return ((answer.json ?? JSON.parse(textOf(answer))) as { readonly code?: unknown }).code;
+    return ((response.json ?? JSON.parse(textOf(response))) as { readonly code?: unknown }).code;
   } catch {
     return undefined;
   }
 }
 
-export function headOf(answer: HttpAnswer): AnswerHead {
-  return fillHead({}, answer);
+export function headOf(response: HttpAnswer): AnswerHead {
+  return fillHead({}, response);
 }
 
 function fillHead<Head extends { -readonly [Name in keyof AnswerHead]: AnswerHead[Name] }>(
   head: Head,
-  answer: HttpAnswer,
+  response: HttpAnswer,
 ): Head {
-  const { headers } = answer;
+  const { headers } = response;
   const [context, etag, region] = [
     headers.get('meridian-context'),
     headers.get('etag'),
     headers.get('meridian-region'),
   ];
-  const [version, receipt] = [versionOf(etag ?? undefined), receiptOf(answer)];
+  const [version, receipt] = [versionOf(etag ?? undefined), receiptOf(response)];
   if (context !== null) head.context = context;
   if (etag !== null) head.etag = etag;
   if (version !== undefined) head.version = version;
@@ -52,8 +52,8 @@ function fillHead<Head extends { -readonly [Name in keyof AnswerHead]: AnswerHea
 }
 
 /** The head of an answer about a value. A proxy may have removed the tag; an empty one matches no version. */
-export function valueHeadOf(answer: HttpAnswer): ValueHead {
-  return fillHead({ context: '', etag: '""' }, answer);
+export function valueHeadOf(response: HttpAnswer): ValueHead {
+  return fillHead({ context: '', etag: '""' }, response);
 }
 
 /** `false` also if a proxy has removed the tag, which alone shows the mode. */

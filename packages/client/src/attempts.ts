@@ -6,7 +6,7 @@ import {
   timerDelayMs,
 } from './connection.ts';
 import { allFailed, MeridianUnreachableError, problemOf } from './errors.ts';
-import { endingOfAnswer, endingOfError, kindOf } from './internal/endings.ts';
+import { endingOfError, endingOfResponse, kindOf } from './internal/endings.ts';
 import {
   type Attempt,
   type Call,
@@ -138,7 +138,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
         if (this.#isOver) answer.stream?.cancel().catch(() => undefined);
         if (answer.headers.has('meridian-ticket')) this.#onKeyServed(made, sentAtMs);
         made.answer = answer;
-        this.#onEnded(made, endingOfAnswer(answer, made));
+        this.#onEnded(made, endingOfResponse(answer, made));
       },
       (error: unknown) => {
         made.error = error;
@@ -174,9 +174,9 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     const doubts = this.#call.kind === 'read' ? [] : sent.filter(({ ending }) => leavesDoubt(ending));
     const relevant = doubts.length > 0 ? doubts : sent;
     const denial = this.#denial();
-    const answered = relevant.findLast(({ answer }) => answer);
-    if (answered) {
-      const { answer, node } = this.#served(answered);
+    const lastResponded = relevant.findLast(({ answer }) => answer);
+    if (lastResponded) {
+      const { answer, node } = this.#served(lastResponded);
       return { answer: denial ? { ...answer, denial } : answer, node };
     }
     const error = allFailed([...new Map(relevant.map(({ node, error }) => [node, error])).values()]);

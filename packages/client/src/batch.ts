@@ -30,19 +30,19 @@ export async function sendBatch(
     among = untried;
   };
   // A node refuses the session for each operation. Its answer has a token if any operation has run.
-  const refusesSession = (answer: HttpAnswer): boolean => {
-    if (answer.status !== 200 || answer.headers.has('meridian-session')) return false;
-    const results = requests.listIn<BatchResult>(requests.json(answer), 'results');
+  const refusesSession = (response: HttpAnswer): boolean => {
+    if (response.status !== 200 || response.headers.has('meridian-session')) return false;
+    const results = requests.listIn<BatchResult>(requests.json(response), 'results');
     const isUndone = results.every(({ status }) => Number(status) >= 400 && Number(status) < 500);
     return isUndone && results.some(({ code }) => code === 'INVALID_SESSION');
   };
   const send = async (texts: readonly Json[], waitMs: number): Promise<BatchResult[]> => {
     const body = jsonObject({ operations: jsonArray(texts) });
-    const answer = await requests.send(
+    const response = await requests.send(
       { ...request, method: 'POST', headers: JSON_BODY, body, waitMs, among, onServed, refusesSession },
       options,
     );
-    return requests.listIn<BatchResult>(requests.json(answer), 'results').map(withText);
+    return requests.listIn<BatchResult>(requests.json(response), 'results').map(withText);
   };
   const results = await send(operations, BATCH_WAIT_MS);
   while (among?.length && performance.now() < beginsUntilMs) {

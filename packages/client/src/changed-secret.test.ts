@@ -125,14 +125,14 @@ describe('while the nodes disagree about the secret', () => {
   it('a session goes on if another node has signed it anew meanwhile', async () => {
     const held = Promise.withResolvers<Response>();
     const renewed = signed('O', { us: 2 });
-    const answers = [
+    const responses = [
       held.promise,
       Response.json({}, { headers: { 'meridian-region': 'us', 'meridian-session': renewed } }),
     ];
     const client = new MeridianClient({
       endpoint: 'http://a',
       session: signed('X', { us: 1 }),
-      fetch: async (...request) => answers.shift() ?? fetch(...request),
+      fetch: async (...request) => responses.shift() ?? fetch(...request),
       ...SESSION,
     });
     const slow = client.get('a');

@@ -22,11 +22,11 @@ interface ReceivedRequest {
 
 let server: Server;
 let seen: ReceivedRequest[];
-let answer: (request: ReceivedRequest, response: ServerResponse) => void;
+let respond: (request: ReceivedRequest, response: ServerResponse) => void;
 
 beforeEach(async () => {
   seen = [];
-  answer = (_request, response) => response.end('{}');
+  respond = (_request, response) => response.end('{}');
   server = createServer((request, response) => {
     toStandardForm(request);
     const chunks: Buffer[] = [];
@@ -42,7 +42,7 @@ beforeEach(async () => {
       };
       seen.push(one);
       response.setHeader('meridian-region', 'us-east');
-      answer(one, response);
+      respond(one, response);
     });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -92,7 +92,7 @@ describe('MeridianClient', () => {
   );
 
   it('sends the session token of the last answer, unless `session` is false', async () => {
-    answer = (_request, response) => response.setHeader('meridian-session', `t${seen.length}`).end('{}');
+    respond = (_request, response) => response.setHeader('meridian-session', `t${seen.length}`).end('{}');
     const carrying = client({ session: 't0' });
     await carrying.put('k', 1);
     await carrying.get('k');
@@ -106,7 +106,7 @@ describe('MeridianClient', () => {
 
   it('keeps the session tokens of parallel requests', async () => {
     const done = { '/kv/a': token({ 'us-1.x': 7 }), '/kv/b': token({ 'eu-1.x': 2 }), '/kv/c': token({ 'us-1.x': 5 }) };
-    answer = ({ url }, response) => response.setHeader('meridian-session', done[url as keyof typeof done]).end('{}');
+    respond = ({ url }, response) => response.setHeader('meridian-session', done[url as keyof typeof done]).end('{}');
     const busy = client();
     await Promise.all([busy.put('a', 1), busy.put('b', 1), busy.get('c')]);
     expect(busy.session?.split(',').sort()).toEqual([done['/kv/a'], done['/kv/b']].sort());
@@ -115,7 +115,7 @@ describe('MeridianClient', () => {
   });
 
   it('updates the session when a key is not found', async () => {
-    answer = (_request, response) => {
+    respond = (_request, response) => {
       response.setHeader('meridian-session', 'gone');
       problem(response, 404, { code: 'KEY_NOT_FOUND', detail: 'no' });
     };
@@ -155,7 +155,7 @@ describe('MeridianClient', () => {
     const latin = { value: '6Q==', encoding: 'base64', contentType: 'text/plain' };
     const shown = { value: '\ufeffh\u00e9', contentType: 'text/plain' };
     const old = { ...text(shown.value), siblings: [text(shown.value), png] };
-    answer = ({ url }, response) =>
+    respond = ({ url }, response) =>
       response.end(
         JSON.stringify(url.startsWith('/kv/k') ? old : { items: [old, png, latin], results: [old, { status: 404 }] }),
       );
@@ -205,7 +205,7 @@ describe('MeridianClient', () => {
   });
 
   it('waits longer for a batch, whose operations may queue', async () => {
-    answer = (_request, response) => setTimeout(() => response.end('{"results":[]}'), 2_300);
+    respond = (_request, response) => setTimeout(() => response.end('{"results":[]}'), 2_300);
     const hurried = client({ timeoutMs: 50 });
     const [batch, read] = await Promise.allSettled([hurried.batch([]), hurried.get('k')]);
     expect(batch.status).toBe('fulfilled');
@@ -213,7 +213,7 @@ describe('MeridianClient', () => {
   });
 
   it('does not take the answer of another server for a value or an acknowledged write', async () => {
-    answer = (_request, response) => {
+    respond = (_request, response) => {
       response.removeHeader('meridian-region');
       response.end('<html>');
     };
@@ -228,7 +228,7 @@ describe('MeridianClient', () => {
   });
 
   it('returns the context of a deleted key, for a later write', async () => {
-    answer = (_request, response) => {
+    respond = (_request, response) => {
       response.setHeader('meridian-context', 'deleted');
       problem(response, 404, { code: 'KEY_NOT_FOUND' });
     };
@@ -237,7 +237,7 @@ describe('MeridianClient', () => {
   });
 
   it('updates the session with reads and restores of the ledger', async () => {
-    answer = ({ method }, response) => {
+    respond = ({ method }, response) => {
       response.setHeader('meridian-session', `after ${method}`);
       response.end('{"items":[],"context":""}');
     };
@@ -254,7 +254,7 @@ describe('MeridianClient', () => {
   });
 
   it('returns when a written value expires', async () => {
-    answer = (_request, response) => response.end('{"expiresAt":"2026-12-01T00:00:00.000Z"}');
+    respond = (_request, response) => response.end('{"expiresAt":"2026-12-01T00:00:00.000Z"}');
     expect((await client().create('k', 1, { ttlSeconds: 30 })).expiresAt).toBe('2026-12-01T00:00:00.000Z');
   });
 
@@ -283,7 +283,7 @@ describe('MeridianClient', () => {
       () => asked.sync(),
     ];
     for (const body of ['{}', 'null', '[]', '"hello"', '{"error":"no"}', '']) {
-      answer = (_request, response) => {
+      respond = (_request, response) => {
         response.removeHeader('meridian-region');
         response.end(body);
       };
@@ -297,7 +297,7 @@ describe('MeridianClient', () => {
       ['/login?next=secret', 'another page'],
       [undefined, 'another page'],
     ] as const) {
-      answer = (_request, response) => response.writeHead(302, location === undefined ? {} : { location }).end();
+      respond = (_request, response) => response.writeHead(302, location === undefined ? {} : { location }).end();
       for (const call of [() => client().get('k'), () => client().put('k', 1), () => client().health()]) {
         seen.length = 0;
         await expect(call()).rejects.toMatchObject({
@@ -312,7 +312,7 @@ describe('MeridianClient', () => {
   });
 
   it('sends the entity tag of an answer as a condition', async () => {
-    answer = (_request, response) => response.setHeader('etag', '"v3.1"').end('{}');
+    respond = (_request, response) => response.setHeader('etag', '"v3.1"').end('{}');
     const { head } = await client().put('k', 1, { ifNoneMatch: '*', idempotencyKey: 'order 7' });
     await client().put('k', 2, { ifMatch: head.etag as string });
     await client().delete('k', { ifMatch: 'v3.1' });
@@ -336,7 +336,7 @@ describe('MeridianClient', () => {
   );
 
   it('passes on the receipt of every answer about a key', async () => {
-    answer = ({ method }, response) => {
+    respond = ({ method }, response) => {
       response.setHeader('meridian-receipt', `{"rounds":${seen.length}}`);
       if (method === 'DELETE') problem(response, 404, { code: 'KEY_NOT_FOUND', detail: 'no' });
       else response.end('{}');
@@ -356,7 +356,7 @@ describe('MeridianClient', () => {
   });
 
   it('returns the context of a write where a read has it, so that the next write can go on from it', async () => {
-    answer = (_request, response) => response.setHeader('meridian-context', `after-${seen.length}`).end('{}');
+    respond = (_request, response) => response.setHeader('meridian-context', `after-${seen.length}`).end('{}');
     const put = await client().put('k', 1);
     const deleted = await client().delete('k', { context: put.context });
     await client().put('k', 2, { context: deleted.context });
@@ -364,17 +364,17 @@ describe('MeridianClient', () => {
   });
 
   it('distinguishes a missing key from a failure', async () => {
-    answer = (_request, response) => problem(response, 404, { code: 'KEY_NOT_FOUND', detail: 'no' });
+    respond = (_request, response) => problem(response, 404, { code: 'KEY_NOT_FOUND', detail: 'no' });
     expect(await client().get('k')).toBeUndefined();
     expect(await client().getRaw('k')).toBeUndefined();
     expect(await client().delete('k')).toEqual({ existed: false, head: { region: 'us-east' } });
-    answer = (_request, response) =>
+    respond = (_request, response) =>
       problem(response, 404, { code: 'NAMESPACE_NOT_FOUND', detail: 'no such namespace' });
     await expect(client().get('k')).rejects.toMatchObject({ code: 'NAMESPACE_NOT_FOUND' });
   });
 
   it('throws an error with the code, detail, figures and retry advice of a problem document', async () => {
-    answer = (_request, response) =>
+    respond = (_request, response) =>
       problem(response, 503, {
         type: 't',
         title: 'x',
@@ -398,12 +398,12 @@ describe('MeridianClient', () => {
       figures: { required: 2, reached: 1, missingRegions: ['eu'] },
     });
     expect(Object.keys((error as MeridianRequestError).figures)).not.toContain('requestId');
-    answer = (_request, response) => response.writeHead(502).end('<html>');
+    respond = (_request, response) => response.writeHead(502).end('<html>');
     await expect(client().get('k')).rejects.toMatchObject({ status: 502, code: 'HTTP_502' });
   });
 
   it('reads all pages of a list', async () => {
-    answer = ({ url }, response) => {
+    respond = ({ url }, response) => {
       const cursor = new URL(url, 'http://x').searchParams.get('cursor');
       response.end(cursor === null ? '{"items":[{"key":"a"},{"key":"b"}],"cursor":"2"}' : '{"items":[{"key":"c"}]}');
     };
@@ -416,7 +416,7 @@ describe('MeridianClient', () => {
   });
 
   it('reads receipts and raw values', async () => {
-    answer = (_request, response) => {
+    respond = (_request, response) => {
       response.writeHead(200, {
         'content-type': 'image/png',
         'meridian-receipt': '{"region":"us-east"}',
@@ -435,7 +435,7 @@ describe('MeridianClient', () => {
   });
 
   it('repeats a read whose connection breaks, but never a write', async () => {
-    answer = (_request, response) => response.destroy();
+    respond = (_request, response) => response.destroy();
     await expect(client().get('k')).rejects.toMatchObject({
       name: 'MeridianUnreachableError',
       wasSent: true,
@@ -449,7 +449,7 @@ describe('MeridianClient', () => {
   });
 
   it('gives up after its timeout', async () => {
-    answer = () => {};
+    respond = () => {};
     const error = await client()
       .put('k', 1, { timeoutMs: 20 })
       .catch((thrown: MeridianUnreachableError) => thrown);
@@ -488,7 +488,7 @@ describe('MeridianClient', () => {
   });
 
   it('returns the health of a node that answers 503', async () => {
-    answer = (_request, response) =>
+    respond = (_request, response) =>
       response.writeHead(503).end('{"status":"stopping","node":"us-1","region":"us-east"}');
     expect(await client().health()).toMatchObject({ status: 'stopping', node: 'us-1' });
   });
@@ -542,7 +542,7 @@ describe('a value', () => {
   });
 
   it('keeps large integers apart, or is not written', async () => {
-    answer = (_request, response) => response.end('{"value":[72057594037927937,72057594037927939]}');
+    respond = (_request, response) => response.end('{"value":[72057594037927937,72057594037927939]}');
     const reader = client();
     const { value } = (await reader.get('k')) as { value: unknown };
     await expect(reader.put('k', value)).rejects.toMatchObject({
@@ -554,7 +554,7 @@ describe('a value', () => {
 
   it('keeps the digits of large integers when it is read, changed and written', async () => {
     const text = '{"id":12345678901234567890,"n":1,"float":0.1,"text":"\\"1234567890123456789"}';
-    answer = (_request, response) => response.end(`{"value":${text}}`);
+    respond = (_request, response) => response.end(`{"value":${text}}`);
     const reader = client();
     const { value } = (await reader.get('k')) as { value: { id: number } };
     expect(JSON.stringify(value.id)).toBe('12345678901234567000');
@@ -564,7 +564,7 @@ describe('a value', () => {
     await reader.put('other', value.id);
     expect(seen.at(-1)?.body).toBe('{"value":12345678901234567000}');
     expect(await sent([12345678901234567890n, 1e21])).toBe('{"value":[12345678901234567890,1e+21]}');
-    answer = (_request, response) => response.end('{"results":[]}');
+    respond = (_request, response) => response.end('{"results":[]}');
     await client().batch([{ op: 'put', key: 'k', value: 12345678901234567890n, ttlSeconds: 5 }]);
     expect(seen.at(-1)?.body).toBe('{"operations":[{"op":"put","key":"k","value":12345678901234567890,"ttl":5}]}');
   });
@@ -576,7 +576,7 @@ describe('a value', () => {
       [[early, null], null],
     ] as const) {
       const siblings = ends.map((expiresAt, value) => ({ value, expiresAt, valueContext: `one${value}` }));
-      answer = (_request, response) =>
+      respond = (_request, response) =>
         response.end(JSON.stringify({ value: 0, context: 'all', expiresAt: early, siblings }));
       await client().update<number>('k', (value = 0) => value, { merge: (values) => values.length });
       expect(JSON.parse(seen.at(-1)?.body ?? '')).toEqual({ value: 2, expiresAt: merged });
@@ -591,7 +591,7 @@ describe('a value', () => {
 
   it('of siblings are not lost to a merge that is async or returns nothing', async () => {
     const siblings = [[1], [2]].map((value, at) => ({ value, valueContext: `one${at}` }));
-    answer = (_request, response) => response.end(JSON.stringify({ value: [1], context: 'all', siblings }));
+    respond = (_request, response) => response.end(JSON.stringify({ value: [1], context: 'all', siblings }));
     const append = (value: number[] = []) => [...value, 3];
     await client().update<number[]>('k', append, { merge: async (values) => values.flat() });
     expect(JSON.parse(seen.at(-1)?.body ?? '')).toEqual({ value: [1, 2, 3] });
@@ -612,7 +612,7 @@ describe('a value', () => {
 
   it('takes the names of the HTTP API for TTLs and pages', async () => {
     expect(await sent(1, { ttl: 60 })).toBe('{"value":1,"ttl":60}');
-    answer = (_request, response) => response.end('{"items":[]}');
+    respond = (_request, response) => response.end('{"items":[]}');
     await client().listPage({ limit: 7 });
     expect(seen.at(-1)?.url).toBe('/kv/?limit=7');
   });

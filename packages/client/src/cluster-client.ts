@@ -84,8 +84,8 @@ export class ClusterClient {
 
   /** The id changes when a namespace is created anew, or is restored from a backup. */
   async namespaceId(name: string): Promise<string> {
-    const answer = await this.#requests.ask('GET', path`${namespacePath(name)}/partitions`);
-    return this.#requests.withField<{ readonly id: string }>(answer, 'id').id;
+    const response = await this.#requests.ask('GET', path`${namespacePath(name)}/partitions`);
+    return this.#requests.withField<{ readonly id: string }>(response, 'id').id;
   }
 
   /**
@@ -115,11 +115,11 @@ export class ClusterClient {
   ): Promise<{ readonly restorableUntil: string | null }> {
     const { purge } = optionsOf('dropNamespace', options, writing(['purge']));
     const query = { purge: purge ? 'true' : undefined };
-    const answer = ensureSuccess(
+    const response = ensureSuccess(
       await this.#requests.connection.send({ method: 'DELETE', path: namespacePath(name), query }),
     );
-    if (answer.status !== 204) throw foreign(this.#requests.connection.endpoint, answer.status);
-    return { restorableUntil: answer.headers.get('meridian-restorable-until') };
+    if (response.status !== 204) throw foreign(this.#requests.connection.endpoint, response.status);
+    return { restorableUntil: response.headers.get('meridian-restorable-until') };
   }
 
   /**
@@ -140,8 +140,8 @@ export class ClusterClient {
 
   /** Lists the dropped namespaces that can be restored. */
   async droppedNamespaces(): Promise<readonly Api.DroppedNamespace[]> {
-    const answer = await this.#requests.ask('GET', path`/namespaces`, undefined, { query: { dropped: true } });
-    return this.#requests.listIn(answer, 'dropped');
+    const response = await this.#requests.ask('GET', path`/namespaces`, undefined, { query: { dropped: true } });
+    return this.#requests.listIn(response, 'dropped');
   }
 
   /**
@@ -149,23 +149,23 @@ export class ClusterClient {
    * @throws MeridianRequestError FORBIDDEN if the token may not see more than that the node is healthy
    */
   async health(): Promise<Api.Health> {
-    const answer = await this.#requests.connection.send({ method: 'GET', path: path`/health` });
-    const isHealth = answer.status < 400 || answer.status === 503;
-    const health = this.#requests.json(isHealth ? answer : ensureSuccess(answer)) as Partial<Api.Health> | null;
+    const response = await this.#requests.connection.send({ method: 'GET', path: path`/health` });
+    const isHealth = response.status < 400 || response.status === 503;
+    const health = this.#requests.json(isHealth ? response : ensureSuccess(response)) as Partial<Api.Health> | null;
     // A 503 of another server is an error.
-    if (typeof health?.node !== 'string') ensureSuccess(answer);
+    if (typeof health?.node !== 'string') ensureSuccess(response);
     if (typeof health?.status === 'string' && health.node === undefined)
       throw healthHidden(this.#requests.options.token);
     return this.#requests.withField<Api.Health>(health, 'node');
   }
 
   async isReady(timeoutMs: number): Promise<boolean> {
-    const answer = this.#requests.connection.send({
+    const response = this.#requests.connection.send({
       method: 'GET',
       path: path`/health/ready`,
       timeoutMs: taken('timeoutMs', timeoutMs, optional(LIMIT)),
     });
-    return answer.then(
+    return response.then(
       ({ status }) => status < 400,
       () => false,
     );
@@ -190,10 +190,15 @@ export class ClusterClient {
 
   /** Has this node begin a step of `meridian erase`. */
   async beginErasure(step: 'remove' | 'erase'): Promise<Api.ErasureStatus> {
-    const answer = await this.#requests.ask('POST', path`/admin/erasure`, bodyOf({ step: taken('step', step, TEXT) }), {
-      repeated: 'same',
-    });
-    return this.#requests.withField<Api.ErasureStatus>(answer, 'phase');
+    const response = await this.#requests.ask(
+      'POST',
+      path`/admin/erasure`,
+      bodyOf({ step: taken('step', step, TEXT) }),
+      {
+        repeated: 'same',
+      },
+    );
+    return this.#requests.withField<Api.ErasureStatus>(response, 'phase');
   }
 
   async erasure(): Promise<Api.ErasureStatus> {
@@ -202,8 +207,10 @@ export class ClusterClient {
 
   /** Has the node send an alert and its end to its webhook. Resolves with the reason if that fails. */
   async sendTestAlert(): Promise<string | undefined> {
-    const answer = await this.#requests.ask('POST', path`/admin/test-alert`, undefined, { waitMs: TEST_ALERT_WAIT_MS });
-    return this.#requests.withField<{ readonly problem: string | null }>(answer, 'problem').problem ?? undefined;
+    const response = await this.#requests.ask('POST', path`/admin/test-alert`, undefined, {
+      waitMs: TEST_ALERT_WAIT_MS,
+    });
+    return this.#requests.withField<{ readonly problem: string | null }>(response, 'problem').problem ?? undefined;
   }
 
   /** The slowest operations on keys of the last quarter of an hour at this node, the slowest first. */
@@ -252,8 +259,8 @@ export class ClusterClient {
 
   /** Creates a role, or replaces all its grants. */
   async putRole(name: string, grants: readonly Api.Grant[]): Promise<Api.RoleInfo> {
-    const answer = await this.#requests.ask('PUT', path`/admin/roles/${segment('name', name)}`, bodyOf({ grants }));
-    return this.#requests.withField<Api.RoleInfo>(answer, 'grants');
+    const response = await this.#requests.ask('PUT', path`/admin/roles/${segment('name', name)}`, bodyOf({ grants }));
+    return this.#requests.withField<Api.RoleInfo>(response, 'grants');
   }
 
   async deleteRole(name: string): Promise<void> {
@@ -272,10 +279,10 @@ export class ClusterClient {
    * @throws MeridianRequestError UPGRADE_NOT_READY while a node runs the previous release or cannot be reached
    */
   async finishUpgrade(): Promise<Api.UpgradeStatus> {
-    const answer = await this.#requests.ask('POST', path`/admin/upgrade`, bodyOf({ action: 'finish' }), {
+    const response = await this.#requests.ask('POST', path`/admin/upgrade`, bodyOf({ action: 'finish' }), {
       repeated: 'same',
     });
-    return this.#requests.withField<Api.UpgradeStatus>(answer, 'isFinished');
+    return this.#requests.withField<Api.UpgradeStatus>(response, 'isFinished');
   }
 
   /** The layout that the nodes agreed on. */
@@ -288,13 +295,13 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if the store is up, or has the only replica of some keys
    */
   async retireStore(store: string): Promise<Api.LayoutInfo> {
-    const answer = await this.#requests.ask(
+    const response = await this.#requests.ask(
       'POST',
       path`/admin/layout`,
       bodyOf({ action: 'retire', store: taken('store', store, TEXT) }),
       { repeated: 'same' },
     );
-    return this.#requests.withList<Api.LayoutInfo>(answer, 'regions');
+    return this.#requests.withList<Api.LayoutInfo>(response, 'regions');
   }
 
   /**
@@ -302,10 +309,10 @@ export class ClusterClient {
    * known, as after all disks were put back, it raises the versions of all strong namespaces.
    */
   async acceptLoss(): Promise<Api.AcceptedLoss> {
-    const answer = await this.#requests.ask('POST', path`/admin/loss`, bodyOf({ action: 'accept' }), {
+    const response = await this.#requests.ask('POST', path`/admin/loss`, bodyOf({ action: 'accept' }), {
       repeated: 'same',
     });
-    return this.#requests.withList<Api.AcceptedLoss>(answer, 'stores');
+    return this.#requests.withList<Api.AcceptedLoss>(response, 'stores');
   }
 
   /**
@@ -320,10 +327,10 @@ export class ClusterClient {
 
   /** Lets the first node of a new or renamed cluster serve before it has met a peer. Use a client with only that node's endpoint. */
   async startAlone(): Promise<Api.LoneStart> {
-    const answer = await this.#requests.ask('POST', path`/admin/start`, bodyOf({ action: 'alone' }), {
+    const response = await this.#requests.ask('POST', path`/admin/start`, bodyOf({ action: 'alone' }), {
       repeated: 'same',
     });
-    return this.#requests.withField<Api.LoneStart>(answer, 'wasWaiting');
+    return this.#requests.withField<Api.LoneStart>(response, 'wasWaiting');
   }
 
   /**
@@ -332,10 +339,10 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if the change is impossible, with the reason
    */
   async planLayout(layout?: Api.WantedLayout): Promise<Api.LayoutPlan> {
-    const answer = await this.#requests.ask('POST', path`/admin/rebalance`, bodyOf({ dryRun: true, layout }), {
+    const response = await this.#requests.ask('POST', path`/admin/rebalance`, bodyOf({ dryRun: true, layout }), {
       repeated: 'same',
     });
-    return this.#requests.withList<Api.LayoutPlan>(answer, 'moves');
+    return this.#requests.withList<Api.LayoutPlan>(response, 'moves');
   }
 
   /**
@@ -345,8 +352,12 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if the change is impossible, or the layout has changed since
    */
   async changeLayout(layout: Api.WantedLayout | undefined, version: number): Promise<Api.LayoutChange> {
-    const answer = await this.#requests.ask('POST', path`/admin/rebalance`, bodyOf({ dryRun: false, version, layout }));
-    return this.#requests.withList<Api.LayoutChange>(answer, 'waitingFor');
+    const response = await this.#requests.ask(
+      'POST',
+      path`/admin/rebalance`,
+      bodyOf({ dryRun: false, version, layout }),
+    );
+    return this.#requests.withList<Api.LayoutChange>(response, 'waitingFor');
   }
 
   /** How far the change of the layout is, and what it waits for. */
@@ -362,13 +373,13 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if it is too late to cancel
    */
   async steerLayoutChange(action: 'pause' | 'resume' | 'cancel'): Promise<Api.LayoutChange> {
-    const answer = await this.#requests.ask(
+    const response = await this.#requests.ask(
       'POST',
       path`/admin/rebalance`,
       bodyOf({ action: taken('action', action, TEXT) }),
       { repeated: 'same' },
     );
-    return this.#requests.withList<Api.LayoutChange>(answer, 'waitingFor');
+    return this.#requests.withList<Api.LayoutChange>(response, 'waitingFor');
   }
 
   /** Compares the replicas of a key, without repairing them. Needs the permissions `read` and `monitor`, and a node of 0.9.0 or later. */
@@ -407,8 +418,8 @@ export class ClusterClient {
 
   /** The node's rates, latency, errors, lag, keys and memory. Nodes up to 0.8.0 reject it with `INVALID_PARAMETER`. */
   async metricsSummary(): Promise<Api.MetricsSummary> {
-    const answer = await this.#requests.ask('GET', path`/admin/metrics`, undefined, { query: { format: 'summary' } });
-    return this.#requests.withList<Api.MetricsSummary>(answer, 'unreachablePeers');
+    const response = await this.#requests.ask('GET', path`/admin/metrics`, undefined, { query: { format: 'summary' } });
+    return this.#requests.withList<Api.MetricsSummary>(response, 'unreachablePeers');
   }
 
   /**
@@ -439,13 +450,13 @@ export class ClusterClient {
       [/key|encrypt|recipient/, 'A backup is encrypted with `publicKey`.'],
     );
     const { publicKey, takeOver } = optionsOf('startBackup', options, accepted);
-    const answer = await this.#requests.ask(
+    const response = await this.#requests.ask(
       'POST',
       path`/admin/backups`,
       bodyOf({ target: taken('target', target, TEXT), publicKey, takeOver }),
       { repeated: 'same' },
     );
-    return this.#requests.withList<Api.BackupStatus>(answer, 'stores');
+    return this.#requests.withList<Api.BackupStatus>(response, 'stores');
   }
 
   /**
@@ -460,12 +471,12 @@ export class ClusterClient {
       readonly formerIds?: readonly string[];
     } = {},
   ): Promise<string> {
-    const answer = await this.#requests.ask(
+    const response = await this.#requests.ask(
       'POST',
       path`/admin/restore/${segment('name', name)}`,
       wholeBody('settings', withNullLimits(settings)),
     );
-    return this.#requests.withField<{ readonly id: string }>(answer, 'id').id;
+    return this.#requests.withField<{ readonly id: string }>(response, 'id').id;
   }
 
   /**
@@ -478,21 +489,21 @@ export class ClusterClient {
     options?: { readonly replace?: boolean; readonly repeated?: boolean },
   ): Promise<Api.RestoreCounts> {
     const { replace = false, repeated } = optionsOf('restoreRecords', options, writing(['replace', 'repeated']));
-    const answer = await this.#requests.ask(
+    const response = await this.#requests.ask(
       'POST',
       path`/admin/restore`,
       bodyOf({ into: taken('into', into, TEXT), replace, repeated, records }),
       { repeated: 'same' },
     );
-    return this.#requests.withField<Api.RestoreCounts>(answer, 'written');
+    return this.#requests.withField<Api.RestoreCounts>(response, 'written');
   }
 
   /** Adds the roles and tokens of a backup, and returns how many were new. A role that exists keeps its rights. */
   async restoreAccess(access: Api.RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }> {
-    const answer = await this.#requests.ask('POST', path`/admin/restore-access`, wholeBody('access', access), {
+    const response = await this.#requests.ask('POST', path`/admin/restore-access`, wholeBody('access', access), {
       repeated: 'same',
     });
-    return this.#requests.withField<{ readonly roles: number; readonly tokens: number }>(answer, 'tokens');
+    return this.#requests.withField<{ readonly roles: number; readonly tokens: number }>(response, 'tokens');
   }
 
   /** A page of what the store of this node has changed in a namespace after a sequence. Fails with `CHANGES_FORGOTTEN` if that is too long ago. */
@@ -502,8 +513,8 @@ export class ClusterClient {
       since: taken('since', since, NUMBER),
       limit: 1_000,
     };
-    const answer = await this.#requests.ask('GET', path`/replicate/changes`, undefined, { query });
-    return this.#requests.withList<Api.ChangePage>(answer, 'changes');
+    const response = await this.#requests.ask('GET', path`/replicate/changes`, undefined, { query });
+    return this.#requests.withList<Api.ChangePage>(response, 'changes');
   }
 
   /** Merges versioned records, as replication does. Can be repeated safely. */
@@ -516,10 +527,10 @@ export class ClusterClient {
 
   /** Compares the store with one region or all, and repairs differences in both directions. */
   async sync(what: { region?: string; namespace?: string } = {}): Promise<Api.SyncAnswer> {
-    const answer = await this.#requests.ask('POST', path`/replicate/sync`, wholeBody('what', what), {
+    const response = await this.#requests.ask('POST', path`/replicate/sync`, wholeBody('what', what), {
       waitMs: SYNC_WAIT_MS,
     });
-    return this.#requests.withField<Api.SyncAnswer>(answer, 'partitionsCompared');
+    return this.#requests.withField<Api.SyncAnswer>(response, 'partitionsCompared');
   }
 
   /** The list in this field of the answer. */

@@ -178,19 +178,19 @@ export class HttpConnection implements Sender {
   ): Promise<HttpAnswer> {
     const send = (form: Target, leftMs = endMs - performance.now()) => this.#exchange(request, form, leftMs, slot);
     const form = performance.now() < this.#olderUntilMs ? olderForm(request) : proxySafeForm(request);
-    let answer = await send(form, firstTimeoutMs);
-    if (form.isNew && refusesNewForm(answer)) {
+    let response = await send(form, firstTimeoutMs);
+    if (form.isNew && refusesNewForm(response)) {
       // A gateway may reject only the path of lookups.
       if (!request.isLookup) this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
-      answer = await send(olderForm(request));
-    } else if (form.isNew && isForbiddenByGateway(answer)) {
-      answer = await send(olderForm(request));
+      response = await send(olderForm(request));
+    } else if (form.isNew && isForbiddenByGateway(response)) {
+      response = await send(olderForm(request));
       // The gateway may forbid this request in any form. That must not expose other writes to a proxy's retries.
-      if (answer.status >= 200 && answer.status < 300) this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
+      if (response.status >= 200 && response.status < 300) this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
     }
-    if (isRedirect(answer))
-      throw foreign(this.endpoint, answer.status, `it redirects to ${this.#redirectTargetOf(answer)}`);
-    return answer;
+    if (isRedirect(response))
+      throw foreign(this.endpoint, response.status, `it redirects to ${this.#redirectTargetOf(response)}`);
+    return response;
   }
 
   async #exchange(request: HttpRequest, form: Target, leftMs: number, slot: Slot | undefined): Promise<HttpAnswer> {
@@ -221,8 +221,8 @@ export class HttpConnection implements Sender {
     const abort = (): void => exchange.abort();
     signal?.addEventListener('abort', abort);
     try {
-      const answer = await exchange.response;
-      return answer.stream ? { ...answer, liveness: this.liveness } : answer;
+      const response = await exchange.response;
+      return response.stream ? { ...response, liveness: this.liveness } : response;
     } catch (error) {
       signal?.throwIfAborted();
       if (!(error instanceof NoResponse)) throw error;
@@ -273,8 +273,8 @@ function urlOf(endpoint: string): URL {
   return url;
 }
 
-function isForbiddenByGateway(answer: HttpAnswer): boolean {
-  return answer.status === 403 && problemOf(answer).code !== 'FORBIDDEN';
+function isForbiddenByGateway(response: HttpAnswer): boolean {
+  return response.status === 403 && problemOf(response).code !== 'FORBIDDEN';
 }
 
 /** Browsers hide redirects from the page: their status is 0. */

@@ -18,9 +18,9 @@ export async function createNamespace(requests: Requests, name: string, body: Js
     throw new MeridianRequestError(412, 'CONDITION_FAILED', detail, { namespace: name });
   }
   const headers = { ...JSON_BODY, 'if-none-match': '*' };
-  const answer = ensureSuccess(await requests.connection.send({ method: 'PUT', path, headers, body }));
-  const namespace = requests.withField<NamespaceInfo>(requests.json(answer), 'mode');
-  if (answer.status === 201) return namespace;
+  const response = ensureSuccess(await requests.connection.send({ method: 'PUT', path, headers, body }));
+  const namespace = requests.withField<NamespaceInfo>(requests.json(response), 'mode');
+  if (response.status === 201) return namespace;
   throw new MeridianRequestError(
     409,
     'NAMESPACE_CONFLICT',

@@ -11,17 +11,17 @@ interface Sent {
 
 let sent: Sent[];
 /** The text of the next answer. */
-let answer: string;
+let response: string;
 let status: number;
 /** The answer to a read, if it differs. */
-let answerOfRead: string | undefined;
+let responseOfRead: string | undefined;
 const client = new MeridianClient({
   endpoint: 'http://a',
   fetch: inUsualForm(async (input, init = {}) => {
     const { pathname, search } = new URL(input as string);
     const path = pathname + search;
     sent.push({ method: String(init.method), path, headers: new Headers(init.headers), body: init.body as string });
-    return new Response((init.method === 'GET' && answerOfRead) || answer, {
+    return new Response((init.method === 'GET' && responseOfRead) || response, {
       status,
       headers: { 'meridian-region': 'us-east' },
     });
@@ -31,8 +31,8 @@ const bodies = () => sent.map(({ body }) => body);
 
 beforeEach(() => {
   sent = [];
-  answer = '{"key":"k","value":1}';
-  answerOfRead = undefined;
+  response = '{"key":"k","value":1}';
+  responseOfRead = undefined;
   status = 200;
 });
 
@@ -58,12 +58,12 @@ describe('increment', () => {
     ['9007199254740993', 9007199254740993n],
     ['-12345678901234567890', -12345678901234567890n],
   ])('returns %s exactly', async (digits, sum) => {
-    answer = `{"key":"\\",\\"value\\":5,","value":${digits},"context":"c"}`;
+    response = `{"key":"\\",\\"value\\":5,","value":${digits},"context":"c"}`;
     expect(await client.increment('",\\"value":5,')).toBe(sum);
   });
 
   it('refuses an answer without a number, which no node sends', async () => {
-    answer = '{}';
+    response = '{}';
     await expect(client.increment('k')).rejects.toMatchObject({ code: 'NOT_MERIDIAN' });
   });
 
@@ -80,7 +80,7 @@ describe('increment of fields', () => {
       bytes: bigint;
     }
     const steps: Steps = { items: { tea: 2 }, bytes: 1n };
-    answer = '{"key":"k","value":{"bytes":9007199254740993,"items":{"tea":2.5}},"context":"c"}';
+    response = '{"key":"k","value":{"bytes":9007199254740993,"items":{"tea":2.5}},"context":"c"}';
     const sums = await client.increment('k', steps, { ttlSeconds: 60 });
     expectTypeOf(sums).toEqualTypeOf<{ items: { tea: number }; bytes: number | bigint }>();
     expect(sums).toEqual({ items: { tea: 2.5 }, bytes: 9007199254740993n });
@@ -98,14 +98,14 @@ describe('increment of fields', () => {
   });
 
   it('counts words that are also names of options', async () => {
-    answer = '{"value":{"max":1,"namespace":1,"value":1,"ttlSeconds":1}}';
+    response = '{"value":{"max":1,"namespace":1,"value":1,"ttlSeconds":1}}';
     expect(await client.increment('k', { max: 1, namespace: 1, value: 1 })).toEqual({ max: 1, namespace: 1, value: 1 });
     expect(await client.increment('k', { ttlSeconds: 1 }, {})).toEqual({ ttlSeconds: 1 });
   });
 
   it('reads the sums if the answer to a repeated request lacks them', async () => {
-    answer = '{"key":"k","context":"c"}';
-    answerOfRead = '{"key":"k","value":{"tea":"7","other":"x"}}';
+    response = '{"key":"k","context":"c"}';
+    responseOfRead = '{"key":"k","value":{"tea":"7","other":"x"}}';
     expect(await client.increment('k', { tea: 2, gone: 1 }, { idempotencyKey: 'once' })).toEqual({ tea: 7, gone: 0 });
     expect(sent.map(({ method }) => method)).toEqual(['PATCH', 'GET']);
   });
@@ -120,7 +120,7 @@ describe('touch and merge', () => {
   });
 
   it('send the change alone', async () => {
-    answer = '{"key":"k","expiresAt":"2026-11-23T03:00:00.000Z"}';
+    response = '{"key":"k","expiresAt":"2026-11-23T03:00:00.000Z"}';
     expect(await client.touch('k', 1_800)).toMatchObject({ isNew: false, expiresAt: '2026-11-23T03:00:00.000Z' });
     await client.touch('k', null);
     await client.merge('k', { paid: true, note: null, left: undefined, id: 12345678901234567890n });
@@ -133,13 +133,13 @@ describe('touch and merge', () => {
 
   it('tell whether there was a value', async () => {
     status = 404;
-    answer = '{"code":"KEY_NOT_FOUND"}';
+    response = '{"code":"KEY_NOT_FOUND"}';
     expect(await client.touch('k', 60)).toBeUndefined();
     await expect(client.merge('k', {})).rejects.toMatchObject({ code: 'KEY_NOT_FOUND' });
   });
 
   it('give integers their digits back that were rounded when the key was read', async () => {
-    answer = '{"key":"order","value":{"id":12345678901234567891},"context":"c"}';
+    response = '{"key":"order","value":{"id":12345678901234567891},"context":"c"}';
     const order = await client.get<{ id: number }>('order');
     await client.merge('order', { paidFor: order?.value.id });
     expect(sent[1]?.body).toBe('{"merge":{"paidFor":12345678901234567891}}');
@@ -147,7 +147,7 @@ describe('touch and merge', () => {
 });
 
 it('a batch takes the same changes', async () => {
-  answer = '{"results":[]}';
+  response = '{"results":[]}';
   await client.batch([
     { op: 'increment', key: 'n' },
     { op: 'increment', key: 'n', increment: -2n, min: 0, ttlSeconds: 60 },
@@ -160,7 +160,7 @@ it('a batch takes the same changes', async () => {
 });
 
 it('a batch takes the options of a merge, and steps for fields', async () => {
-  answer = '{"results":[]}';
+  response = '{"results":[]}';
   await client.batch([
     { op: 'merge', key: 'o', merge: {}, create: true, ttlSeconds: 60 },
     { op: 'increment', key: 'o', increment: { a: 2n } },
@@ -173,12 +173,12 @@ it('a batch takes the options of a merge, and steps for fields', async () => {
 
 describe('deletePrefix', () => {
   it('goes on until nothing is left, and tells how far it is', async () => {
-    const answers = ['{"deleted":1000,"more":true}', '{"deleted":7,"more":false}'];
+    const responses = ['{"deleted":1000,"more":true}', '{"deleted":7,"more":false}'];
     const done: number[] = [];
-    answer = answers[0] as string;
+    response = responses[0] as string;
     const onProgress = (deleted: number) => {
       done.push(deleted);
-      answer = answers[1] as string;
+      response = responses[1] as string;
     };
     expect(await client.deletePrefix('cart:7&', { onProgress })).toBe(1_007);
     expect(done).toEqual([1_000]);
@@ -190,14 +190,14 @@ describe('deletePrefix', () => {
   });
 
   it('counts before', async () => {
-    answer = '{"deleted":20,"more":false}';
+    response = '{"deleted":20,"more":false}';
     expect(await client.deletePrefix('cart:', { dryRun: true })).toBe(20);
     expect(sent.map(({ path }) => path)).toEqual(['/kv/?prefix=cart%3A&limit=1000&dryRun=true']);
   });
 
   it('counts many keys in pages, so that no request takes long', async () => {
-    answer = '{"deleted":1000,"more":true}';
-    answerOfRead = JSON.stringify({ items: Array.from({ length: 1_001 }, (_none, at) => ({ key: `cart:${at}` })) });
+    response = '{"deleted":1000,"more":true}';
+    responseOfRead = JSON.stringify({ items: Array.from({ length: 1_001 }, (_none, at) => ({ key: `cart:${at}` })) });
     expect(await client.deletePrefix('cart:', { dryRun: true })).toBe(1_001);
     expect(sent.map(({ method }) => method)).toEqual(['DELETE', 'GET']);
     expect(sent[1]?.path).toContain('prefix=cart%3A&values=false');

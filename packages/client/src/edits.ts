@@ -31,16 +31,16 @@ export function refuseOptionsAsStep(step: Fields, optionNames: readonly string[]
 }
 
 /** The number after an increment: a `bigint` if it is whole and a `number` could not hold it. `undefined` if the answer has none. */
-export function counterIn(answer: HttpAnswer, parse: Parse): unknown {
-  const parsed = (answer.json as { readonly value?: unknown } | undefined)?.value;
+export function counterIn(response: HttpAnswer, parse: Parse): unknown {
+  const parsed = (response.json as { readonly value?: unknown } | undefined)?.value;
   if (Number.isSafeInteger(parsed)) return parsed;
-  const text = COUNTER.exec(textOf(answer))?.[1];
+  const text = COUNTER.exec(textOf(response))?.[1];
   return text === undefined ? undefined : exactSum(text, parse);
 }
 
 /** The `value` of an answer, with the digits of its numbers. */
-export function exactValueIn(answer: HttpAnswer): unknown {
-  return (parseExact(textOf(answer)) as { readonly value?: unknown } | null)?.value;
+export function exactValueIn(response: HttpAnswer): unknown {
+  return (parseExact(textOf(response)) as { readonly value?: unknown } | null)?.value;
 }
 
 /** What the fields that `steps` names hold in `value`, which comes from `exactValueIn`. A missing field counts as 0. */

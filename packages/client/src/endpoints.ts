@@ -53,7 +53,7 @@ function onlyEndpoint(node: HttpConnection, defaultTimeoutMs: number, retryUnsen
     send: (request) => {
       const { timeoutMs = defaultTimeoutMs } = request;
       const pace = { timeoutMs, patienceMs: patienceMsOf(false, timeoutMs), retryUnsent };
-      return new Attempts(nodes, request, pace).run().then(({ answer }) => answer);
+      return new Attempts(nodes, request, pace).run().then(({ answer: response }) => response);
     },
   };
 }
@@ -141,11 +141,11 @@ export class Endpoints implements Sender {
     };
     const slow = setTimeout(forget, SLOW_MS + (request.holdMs ?? 0));
     try {
-      const { answer, node } = await new Attempts(nodes, request, pace).run();
-      if (node !== holder || answer.status >= 500) forget();
+      const { answer: response, node } = await new Attempts(nodes, request, pace).run();
+      if (node !== holder || response.status >= 500) forget();
       else this.#holders.onHeard(node);
-      this.#holders.onAnswer(this.#nodes, request, answer);
-      return answer;
+      this.#holders.onAnswer(this.#nodes, request, response);
+      return response;
     } catch (error) {
       if (!request.signal?.aborted) forget();
       throw error;
@@ -161,14 +161,14 @@ export class Endpoints implements Sender {
     // If the node has stopped, only the requests that it has got by then wait for it.
     const slow = setTimeout(() => this.#onSlow(nodes[0], signs), SLOW_MS + (request.holdMs ?? 0));
     try {
-      const { answer, node } = await new Attempts(nodes, request, pace).run();
+      const { answer: response, node } = await new Attempts(nodes, request, pace).run();
       request.onServed?.(nodes.slice(nodes.indexOf(node) + 1).map(({ endpoint }) => endpoint));
-      if (node !== preferred || answer.status >= 500) this.#compareSoon();
+      if (node !== preferred || response.status >= 500) this.#compareSoon();
       else if (performance.now() - askedMs <= NEAR_MS) this.#nextComparisonAtMs = askedMs + COMPARE_EVERY_MS;
       if (node !== nodes[0]) nodes[0]?.liveness.onOverdue(signs);
-      if (node !== preferred && answer.status < 500) this.#prefer(node);
-      this.#holders.onAnswer(this.#nodes, request, answer);
-      return answer;
+      if (node !== preferred && response.status < 500) this.#prefer(node);
+      this.#holders.onAnswer(this.#nodes, request, response);
+      return response;
     } catch (error) {
       if (!request.signal?.aborted) this.#compareSoon();
       throw error;
@@ -201,8 +201,8 @@ export class Endpoints implements Sender {
     const request: HttpRequest = { method: 'GET', path: '/health/ready', signal: end.signal, skipsQueue: true };
     try {
       const pace = { timeoutMs: withinMs, patienceMs: NEAR_MS };
-      const { answer, node } = await new Attempts(this.#nodes, request, pace).run();
-      if (answer.status < 500) this.#prefer(node);
+      const { answer: response, node } = await new Attempts(this.#nodes, request, pace).run();
+      if (response.status < 500) this.#prefer(node);
     } catch {
       // No node is ready. The waiting requests ask all nodes themselves, and report the reason.
     }

@@ -53,7 +53,7 @@ export class MeridianRequestError extends Error {
   }
 }
 
-interface Unanswered {
+interface UnreachableOptions {
   readonly isTimeout: boolean;
   readonly wasSent: boolean;
   readonly cause?: unknown;
@@ -76,7 +76,7 @@ export class MeridianUnreachableError extends Error {
   /** Of a write that may have been applied. Repeat the call with it to learn the outcome. */
   declare readonly idempotencyKey?: string;
 
-  constructor(endpoint: string, reason: string, options: Unanswered) {
+  constructor(endpoint: string, reason: string, options: UnreachableOptions) {
     super(options.message ?? `${endpoint} does not answer: ${reason}`, { cause: options.cause });
     this.endpoint = endpoint;
     this.reason = reason;
@@ -87,22 +87,22 @@ export class MeridianUnreachableError extends Error {
 
 /** One error for a request that each of these nodes failed to answer. */
 export function allFailed(errors: readonly unknown[]): unknown {
-  const unanswered = errors.filter((error) => error instanceof MeridianUnreachableError);
+  const unreachable = errors.filter((error) => error instanceof MeridianUnreachableError);
   // An answer of a server that is not a node matters more than nodes that do not answer.
-  if (unanswered.length < errors.length) return errors.find((error) => !(error instanceof MeridianUnreachableError));
-  const endpoint = unanswered.map((error) => error.endpoint).join(', ');
-  const reasons = unanswered.map((error) => `${error.endpoint} (${error.reason})`).join(', ');
-  const [first] = unanswered;
+  if (unreachable.length < errors.length) return errors.find((error) => !(error instanceof MeridianUnreachableError));
+  const endpoint = unreachable.map((error) => error.endpoint).join(', ');
+  const reasons = unreachable.map((error) => `${error.endpoint} (${error.reason})`).join(', ');
+  const [first] = unreachable;
   const common = {
-    isTimeout: unanswered.some(({ isTimeout }) => isTimeout),
-    wasSent: unanswered.some(({ wasSent }) => wasSent),
+    isTimeout: unreachable.some(({ isTimeout }) => isTimeout),
+    wasSent: unreachable.some(({ wasSent }) => wasSent),
     cause: first?.cause,
   };
-  return unanswered.length === 1 && first
+  return unreachable.length === 1 && first
     ? new MeridianUnreachableError(endpoint, first.reason, common)
     : new MeridianUnreachableError(endpoint, reasons, {
         ...common,
-        message: `None of the ${unanswered.length} nodes answers: ${reasons}`,
+        message: `None of the ${unreachable.length} nodes answers: ${reasons}`,
       });
 }
 

@@ -25,14 +25,14 @@ async function serve(names: string, days?: number): Promise<string> {
   const own = authority.issue(`server-${servers.length}`, names, days === undefined ? {} : { days });
   const files = { cert: readFileSync(own.certificate), key: readFileSync(own.key) };
   const server = createServer(files, (request, response) => {
-    void text(request).then((body) => answer(request, response, body));
+    void text(request).then((body) => respond(request, response, body));
   });
   servers.push(server);
   await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
   return `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-function answer(request: IncomingMessage, response: ServerResponse, body: string): void {
+function respond(request: IncomingMessage, response: ServerResponse, body: string): void {
   toStandardForm(request);
   response.setHeader('meridian-region', 'us-east');
   requests.push(`${request.method} ${request.url} ${body}`);

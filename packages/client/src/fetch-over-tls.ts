@@ -34,12 +34,12 @@ export function fetchOverTls(options: TlsOptions): typeof fetch {
       });
       recordConnectErrorOf(request);
       request.on('error', reject);
-      request.on('response', (answer) => {
+      request.on('response', (incoming) => {
         try {
-          resolve(responseOf(answer, createZstdDecompress));
+          resolve(responseOf(incoming, createZstdDecompress));
         } catch (error) {
           // A status or header that no `Response` can have: this is not an HTTP server.
-          answer.destroy();
+          incoming.destroy();
           reject(error);
         }
       });
@@ -48,21 +48,21 @@ export function fetchOverTls(options: TlsOptions): typeof fetch {
   };
 }
 
-function responseOf(answer: IncomingMessage, createDecompressor: (() => Transform) | undefined): Response {
+function responseOf(incoming: IncomingMessage, createDecompressor: (() => Transform) | undefined): Response {
   const headers = new Headers();
-  for (let at = 0; at < answer.rawHeaders.length; at += 2)
-    headers.append(answer.rawHeaders[at] as string, answer.rawHeaders[at + 1] as string);
-  const status = answer.statusCode as number;
+  for (let at = 0; at < incoming.rawHeaders.length; at += 2)
+    headers.append(incoming.rawHeaders[at] as string, incoming.rawHeaders[at + 1] as string);
+  const status = incoming.statusCode as number;
   if (WITHOUT_BODY.has(status)) {
-    answer.resume();
+    incoming.resume();
     return new Response(null, { status, headers });
   }
   const decompressor = headers.get('content-encoding') === 'zstd' ? createDecompressor?.() : undefined;
-  return new Response(bodyOf(answer, decompressor ? answer.pipe(decompressor) : answer), { status, headers });
+  return new Response(bodyOf(incoming, decompressor ? incoming.pipe(decompressor) : incoming), { status, headers });
 }
 
 /** Fails like the body of Node's own `fetch` if the connection breaks. */
-function bodyOf(answer: IncomingMessage, content: Readable): ReadableStream<Uint8Array> {
+function bodyOf(incoming: IncomingMessage, content: Readable): ReadableStream<Uint8Array> {
   return new ReadableStream({
     start: (controller) => {
       content.on('data', (part: Uint8Array) => {
@@ -70,9 +70,9 @@ function bodyOf(answer: IncomingMessage, content: Readable): ReadableStream<Uint
         if ((controller.desiredSize ?? 0) <= 0) content.pause();
       });
       content.on('end', () => controller.close());
-      for (const stream of new Set([answer, content]))
+      for (const stream of new Set([incoming, content]))
         stream.on('error', (error) => {
-          answer.destroy();
+          incoming.destroy();
           content.destroy();
           controller.error(error);
         });
@@ -80,7 +80,7 @@ function bodyOf(answer: IncomingMessage, content: Readable): ReadableStream<Uint
     pull: () => void content.resume(),
     cancel: () => {
       content.removeAllListeners('data').removeAllListeners('end');
-      answer.destroy();
+      incoming.destroy();
     },
   });
 }

@@ -30,8 +30,8 @@ const fetch: typeof globalThis.fetch = async (input, { body } = {}) => {
   const page = { items: KEYS.slice(from, to).map((key) => ({ key })), cursor: to < KEYS.length ? `${to}` : undefined };
   const others = { context: 'c', results: [], deleted: 0, token: 't', preferenceList: [], replicas: [] };
   const entry = { key: 'k', value: 1, context: 'c', time: IN_2100, region: 'us', conflict: false, expiresAt: null };
-  const answer = url.pathname.endsWith('/kv/k') ? entry : { value: 1, ...page, ...others };
-  return Response.json(answer, { headers: { 'meridian-region': 'us', 'meridian-context': 'c', etag: '"v1.1"' } });
+  const response = url.pathname.endsWith('/kv/k') ? entry : { value: 1, ...page, ...others };
+  return Response.json(response, { headers: { 'meridian-region': 'us', 'meridian-context': 'c', etag: '"v1.1"' } });
 };
 const client = new MeridianClient({ endpoint: 'http://a', fetch });
 

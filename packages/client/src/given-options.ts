@@ -20,7 +20,7 @@ const TTLS: ReadonlyMap<string, readonly [option: 'ttlSeconds' | 'expiresAt', un
 const TIME_MS_MAX = 8.64e15;
 
 /** What a read returns can be passed as the options of a write, whole or in part. */
-const ANSWER_FIELDS: ReadonlySet<string> = new Set([
+const READ_RESULT_FIELDS: ReadonlySet<string> = new Set([
   'key',
   'value',
   'contentType',
@@ -79,10 +79,10 @@ export function optionsOf<Options extends object>(
 
 function withOthersChecked(method: string, given: Given, names: readonly string[], refused: Advice): Given {
   const options = withOwnTtl(given, names);
-  const isAnswer = 'value' in options || ('context' in options && names.includes('context'));
+  const isReadResult = 'value' in options || ('context' in options && names.includes('context'));
   for (const [name, value] of Object.entries(options)) {
     if (value === false && CREATING.test(normalizedName(name)) && !names.includes(name)) warnOfCreating(method, name);
-    if (names.includes(name) || isUnset(name, value) || (isAnswer && ANSWER_FIELDS.has(name))) continue;
+    if (names.includes(name) || isUnset(name, value) || (isReadResult && READ_RESULT_FIELDS.has(name))) continue;
     const meant = names.find((known) => normalizedName(known) === normalizedName(name));
     const instead = meant === undefined ? adviceFor(name, refused) : `Use \`${meant}\`.`;
     if (instead !== undefined) throw refusal(name, `\`${method}\` has no option \`${name}\`. ${instead}`);

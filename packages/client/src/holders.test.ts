@@ -16,38 +16,38 @@ afterEach(() => void vi.useRealTimers());
 
 function started() {
   const asked: string[] = [];
-  const answers = {
+  const responses = {
     preferred: { region: 'us', held: '' },
     distant: { region: 'eu', held: HELD },
     broken: { region: 'us' },
     holder: { region: 'us', held: HELD },
   };
-  const nodes = Object.entries(answers).map(
-    ([name, answer]) =>
+  const nodes = Object.entries(responses).map(
+    ([name, response]) =>
       new HttpConnection(name, 1_000, async (url, init) => {
         asked.push(`${url as string} ${new Headers(init?.headers).get('authorization')}`);
-        return Response.json({ id: 'shop.1', partitionBy: 'tag', ...answer });
+        return Response.json({ id: 'shop.1', partitionBy: 'tag', ...response });
       }),
   );
   const holders = new Holders();
-  const answer = async (headers: Record<string, string> = { 'meridian-forwarded': '1' }): Promise<void> => {
+  const respond = async (headers: Record<string, string> = { 'meridian-forwarded': '1' }): Promise<void> => {
     holders.onAnswer(nodes, READ, { status: 200, headers: new Headers(headers), bytes: new Uint8Array() });
     await vi.advanceTimersByTimeAsync(0);
   };
   const firstFor = (request: HttpRequest) => holders.inOrder(nodes, request)[0]?.endpoint.slice('http://'.length);
-  return { holders, holder: nodes[3] as HttpConnection, asked, answer, firstFor };
+  return { holders, holder: nodes[3] as HttpConnection, asked, answer: respond, firstFor };
 }
 
 it('asks the nodes what they hold only after a request was forwarded, and not again at once', async () => {
-  const { asked, answer } = started();
-  await answer({});
+  const { asked, answer: response } = started();
+  await response({});
   expect(asked).toEqual([]);
-  await answer();
+  await response();
   vi.advanceTimersByTime(1_999);
-  await answer();
+  await response();
   expect([asked.length, asked[0]]).toEqual([4, 'http://preferred/namespaces/shop/partitions Bearer t']);
   vi.advanceTimersByTime(1);
-  await answer();
+  await response();
   expect(asked).toHaveLength(8);
 });
 
@@ -58,14 +58,14 @@ it.each<[HttpRequest, string]>([
   [{ method: 'GET', path: '/namespaces/shop/kv/bob' }, 'preferred'],
   [{ method: 'GET', path: '/kv/ann' }, 'preferred'],
 ])('sends %j first to the %s node of its region', async (request, first) => {
-  const { answer, firstFor } = started();
-  await answer();
+  const { answer: response, firstFor } = started();
+  await response();
   expect(firstFor(request)).toBe(first);
 });
 
 it('passes over a holder that has been silent, or has failed', async () => {
-  const { holders, holder, answer, firstFor } = started();
-  await answer();
+  const { holders, holder, answer: response, firstFor } = started();
+  await response();
   vi.advanceTimersByTime(2_000);
   expect(firstFor(READ)).toBe('preferred');
   holders.onHeard(holder);

@@ -56,8 +56,8 @@ export class Holders {
   }
 
   /** Asks the endpoints in the background, if this answer shows that it would help. */
-  onAnswer(nodes: readonly HttpConnection[], request: HttpRequest, answer: HttpAnswer): void {
-    const namespace = answer.headers.has('meridian-forwarded') ? keyOf(request)?.namespace : undefined;
+  onAnswer(nodes: readonly HttpConnection[], request: HttpRequest, response: HttpAnswer): void {
+    const namespace = response.headers.has('meridian-forwarded') ? keyOf(request)?.namespace : undefined;
     if (namespace === undefined) return;
     const before = this.#namespaces.get(namespace);
     const askedAtMs = performance.now();

@@ -286,8 +286,8 @@ it("tells the work of the caller's abort, and then releases the lock", async () 
 it.each([
   ['a proxy has removed', () => Response.json({}, { headers: { 'meridian-region': 'us-east' } })],
   ['needs a namespace of mode strong', () => refusal(400, 'CONDITION_NEEDS_STRONG_NAMESPACE')],
-])('begins no work without a fence, and says why: %s', async (why, answer) => {
-  links.PUT = answer;
+])('begins no work without a fence, and says why: %s', async (why, response) => {
+  links.PUT = response;
   const call = locking({ waitMs: 0 });
   await vi.runAllTimersAsync();
   expect(String(call.outcome)).toContain(why);

@@ -151,12 +151,12 @@ class Lock {
   async acquire(waitMs: number, signal: AbortSignal | undefined): Promise<number> {
     const waited = stopwatch();
     let failing: (() => number) | undefined;
-    for (let hasAnswered = false; ; ) {
+    for (let hasResponded = false; ; ) {
       try {
         signal?.throwIfAborted();
         const fence = await this.#tryAcquire(signal);
         if (fence !== undefined) return fence;
-        [hasAnswered, failing] = [true, undefined];
+        [hasResponded, failing] = [true, undefined];
         if (waited() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
         this.#turn = { [TURN]: this.#holder };
         await this.#key.untilTurn(Math.min(HOLD_MS, waitMs - waited()), {
@@ -164,8 +164,8 @@ class Lock {
           ...this.#turn,
         });
       } catch (error) {
-        hasAnswered ||= error instanceof MeridianRequestError || wasQueued(error) || this.#age !== undefined;
-        if (!isTransient(error) || !hasAnswered || waited() >= waitMs) throw error;
+        hasResponded ||= error instanceof MeridianRequestError || wasQueued(error) || this.#age !== undefined;
+        if (!isTransient(error) || !hasResponded || waited() >= waitMs) throw error;
         failing ??= stopwatch();
         if (failing() >= SILENT_MS_MAX) this.#warn('cannot be taken, and is tried again', error);
         await pause(RETRY_MS * (1 + Math.random()), signal);

@@ -18,8 +18,8 @@ export function withDoubtsNamed(sender: Sender): Sender {
       const idempotencyKey = request.headers?.['idempotency-key'];
       const doubt = idempotencyKey === undefined ? {} : { idempotencyKey };
       try {
-        const answer = await sender.send(request);
-        return outcomeOfAnswer(answer) === 'unknown' ? { ...answer, doubt } : answer;
+        const response = await sender.send(request);
+        return outcomeOfAnswer(response) === 'unknown' ? { ...response, doubt } : response;
       } catch (error) {
         throw isLost(error) ? Object.assign(error, doubt) : error;
       }

@@ -214,10 +214,10 @@ async function node(input: unknown, { method, headers, body }: RequestInit = {})
     },
     content,
   });
-  const [status, answer] = method !== 'GET' ? [403, REFUSED] : rest[0] ? [200, FOUND] : [404, MISSING];
-  return { status, headers: ANSWER_HEADERS, arrayBuffer: async () => answer } as unknown as Response;
+  const [status, response] = method !== 'GET' ? [403, REFUSED] : rest[0] ? [200, FOUND] : [404, MISSING];
+  return { status, headers: RESPONSE_HEADERS, arrayBuffer: async () => response } as unknown as Response;
 }
-const ANSWER_HEADERS = new Headers({ 'meridian-region': 'us', 'meridian-guess': '0', etag: '"v1.1"' });
+const RESPONSE_HEADERS = new Headers({ 'meridian-region': 'us', 'meridian-guess': '0', etag: '"v1.1"' });
 const FOUND = Buffer.from('{"value":0,"context":"c"}');
 const MISSING = Buffer.from('{"code":"NAMESPACE_NOT_FOUND","detail":"."}');
 const REFUSED = Buffer.from('{"code":"FORBIDDEN","detail":"."}');

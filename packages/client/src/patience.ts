@@ -16,15 +16,15 @@ export function withPatience(sender: Sender, defaultTimeoutMs: number): Sender {
     },
     send: async (request) => {
       const deadlineMs = performance.now() + (request.timeoutMs ?? defaultTimeoutMs);
-      let answer = await sender.send(request);
+      let response = await sender.send(request);
       // A rate limit admits a batch only as a whole, so the calls of an automatic one wait singly.
-      while (answer.status === 429 && (request.routedLike === undefined || isOverload(answer))) {
-        const waitMs = pauseAfterRateLimitMs(waitOf(answer), deadlineMs - performance.now(), Math.random());
+      while (response.status === 429 && (request.routedLike === undefined || isOverload(response))) {
+        const waitMs = pauseAfterRateLimitMs(waitOf(response), deadlineMs - performance.now(), Math.random());
         if (waitMs === undefined) break;
         await pause(waitMs, request.signal);
-        answer = await sender.send({ ...request, timeoutMs: deadlineMs - performance.now() });
+        response = await sender.send({ ...request, timeoutMs: deadlineMs - performance.now() });
       }
-      return answer;
+      return response;
     },
   };
 }

@@ -9,14 +9,14 @@ const OF_A_NODE = { headers: { 'meridian-region': 'us-east' } };
 const accepted = () => Response.json({ value: 1, deleted: 1, more: false }, OF_A_NODE);
 
 /** The first lines of the requests that a client sends. */
-function recording(answer: (line: string) => Response = accepted) {
+function recording(respond: (line: string) => Response = accepted) {
   const lines: string[] = [];
   const client = new MeridianClient({
     endpoint: 'http://a',
     fetch: async (input, init) => {
       const { pathname, search } = new URL(input as string);
       lines.push(`${init?.method} ${pathname}${search}`);
-      return answer(lines.at(-1) as string);
+      return respond(lines.at(-1) as string);
     },
   });
   return { client, lines };

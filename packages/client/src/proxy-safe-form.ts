@@ -50,8 +50,8 @@ function keyIn({ method, path }: Target): { readonly keys: string; readonly key:
 }
 
 /** Whether a node has refused the new form as such, and so has done nothing. */
-export function refusesNewForm(answer: { readonly status: number; readonly bytes: Uint8Array }): boolean {
-  if (answer.status !== 400) return answer.status === 405;
-  const { code, figures } = problemOf(answer);
+export function refusesNewForm(response: { readonly status: number; readonly bytes: Uint8Array }): boolean {
+  if (response.status !== 400) return response.status === 405;
+  const { code, figures } = problemOf(response);
   return code === 'INVALID_PARAMETER' && figures.parameter === 'key';
 }

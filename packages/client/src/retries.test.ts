@@ -3,7 +3,7 @@ import { ERRORS } from '../../core/src/base/errors.ts';
 import type { HttpAnswer } from './connection.ts';
 import { outcomeOfAnswer, repeatedEffectOf } from './retries.ts';
 
-const answer = (status: number, body: object = {}): HttpAnswer => ({
+const respond = (status: number, body: object = {}): HttpAnswer => ({
   status,
   headers: new Headers(),
   bytes: new TextEncoder().encode(JSON.stringify(body)),
@@ -13,7 +13,7 @@ describe('outcomeOfAnswer', () => {
   it('is not-applied for exactly the errors which say that nothing was applied', () => {
     const codes = (outcome: string) =>
       Object.entries(ERRORS)
-        .filter(([code, { status }]) => outcomeOfAnswer(answer(status, { code })) === outcome)
+        .filter(([code, { status }]) => outcomeOfAnswer(respond(status, { code })) === outcome)
         .map(([code]) => code);
     expect(codes('not-applied')).toEqual([
       'REQUEST_TIMEOUT',
@@ -30,10 +30,10 @@ describe('outcomeOfAnswer', () => {
 
   it('is unknown for errors of proxies and for unknown codes', () => {
     for (const body of [{}, { code: 'NEW_CODE' }])
-      expect([408, 502, 503, 504].map((status) => outcomeOfAnswer(answer(status, body)))).toEqual(
+      expect([408, 502, 503, 504].map((status) => outcomeOfAnswer(respond(status, body)))).toEqual(
         Array(4).fill('unknown'),
       );
-    expect([200, 404, 429].map((status) => outcomeOfAnswer(answer(status)))).toEqual(Array(3).fill('decided'));
+    expect([200, 404, 429].map((status) => outcomeOfAnswer(respond(status)))).toEqual(Array(3).fill('decided'));
   });
 });
 

@@ -24,9 +24,9 @@ export function isRetryable({ identify, repeated }: HttpRequest): boolean {
   return identify !== undefined && repeated === 'same';
 }
 
-export function outcomeOfAnswer(answer: HttpAnswer): Outcome {
-  if (answer.status < 500 && answer.status !== 408) return 'decided';
-  return outcomeOfCode(problemOf(answer).code);
+export function outcomeOfAnswer(response: HttpAnswer): Outcome {
+  if (response.status < 500 && response.status !== 408) return 'decided';
+  return outcomeOfCode(problemOf(response).code);
 }
 
 /** For a failure on the side of the server. */

@@ -18,11 +18,11 @@ afterEach(() => {
 });
 
 /** A server on loopback. `seen` has the `Authorization` header of each request. */
-async function serverWith(answer: (response: ServerResponse, request: IncomingMessage) => void = end) {
+async function serverWith(respond: (response: ServerResponse, request: IncomingMessage) => void = end) {
   const seen: (string | undefined)[] = [];
   const server = createServer((request, response) => {
     seen.push(request.headers.authorization);
-    answer(response, request);
+    respond(response, request);
   });
   servers.push(server);
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

@@ -9,8 +9,8 @@ it.each([
 });
 
 it('keeps a client for each namespace, which sends the token and rounds no number', async () => {
-  const answer = new Response('{"value":1.10}', { headers: { 'meridian-region': 'us' } });
-  const fetch = vi.spyOn(globalThis, 'fetch').mockResolvedValue(answer);
+  const response = new Response('{"value":1.10}', { headers: { 'meridian-region': 'us' } });
+  const fetch = vi.spyOn(globalThis, 'fetch').mockResolvedValue(response);
   onTestFinished(() => fetch.mockRestore());
   const connection = new Connection('http://a', 'secret');
   expect(connection.client()).toBe(connection.client('default'));

@@ -134,6 +134,6 @@ export async function startSide(
 }
 
 async function isHealthy(address: string): Promise<boolean> {
-  const answer = await fetch(`http://${address}/health/`).catch(() => undefined);
-  return ((await answer?.json()) as { status?: string } | undefined)?.status === 'ok';
+  const response = await fetch(`http://${address}/health/`).catch(() => undefined);
+  return ((await response?.json()) as { status?: string } | undefined)?.status === 'ok';
 }

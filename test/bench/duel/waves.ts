@@ -17,7 +17,7 @@ export async function connectTo({ urls, redisPort }: Side, { connections = CONNE
     let held: Buffer | undefined;
     const callback = (length: number): boolean => {
       const bytes = held ? Buffer.concat([held, buffer.subarray(0, length)]) : buffer.subarray(0, length);
-      const verdict = reply ? judgeReply(bytes, reply) : judgeAnswer(bytes);
+      const verdict = reply ? judgeReply(bytes, reply) : judgeResponse(bytes);
       held = verdict === 'incomplete' ? Buffer.from(bytes) : undefined;
       if (verdict === 'wrong') wave.reject(new Error(`A node has answered: ${bytes.toString('latin1', 0, 700)}`));
       else if (verdict === 'right' && --awaited === 0) wave.resolve();
@@ -53,7 +53,7 @@ function judgeReply(bytes: Buffer, reply: Buffer): Verdict {
   return bytes.length === reply.length ? 'right' : 'incomplete';
 }
 
-function judgeAnswer(bytes: Buffer): Verdict {
+function judgeResponse(bytes: Buffer): Verdict {
   const end = bytes.indexOf('\r\n\r\n');
   if (end < 0) return 'incomplete';
   const head = bytes.toString('latin1', 0, end);

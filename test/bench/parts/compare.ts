@@ -23,7 +23,7 @@ import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { systemRandom } from '@meridian/server/adapters/system/system-random';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { StoreComparison } from '@meridian/server/node/repair/compare-stores';
-import { answerDigests } from '@meridian/server/node/repair/digest-comparison';
+import { handleDigestsCall } from '@meridian/server/node/repair/digest-comparison';
 import type { MissingRows } from '@meridian/server/node/repair/missing-rows';
 import { Catalog } from '@meridian/server/node/store/catalog/catalog';
 import { StoreChunks } from '@meridian/server/node/store/chunks/store-chunks';
@@ -104,14 +104,14 @@ class Side {
   }
 
   async #call(call: Call): Promise<unknown> {
-    const answer = await (this.other as Side).#answer(call, this.context.self.node);
-    this.bytesMoved += packr.pack(call).length + packr.pack(answer).length;
-    return answer;
+    const response = await (this.other as Side).#respond(call, this.context.self.node);
+    this.bytesMoved += packr.pack(call).length + packr.pack(response).length;
+    return response;
   }
 
-  async #answer(call: Call, from: NodeName): Promise<unknown> {
+  async #respond(call: Call, from: NodeName): Promise<unknown> {
     const { localStore } = this.context;
-    if (call[KIND] === asked.DIGESTS) return answerDigests(this.context, from, call);
+    if (call[KIND] === asked.DIGESTS) return handleDigestsCall(this.context, from, call);
     if (call[KIND] === asked.SCAN) {
       const page = await this.store.scan(call[asked.SCAN_FIELD.from], call[asked.SCAN_FIELD.to], {
         rowsMax: call[asked.SCAN_FIELD.rowsMax],

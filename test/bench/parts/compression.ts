@@ -132,7 +132,10 @@ async function latencyFigure({ options }: PartContext, demo: Demo): Promise<Figu
     const sendLarge = async (): Promise<void> => {
       const init = { method: 'PUT', headers: { 'content-type': type }, body };
       while (performance.now() < untilMs)
-        await Promise.all([fetch(`${demo.url[FIRST]}/kv/largest`, init).then((answer) => answer.text()), sleep(500)]);
+        await Promise.all([
+          fetch(`${demo.url[FIRST]}/kv/largest`, init).then((response) => response.text()),
+          sleep(500),
+        ]);
     };
     const sending = sendLarge();
     const tookMs: number[] = [];
@@ -176,9 +179,9 @@ async function perProcessorSecond(
         headers,
         agent,
       }).end(body);
-      const [answer] = (await once(sent, 'response')) as [IncomingMessage];
-      if ((answer.statusCode ?? 0) >= 300) throw new Error(`${method} was answered ${answer.statusCode}`);
-      await once(answer.resume(), 'end');
+      const [response] = (await once(sent, 'response')) as [IncomingMessage];
+      if ((response.statusCode ?? 0) >= 300) throw new Error(`${method} was answered ${response.statusCode}`);
+      await once(response.resume(), 'end');
     }
   };
   await Promise.all(Array.from({ length: CONNECTIONS }, work));

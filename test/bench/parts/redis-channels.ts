@@ -13,7 +13,7 @@ import type { Part } from './part.ts';
 const SUBSCRIBERS = 100;
 const BODY = 'x'.repeat(100);
 const PUBLISH = encodeCommand(['PUBLISH', 'news', BODY]);
-const ANSWER_BYTES = `:${SUBSCRIBERS}\r\n`.length;
+const RESPONSE_BYTES_MAX = `:${SUBSCRIBERS}\r\n`.length;
 /** Replies to a subscriber have the form of commands. */
 const MESSAGE_BYTES = encodeCommand(['message', 'news', BODY]).length;
 const CONFIRMATION_BYTES = '*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n'.length;
@@ -69,7 +69,7 @@ async function rateOf(port: number, { publishers, depth, messages }: Load): Prom
     const startedAtMs = performance.now();
     const send = async (sender: Counter): Promise<void> => {
       for (let left = messages / publishers; left > 0; left -= depth)
-        await sender.ask(PUBLISH.repeat(depth), depth * ANSWER_BYTES);
+        await sender.ask(PUBLISH.repeat(depth), depth * RESPONSE_BYTES_MAX);
     };
     await Promise.all([...subscribers.map((one) => one.receive(messages * MESSAGE_BYTES)), ...senders.map(send)]);
     return (1_000 * messages) / (performance.now() - startedAtMs);
@@ -105,8 +105,8 @@ class Counter {
     });
   }
 
-  ask(command: string, answerBytes: number): Promise<void> {
+  ask(command: string, resultBytes: number): Promise<void> {
     this.socket.write(command, 'latin1');
-    return this.receive(answerBytes);
+    return this.receive(resultBytes);
   }
 }

@@ -55,9 +55,9 @@ async function tryOut(page: Page, method: string, path: string): Promise<Locator
 /** Clicks "Execute", and returns what the page shows of the response. */
 async function execute(call: Locator): Promise<{ status: string; shown: string }> {
   await call.getByRole('button', { name: 'Execute' }).click();
-  const answer = call.locator('.live-responses-table .response');
-  const status = await answer.locator('.response-col_status').innerText();
-  return { status, shown: await answer.locator('.response-col_description').innerText() };
+  const response = call.locator('.live-responses-table .response');
+  const status = await response.locator('.response-col_status').innerText();
+  return { status, shown: await response.locator('.response-col_description').innerText() };
 }
 
 it('leads from / to the API page, where the ten basic examples work in order, and each fits two screens', async () => {

@@ -25,7 +25,7 @@ describe('three regions, one of whose clocks is an hour ahead', () => {
   const create = (node: string, key: string, ttl: number) =>
     ask(`${cluster.url(node)}/namespaces/exact/kv/`, { method: 'POST', body: { key, value: node, ttl } });
   const remove = (node: string, key: string) => ask(`${cluster.url(node)}/kv/${key}`, { method: 'DELETE' });
-  const answers = (node: string, key: string, status: number) =>
+  const responses = (node: string, key: string, status: number) =>
     eventually(async () => (await ask(`${cluster.url(node)}/kv/${key}`)).status === status, {
       what: `${status} for ${key} at ${node}`,
     });
@@ -44,10 +44,10 @@ describe('three regions, one of whose clocks is an hour ahead', () => {
   afterAll(() => cluster?.remove());
 
   it('the node has the wrong time, but gives its writes the correct one', async () => {
-    const answer = await put(AHEAD, 'dated', LONG_S);
-    const dateMs = Date.parse(answer.headers.get('date') ?? '');
+    const response = await put(AHEAD, 'dated', LONG_S);
+    const dateMs = Date.parse(response.headers.get('date') ?? '');
     expect(dateMs - Date.now()).toBeGreaterThan((HOUR_S * 1_000) / 2);
-    const { time, expiresAt } = answer.body as { time: string; expiresAt: string };
+    const { time, expiresAt } = response.body as { time: string; expiresAt: string };
     expect(Math.abs(Date.parse(time) - Date.now())).toBeLessThan(60_000);
     expect(Math.abs(Date.parse(expiresAt) - Date.parse(time) - LONG_S * 1_000)).toBeLessThan(10);
   });
@@ -59,17 +59,17 @@ describe('three regions, one of whose clocks is an hour ahead', () => {
     }
     for (const reader of NODES) {
       for (const writer of NODES) {
-        await answers(reader, `long-${writer}`, 200);
-        await answers(reader, `short-${writer}`, 404);
+        await responses(reader, `long-${writer}`, 200);
+        await responses(reader, `short-${writer}`, 404);
       }
     }
   });
 
   it('a delete at this node finds values of other nodes', async () => {
     await put('us-1', 'elsewhere', LONG_S);
-    await answers(AHEAD, 'elsewhere', 200);
+    await responses(AHEAD, 'elsewhere', 200);
     expect((await remove(AHEAD, 'elsewhere')).status).toBe(204);
-    await answers('us-1', 'elsewhere', 404);
+    await responses('us-1', 'elsewhere', 404);
   });
 
   it('a delete of an expired value answers 404, and removes its bytes from all stores', async () => {
@@ -80,7 +80,7 @@ describe('three regions, one of whose clocks is an hour ahead', () => {
         (await contentsOf(cluster.url(holder))).records.get(`default/${key}`)?.siblings.map(({ body }) => body);
       for (const holder of NODES)
         await eventually(async () => (await bodiesAt(holder))?.[0] !== undefined, { what: `${key} at ${holder}` });
-      for (const holder of NODES) await answers(holder, key, 404);
+      for (const holder of NODES) await responses(holder, key, 404);
       expect((await remove(node, key)).status).toBe(404);
       for (const holder of NODES)
         await eventually(async () => (await bodiesAt(holder))?.every((body) => body === null), {
@@ -108,9 +108,9 @@ describe('three regions, one of whose clocks is an hour ahead', () => {
     for (const offsetSeconds of [0, -HOUR_S, HOUR_S]) {
       clock.set(offsetSeconds);
       await sleep(SHOWN_MS);
-      for (const node of NODES) await answers(node, 'kept', 200);
+      for (const node of NODES) await responses(node, 'kept', 200);
       await put(AHEAD, 'short', 1);
-      for (const node of NODES) await answers(node, 'short', 404);
+      for (const node of NODES) await responses(node, 'short', 404);
     }
   });
 });

@@ -7,7 +7,7 @@ import { contentsOf } from '../../support/changes.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { type Demo, REGIONS, startDemo } from '../../support/demo.ts';
 import { eventually } from '../../support/eventually.ts';
-import { ask, type HttpAnswer, wasRefused } from '../../support/http.ts';
+import { ask, type HttpResponse, wasRefused } from '../../support/http.ts';
 import type { MeridianProcess } from '../../support/meridian-process.ts';
 
 /** Only a sanity limit. The test prints how long a start takes. */
@@ -78,7 +78,7 @@ describe('one node', () => {
           if (!wasRefused(response)) failures.push(response.cause);
           return;
         }
-        const { status } = response as HttpAnswer;
+        const { status } = response as HttpResponse;
         if (status === 201) acknowledged.push(key);
         else expect(status).toBe(503);
       }
@@ -109,11 +109,11 @@ describe('one node', () => {
     const ended = node.stop();
     const isRefused = async () => {
       const late = await ask(`${url}/kv/late`, { method: 'PUT', body: { value: 1 } }).catch(wasRefused);
-      return late === true || (late as HttpAnswer).status === 503;
+      return late === true || (late as HttpResponse).status === 503;
     };
     await eventually(isRefused, { what: 'a node that takes no more', everyMs: 5 });
-    const answers = await Promise.all(inFlight);
-    expect(answers.map(({ status, body }) => [status, body?.code])).toEqual(answers.map(() => [201, undefined]));
+    const responses = await Promise.all(inFlight);
+    expect(responses.map(({ status, body }) => [status, body?.code])).toEqual(responses.map(() => [201, undefined]));
     expect(await ended).toEqual({ code: 0, signal: null });
     for (let at = 0; at < inFlight.length; at++)
       expect((await ask(`${pair.url('eu-1')}/kv/slow-${at}`)).body?.value).toBe(at);
@@ -237,13 +237,13 @@ describe('the demo', () => {
   it('accepts quorum writes and new namespaces everywhere as soon as it prints "ready", and keeps its data when it is restarted', async () => {
     const first = await startDemo({ wan: 'measured' });
     demo = first;
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       REGIONS.flatMap((region) => [
         put(first.urls[region], `at-once-${region}`, '?consistency=quorum'),
         ask(`${first.urls[region]}/namespaces/${region}`, { method: 'PUT', body: {} }),
       ]),
     );
-    expect(answers.map(({ status, body }) => [status, body?.code])).toEqual(answers.map(() => [201, undefined]));
+    expect(responses.map(({ status, body }) => [status, body?.code])).toEqual(responses.map(() => [201, undefined]));
     const urls = REGIONS.map((region) => first.urls[region]);
     const keys = [
       ...(await putMany(first.urls['us-east'], 'us', 40)),
@@ -261,7 +261,7 @@ describe('the demo', () => {
   });
 });
 
-function put(url: string, key: string, query = ''): Promise<HttpAnswer> {
+function put(url: string, key: string, query = ''): Promise<HttpResponse> {
   return ask(`${url}/kv/${key}${query}`, { method: 'PUT', body: { value: key } });
 }
 

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { contentsOf, differences } from '../../support/changes.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
-import { ask, type HttpAnswer, missingRegions } from '../../support/http.ts';
+import { ask, type HttpResponse, missingRegions } from '../../support/http.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 import { mixedShape } from '../../support/postgres/databases.ts';
 import { PostgresServer } from '../../support/postgres/postgres.ts';
@@ -28,7 +28,7 @@ describe('a cluster with an embedded region, one with two nodes on PostgreSQL an
   const put = (to: string, value: unknown, headers: Record<string, string | undefined> = {}) =>
     ask(to, { method: 'PUT', body: { value }, headers });
   const onFrom = (node: Node, steps: number): Node => NODES[(NODES.indexOf(node) + steps) % NODES.length] as Node;
-  const etagOf = ({ headers }: HttpAnswer): string => headers.get('etag') ?? '';
+  const etagOf = ({ headers }: HttpResponse): string => headers.get('etag') ?? '';
   const isolate = (region: string) =>
     cluster.changeWan({ split: REGIONS.filter((other) => other !== region).map((other) => [region, other] as const) });
 
@@ -105,7 +105,7 @@ describe('a cluster with an embedded region, one with two nodes on PostgreSQL an
       wins.set(winner, (wins.get(winner) ?? 0) + 1);
       const found = await Promise.all(NODES.map((node) => ask(exact(node, 'contended'))));
       expect(found.map(({ body }) => body?.value)).toEqual(NODES.map(() => winner));
-      etag = etagOf(found[0] as HttpAnswer);
+      etag = etagOf(found[0] as HttpResponse);
       const made = await Promise.all(
         order.map((node) => put(exact(node, `lock-${round}`), node, { 'if-none-match': '*' })),
       );
@@ -146,7 +146,7 @@ describe('a cluster with an embedded region, one with two nodes on PostgreSQL an
     for (const [at, node] of NODES.entries()) {
       const other = onFrom(node, 2);
       expect((await put(exact(other, `gone-${node}`), 'new', { 'if-none-match': '*' })).status).toBe(201);
-      const late = await put(exact(node, `gone-${node}`), 'late', { 'if-match': etagOf(before[at] as HttpAnswer) });
+      const late = await put(exact(node, `gone-${node}`), 'late', { 'if-match': etagOf(before[at] as HttpResponse) });
       expect(late.status).toBe(412);
     }
   });
@@ -338,7 +338,7 @@ async function metricAt(url: string, name: string): Promise<number> {
   return Number(line?.split(' ').at(-1) ?? Number.NaN);
 }
 
-function receiptOf({ headers }: HttpAnswer): { readonly region?: string } {
+function receiptOf({ headers }: HttpResponse): { readonly region?: string } {
   return JSON.parse(headers.get('meridian-receipt') ?? '{}') as { region?: string };
 }
 

@@ -28,11 +28,11 @@ beforeAll(async () => {
   proxy = createServer((asked, reply) => {
     const { method, headers, url = '' } = asked;
     requests.push(asked);
-    const passed = request(cluster.url('virginia-1') + url, { method, headers }, (answer) => {
-      if (method !== 'GET' && fault?.url.test(url) && (answer.statusCode as number) < 300) {
-        answer.resume();
+    const passed = request(cluster.url('virginia-1') + url, { method, headers }, (response) => {
+      if (method !== 'GET' && fault?.url.test(url) && (response.statusCode as number) < 300) {
+        response.resume();
         fault.act(reply);
-      } else answer.pipe(reply.writeHead(answer.statusCode as number, answer.headers));
+      } else response.pipe(reply.writeHead(response.statusCode as number, response.headers));
     });
     asked.pipe(passed.on('error', () => reply.destroy()));
   });

@@ -7,7 +7,7 @@ import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { type Demo, startDemo } from '../../support/demo.ts';
 import { eventually } from '../../support/eventually.ts';
 import { filesBelow } from '../../support/files-below.ts';
-import { ask, type HttpAnswer, missingRegions } from '../../support/http.ts';
+import { ask, type HttpResponse, missingRegions } from '../../support/http.ts';
 
 const KEYS = 30;
 /** Texts that no file contains by chance. */
@@ -19,7 +19,7 @@ describe('a namespace without replicas in ap-northeast, used through ap-northeas
   const OUTSIDE = 'ap-northeast';
   const keys = Array.from({ length: KEYS }, (_, at) => `${KEY_MARK}-${String(at).padStart(3, '0')}`);
   let demo: Demo;
-  let writes: readonly HttpAnswer[];
+  let writes: readonly HttpResponse[];
   const url = (region: 'us-east' | 'eu-central' | 'ap-northeast', key: string, query = '') =>
     `${demo.urls[region]}/namespaces/europe/kv/${key}${query}`;
   const outside = (key: string, query = '') => url(OUTSIDE, key, query);
@@ -257,7 +257,7 @@ describe('a region with two nodes that have their own stores', () => {
   });
 });
 
-function receiptOf({ headers }: HttpAnswer): Receipt {
+function receiptOf({ headers }: HttpResponse): Receipt {
   return JSON.parse(headers.get('meridian-receipt') ?? '{}') as Receipt;
 }
 

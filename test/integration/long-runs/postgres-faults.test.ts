@@ -549,8 +549,8 @@ describe('pipelined statements', () => {
 
   it('are answered in order until the first one fails', async () => {
     const table = { name: 'table', text: 'CREATE TABLE made (one int)' };
-    const answers = await session.run(bind(select('one', '1')), bind(select('both', `$1::int, 'b'`), 2));
-    expect(answers.map(({ rows }) => rows)).toEqual([[['1']], [['2', 'b']]]);
+    const responses = await session.run(bind(select('one', '1')), bind(select('both', `$1::int, 'b'`), 2));
+    expect(responses.map(({ rows }) => rows)).toEqual([[['1']], [['2', 'b']]]);
     const failing = session.run(bind(select('one', '1')), bind(select('zero', '1 / 0')), bind(table));
     await expect(failing).rejects.toMatchObject({ name: 'PostgresFailure', code: '22012' });
     expect(await server.query(`SELECT to_regclass('made') AS made`, name)).toEqual([{ made: null }]);

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { RedisServerProcess } from '../../support/redis/redis.ts';
-import { itAnswersAsTheOtherServer } from '../../support/redis/redis-comparison.ts';
+import { itRepliesAsTheOtherServer } from '../../support/redis/redis-comparison.ts';
 import { condaProgram } from '../../support/system-packages.ts';
 
 let cluster: Cluster;
@@ -22,5 +22,5 @@ describe.each([
   ['default', '3'],
   ['exact', '2'],
 ])('the namespace %s over RESP%s, beside Valkey', (namespace, protocol) => {
-  itAnswersAsTheOtherServer({ ports: () => [port, valkey.port], namespace, protocol, runs: 200, comparesTexts: true });
+  itRepliesAsTheOtherServer({ ports: () => [port, valkey.port], namespace, protocol, runs: 200, comparesTexts: true });
 });

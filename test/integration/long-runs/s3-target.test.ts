@@ -58,9 +58,9 @@ describe('a bucket for backups', () => {
       const isDamaged = request.method === 'PUT' && damaged.length === 0;
       if (isDamaged) body[0]! ^= 1;
       const { method = '', url, headers } = request;
-      send(`${server.endpoint}${url}`, { method, headers }, (answer) => {
-        if (isDamaged) damaged.push(answer.statusCode);
-        answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
+      send(`${server.endpoint}${url}`, { method, headers }, (result) => {
+        if (isDamaged) damaged.push(result.statusCode);
+        result.pipe(response.writeHead(result.statusCode!, result.headers));
       }).end(body);
     };
     const proxy = createServer((request, response) => void forward(request, response));

@@ -185,9 +185,9 @@ describe('an import from a running etcd', () => {
       await once(etcd, 'exit');
     });
     const call = async (path: string, body: object) => {
-      const answer = await fetch(`${url}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
-      expect(answer.status).toBe(200);
-      return (await answer.json()) as { ID?: string };
+      const response = await fetch(`${url}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
+      expect(response.status).toBe(200);
+      return (await response.json()) as { ID?: string };
     };
     const { ID } = await eventually(() => call('lease/grant', { TTL: 600 }), { what: 'the start of etcd' });
     const put = (key: string, value: string, lease?: string) => ({

@@ -20,7 +20,7 @@ const WRITES = 10;
 const LONG_MS = 30_000;
 
 /** A request while the database was down, and its answer. */
-interface AnswerWhileDown {
+interface ResponseWhileDown {
   readonly what: string;
   readonly method: 'PUT' | 'GET';
   readonly tookMs: number;
@@ -43,7 +43,7 @@ async function askWhileDown(
   path: string,
   method: 'PUT' | 'GET',
   timeoutMs: number,
-): Promise<AnswerWhileDown> {
+): Promise<ResponseWhileDown> {
   const startedMs = performance.now();
   const { status, body } = await ask(`${url}${path}`, {
     method,
@@ -80,7 +80,7 @@ describe('two nodes on one PostgreSQL, under load and faults', () => {
   let paused: Passages;
   let databaseKilled: Passages;
   let recoveryMs: number;
-  let answers: readonly AnswerWhileDown[];
+  let responses: readonly ResponseWhileDown[];
   let connectionsCut: Passages;
 
   beforeAll(async () => {
@@ -123,7 +123,7 @@ describe('two nodes on one PostgreSQL, under load and faults', () => {
     databaseKilled = await whileProbed(world, first, async (goOn) => {
       await goOn();
       await world.endDatabase(SHARED, false);
-      answers = await requestsWhileDown(world);
+      responses = await requestsWhileDown(world);
       // When the nodes notice this, other regions accept the writes.
       for (const node of world.sharedNodes) await isServed(world, node);
       await world.healDatabase(SHARED);
@@ -161,7 +161,7 @@ describe('two nodes on one PostgreSQL, under load and faults', () => {
   }
 
   /** Sends all kinds of requests while the database is down, with short and long timeouts. */
-  async function requestsWhileDown(world: World): Promise<readonly AnswerWhileDown[]> {
+  async function requestsWhileDown(world: World): Promise<readonly ResponseWhileDown[]> {
     const asks = world.sharedNodes.flatMap((node) =>
       AWAY_PATHS.flatMap((path) =>
         [1_000, 5_000].flatMap((timeoutMs) =>
@@ -200,7 +200,7 @@ describe('two nodes on one PostgreSQL, under load and faults', () => {
       ...killed.map((passages) => of('a node killed', passages)),
       of('a node paused', paused),
       of('the database killed', databaseKilled),
-      `asked meanwhile: ${answers.map(({ what, code, tookMs }) => `${what} ${String(code)} ${tookMs} ms`).join(', ')}`,
+      `asked meanwhile: ${responses.map(({ what, code, tookMs }) => `${what} ${String(code)} ${tookMs} ms`).join(', ')}`,
       `writes at both nodes ${Math.round(recoveryMs)} ms after the database was back`,
       of('connections cut', connectionsCut),
       `${ok} requests ok, ${fail} fail, ${info} info; ${result.faults} faults`,
@@ -214,7 +214,7 @@ describe('two nodes on one PostgreSQL, under load and faults', () => {
   });
 
   it('reports that its database is down, and recovers without a restart', () => {
-    for (const { what, method, status, code } of answers) {
+    for (const { what, method, status, code } of responses) {
       const isServed = status < 300 || code === 'KEY_NOT_FOUND';
       if (!isServed) expect(method === 'PUT' ? REFUSED_WRITES : REFUSED_READS, `${what}: ${status}`).toContain(code);
       if (AWAY_LISTS.some((path) => what === `GET ${path}`)) expect([what, status]).toEqual([what, 200]);

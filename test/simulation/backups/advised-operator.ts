@@ -16,15 +16,15 @@ export interface Command {
   readonly cluster?: RestoreCluster;
 }
 
-export type Answer = { readonly warnings: readonly Warning['kind'][] } & (
+export type Result = { readonly warnings: readonly Warning['kind'][] } & (
   | { readonly plan: RestorePlan; readonly error?: undefined; readonly notes: string }
   | { readonly plan?: undefined; readonly error: string }
 );
 
-export type Planned = Answer & { readonly plan: RestorePlan };
+export type Planned = Result & { readonly plan: RestorePlan };
 
 /** The caller closes the rows of the plan. */
-export async function ask({ source, wanted, cluster }: Command): Promise<Answer> {
+export async function ask({ source, wanted, cluster }: Command): Promise<Result> {
   const warnings: Warning['kind'][] = [];
   let notes = '';
   const warn = async (warning: Warning): Promise<void> => {
@@ -57,9 +57,9 @@ export function advisedBy(error: string, command: Command): readonly Command[] {
 
 /** The law: an advised command works. The caller judges its keys, and closes its rows. */
 export async function follow(advised: Command, error: string): Promise<Planned> {
-  const answer = await ask(advised);
-  if (!answer.plan) throw new InvariantBroken(11, `the advice of "${error}" leads to "${answer.error}"`);
-  return answer;
+  const response = await ask(advised);
+  if (!response.plan) throw new InvariantBroken(11, `the advice of "${error}" leads to "${response.error}"`);
+  return response;
 }
 
 /** The law: an error advises `--allow-missing`, or nothing, only if none of the times that the operator knows of would work. */
@@ -78,12 +78,12 @@ export async function checkNothingBetter(error: string, command: Command, timesM
 
 /** The values that a command would restore into its first namespace, and its warnings. */
 export async function restoredBy(command: Command): Promise<{ values: Record<string, string>; notes: string }> {
-  const answer = await ask(command);
-  if (!answer.plan) return fail(`a restore is refused: ${answer.error}`);
-  const { rows, namespaces } = answer.plan;
+  const response = await ask(command);
+  if (!response.plan) return fail(`a restore is refused: ${response.error}`);
+  const { rows, namespaces } = response.plan;
   const texts: Record<string, string> = {};
   for await (const { key, values } of rows.keys(namespaces[0]!.from))
     texts[key] = values.map(({ body }) => Buffer.from(body ?? [])).join();
   await rows.close();
-  return { values: texts, notes: answer.notes };
+  return { values: texts, notes: response.notes };
 }

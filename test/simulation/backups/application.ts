@@ -94,10 +94,10 @@ export class Application {
       await service.transactions.run(BANK.name, { operations }, options);
       return text !== null || !history.writes.some(({ isLost }) => isLost);
     }
-    const answer = await (text === null
+    const response = await (text === null
       ? service.keyValues.delete(namespace.name, key, undefined, options)
       : service.keyValues.put(namespace.name, key, value, undefined, options));
-    if (namespace.mode === 'eventual') history.session = answer.head.session;
-    return text !== null || answer.existed;
+    if (namespace.mode === 'eventual') history.session = response.head.session;
+    return text !== null || response.existed;
   }
 }

@@ -31,7 +31,7 @@ const STRONG = NAMESPACES.filter(({ mode }) => mode === 'strong');
 const LOCK = 'lock';
 
 /** What reads answered, by namespace and key. The winner is first. */
-type Answers = ReadonlyMap<string, string>;
+type Responses = ReadonlyMap<string, string>;
 
 export interface MonthsResult {
   readonly failure: { readonly message: string } | undefined;
@@ -61,7 +61,7 @@ class MonthsRun {
   readonly #random: SeededRandom;
   readonly #cluster: SimulatedCluster;
   readonly #requests: Requests;
-  readonly #moments: { readonly atMs: number; readonly answers: Answers }[] = [];
+  readonly #moments: { readonly atMs: number; readonly answers: Responses }[] = [];
   readonly #fencingTokens = new Map<string, number>();
   /** When strong writes got no answer, by key and value. One replica may hold such a write, and a restore may then complete it. */
   readonly #undecided = new Map<string, number>();
@@ -102,14 +102,14 @@ class MonthsRun {
     if (pointAt(await openedAt(cluster.backups, segments, firstMs), firstMs).length < cluster.onePerStore().length)
       throw new InvariantBroken(1, `the backup has lost a store as it was at ${firstMs}`);
     for (let restores = 0; restores < RESTORES; restores++) {
-      const { atMs, answers } = restores === 0 ? kept[0]! : this.#random.pick(kept);
+      const { atMs, answers: responses } = restores === 0 ? kept[0]! : this.#random.pick(kept);
       await restoreSimulated(
         cluster,
         this.#requests,
         NAMESPACES.map(({ name }) => name),
         atMs,
       );
-      await inVirtualTime(cluster, this.#compareWith(answers, atMs));
+      await inVirtualTime(cluster, this.#compareWith(responses, atMs));
     }
     await inVirtualTime(cluster, this.#undo());
     await inVirtualTime(cluster, endRun(cluster, this.#random));
@@ -145,10 +145,10 @@ class MonthsRun {
     // A quorum may miss an eventual write until the stream that has lost it is requested again.
     await untilLagEnds(this.#cluster, 'the writes of the split to arrive');
     await this.#takeLocks();
-    const answers = await this.#answers();
+    const responses = await this.#responses();
     this.#cluster.jumpClock(odd, this.leaptMs);
     await this.#time.sleep(SETTLE_MS / 2);
-    this.#moments.push({ atMs: wallMsOf(this.#cluster), answers });
+    this.#moments.push({ atMs: wallMsOf(this.#cluster), answers: responses });
   }
 
   /** Changes a key of each namespace. Any outcome is right. */
@@ -182,7 +182,7 @@ class MonthsRun {
     }
   }
 
-  async #answers(): Promise<Answers> {
+  async #responses(): Promise<Responses> {
     const reads = NAMESPACES.flatMap(({ name }) =>
       KEYS.map(async (key) => {
         const { values } = await this.#ask(({ keyValues }) =>
@@ -197,13 +197,16 @@ class MonthsRun {
     return new Map(await Promise.all(reads));
   }
 
-  async #compareWith(before: Answers, atMs: number): Promise<void> {
+  async #compareWith(before: Responses, atMs: number): Promise<void> {
     await this.#time.sleep(SETTLE_MS);
-    for (const [key, answer] of await this.#answers()) {
-      const undecidedMs = this.#undecided.get(`${key} ${answer.split(' ')[0]}`) ?? Number.POSITIVE_INFINITY;
-      if (answer !== before.get(key) && undecidedMs > atMs)
-        throw new InvariantBroken(1, `${key} was [${before.get(key)}] at ${atMs}, and is [${answer}] after a restore`);
-      if (answer.includes(',')) this.conflicts += 1;
+    for (const [key, response] of await this.#responses()) {
+      const undecidedMs = this.#undecided.get(`${key} ${response.split(' ')[0]}`) ?? Number.POSITIVE_INFINITY;
+      if (response !== before.get(key) && undecidedMs > atMs)
+        throw new InvariantBroken(
+          1,
+          `${key} was [${before.get(key)}] at ${atMs}, and is [${response}] after a restore`,
+        );
+      if (response.includes(',')) this.conflicts += 1;
     }
     await this.#takeLocks();
   }
@@ -215,7 +218,7 @@ class MonthsRun {
     await this.#takeLocks();
   }
 
-  async #ask<Answer>(call: (service: Service) => Promise<Answer> | Answer): Promise<Answer> {
+  async #ask<Result>(call: (service: Service) => Promise<Result> | Result): Promise<Result> {
     const told = await this.#requests.ask(this.#random.pick(this.#cluster.members), async ({ service }) =>
       call(service),
     );

@@ -132,21 +132,21 @@ class BackupRun {
     if (pack || (segments.length > 1 && this.#random.chance(0.5))) backups.objects.delete(object.name);
     else backups.damaged.add(object.name);
     const namespaces = ALL_NAMESPACES.filter(({ placement }) => placement === 'all');
-    const before = await inVirtualTime(this.#cluster, this.#answersOf(namespaces));
+    const before = await inVirtualTime(this.#cluster, this.#responsesOf(namespaces));
     await restoreSimulated(
       this.#cluster,
       this.#requests,
       namespaces.map(({ name }) => name),
     );
-    const after = await inVirtualTime(this.#cluster, this.#answersOf(namespaces));
-    for (const [key, answer] of before)
-      if (after.get(key) !== answer)
-        throw new InvariantBroken(1, `${key} was ${answer}, and is ${after.get(key)} after a restore`);
+    const after = await inVirtualTime(this.#cluster, this.#responsesOf(namespaces));
+    for (const [key, response] of before)
+      if (after.get(key) !== response)
+        throw new InvariantBroken(1, `${key} was ${response}, and is ${after.get(key)} after a restore`);
   }
 
   /** What reads answer, with the winner first. */
-  async #answersOf(namespaces: readonly SimulatedNamespace[]): Promise<ReadonlyMap<string, string>> {
-    const answers = new Map<string, string>();
+  async #responsesOf(namespaces: readonly SimulatedNamespace[]): Promise<ReadonlyMap<string, string>> {
+    const responses = new Map<string, string>();
     const common = Array.from({ length: COMMON_KEYS }, (_none, at) => `k${at}`);
     await this.#time.sleep(SPREAD_MS);
     const reads = namespaces.flatMap((namespace) => {
@@ -157,11 +157,11 @@ class BackupRun {
         );
         if (told.kind !== 'answered') throw new InvariantBroken(11, 'a quiet cluster cannot be read');
         const { values } = told.answer;
-        answers.set(`${namespace.name}/${key}`, `[${textOf(values.slice(0, 1))}] of [${textOf(values)}]`);
+        responses.set(`${namespace.name}/${key}`, `[${textOf(values.slice(0, 1))}] of [${textOf(values)}]`);
       });
     });
     await Promise.all(reads);
-    return answers;
+    return responses;
   }
 
   async #script(): Promise<void> {

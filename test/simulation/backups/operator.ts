@@ -72,7 +72,7 @@ export class Operator {
   }
 
   /** Sends a request that has to succeed. */
-  async must<Answer>(call: (node: MeridianNode) => Promise<Answer>): Promise<Answer> {
+  async must<Result>(call: (node: MeridianNode) => Promise<Result>): Promise<Result> {
     const told = await this.run(this.requests.ask(this.random.pick(this.cluster.alive), call));
     if (told.kind !== 'answered') throw new InvariantBroken(11, `${String(call)} gets ${JSON.stringify(told)}`);
     return told.answer;

@@ -211,15 +211,15 @@ class Shop {
     const { cluster, requests } = this.#operator;
     const calls = { ...callsOf(cluster.members[0]!, cluster, requests), hasKeys: async () => true };
     const command = { source: sourceOf(cluster, atMs), wanted, ...(wanted.kind === 'keys' && { cluster: calls }) };
-    const answer = await ask(command);
-    if (answer.plan) await this.#check(command, answer);
-    else if (atMs === undefined) throw new InvariantBroken(11, `the latest moment is refused: ${answer.error}`);
-    else if (wanted.kind === 'keys') throw new InvariantBroken(11, `missing keys cannot be added: ${answer.error}`);
-    else await checkNothingBetter(answer.error, command, [this.#times.backedUpMs]);
-    const text = answer.plan ? answer.notes : answer.error;
-    if (text.includes('in no snapshot') && answer.warnings.includes('disks-lost'))
+    const response = await ask(command);
+    if (response.plan) await this.#check(command, response);
+    else if (atMs === undefined) throw new InvariantBroken(11, `the latest moment is refused: ${response.error}`);
+    else if (wanted.kind === 'keys') throw new InvariantBroken(11, `missing keys cannot be added: ${response.error}`);
+    else await checkNothingBetter(response.error, command, [this.#times.backedUpMs]);
+    const text = response.plan ? response.notes : response.error;
+    if (text.includes('in no snapshot') && response.warnings.includes('disks-lost'))
       throw new InvariantBroken(11, `lost writes are both taken and left out in "${text}"`);
-    const owesTime = atMs === undefined && this.#afterLoss && answer.warnings.includes('left-out');
+    const owesTime = atMs === undefined && this.#afterLoss && response.warnings.includes('left-out');
     if (owesTime && advisedBy(text, command).length === 0) throw new InvariantBroken(11, `no time in "${text}"`);
     for (const advised of advisedBy(text, command)) {
       // A later moment may have the mistake that the operator wants to undo.

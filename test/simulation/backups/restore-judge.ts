@@ -90,17 +90,17 @@ export class RestoreJudge {
   /** Plans a restore as the command does, and checks each key. Returns the names of its namespaces, unless it is refused. */
   async check(wanted: WantedRestore, mustSucceed: boolean, atMs?: number): Promise<readonly string[] | undefined> {
     const command = { source: sourceOf(this.#cluster, atMs), wanted };
-    const answer = await ask(command);
-    this.counts[answer.plan ? 'restores' : 'refusedRestores'] += 1;
-    if (answer.plan) {
-      await this.#checkAndClose(answer, atMs);
-      return answer.plan.namespaces.map(({ from }) => from.name);
+    const response = await ask(command);
+    this.counts[response.plan ? 'restores' : 'refusedRestores'] += 1;
+    if (response.plan) {
+      await this.#checkAndClose(response, atMs);
+      return response.plan.namespaces.map(({ from }) => from.name);
     }
-    if (mustSucceed) throw new InvariantBroken(11, `an ordinary restore is refused: ${answer.error}`);
-    await checkNothingBetter(answer.error, command, this.#backedUpMs.slice(-KNOWN_TIMES));
+    if (mustSucceed) throw new InvariantBroken(11, `an ordinary restore is refused: ${response.error}`);
+    await checkNothingBetter(response.error, command, this.#backedUpMs.slice(-KNOWN_TIMES));
     // Without the lost disks, a restore lacks writes that were copied. `recoveries.ts` judges that advice.
-    for (const advised of advisedBy(answer.error, command).filter(({ source }) => !source.withoutStores))
-      await this.#checkAndClose(await follow(advised, answer.error), advised.source.atMs);
+    for (const advised of advisedBy(response.error, command).filter(({ source }) => !source.withoutStores))
+      await this.#checkAndClose(await follow(advised, response.error), advised.source.atMs);
     return undefined;
   }
 

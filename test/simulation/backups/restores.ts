@@ -1,6 +1,6 @@
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Edit } from '@meridian/core/record/edits/edit';
-import type { WriteAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyWriteResult } from '@meridian/server/node/service/key-values';
 import type { WriteConditions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
 import type { WantedRestore } from '@meridian/server/restore/plan/restore-plan';
@@ -115,7 +115,7 @@ class RestoresRun {
     const idempotencyKey = `order-${at}`;
     const options = (more?: WriteConditions) => this.#strongly({ idempotencyKey, ...more });
     const value = { body: Buffer.from(String(at)), contentType: 'application/json' };
-    const versionOf = ({ head }: Pick<WriteAnswer, 'head'>) => head.version;
+    const versionOf = ({ head }: Pick<KeyWriteResult, 'head'>) => head.version;
     if (at % 4 === 0) return ({ keyValues }, to) => keyValues.edit(to, 'stock', adding(-1), options()).then(versionOf);
     if (at % 4 === 1)
       return ({ keyValues }, to) => keyValues.put(to, 'ticket', value, undefined, options()).then(versionOf);
@@ -266,10 +266,10 @@ class RestoresRun {
     return this.#requests.options('strong', undefined, conditions);
   }
 
-  async #ask<Answer>(
-    call: (service: Service) => Answer | Promise<Answer>,
+  async #ask<Result>(
+    call: (service: Service) => Result | Promise<Result>,
     members: readonly Member[] = this.#cluster.members,
-  ): Promise<Answer> {
+  ): Promise<Result> {
     const told = await this.#requests.ask(this.#random.pick(members), async ({ service }) => call(service));
     if (told.kind !== 'answered') throw new InvariantBroken(11, `${String(call)} gets ${JSON.stringify(told)}`);
     return told.answer;

@@ -21,8 +21,8 @@ export function contextIn(key: RecordKey, context: string): Context {
 }
 
 /** The outcome of a request. `unknown`: it may have taken effect, or may do so later. */
-export type Outcome<Answer> =
-  | { readonly kind: 'answered'; readonly answer: Answer }
+export type Outcome<Result> =
+  | { readonly kind: 'answered'; readonly answer: Result }
   | { readonly kind: 'refused'; readonly code: string }
   | { readonly kind: 'unknown' };
 
@@ -51,14 +51,14 @@ export class Requests {
   }
 
   /** Sends a request. The outcome is `unknown` if the node crashes, or does not know it either. */
-  async ask<Answer>(member: Member, request: (node: MeridianNode) => Promise<Answer>): Promise<Outcome<Answer>> {
+  async ask<Result>(member: Member, request: (node: MeridianNode) => Promise<Result>): Promise<Outcome<Result>> {
     const { process } = member;
     if (!process) return { kind: 'refused', code: 'DOWN' };
     const silence = this.#cluster.time.sleep(TIMEOUT_MS * 2).then(() => undefined);
     // A paused process takes the request when it resumes.
-    const answered = new Promise<{ readonly answer: Answer }>((resolve, reject) => {
+    const answered = new Promise<{ readonly answer: Result }>((resolve, reject) => {
       process.clock.whenAwake(() => {
-        request(process.node).then((answer) => resolve({ answer }), reject);
+        request(process.node).then((response) => resolve({ answer: response }), reject);
       });
     });
     try {

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NamespaceMode } from '@meridian/core/cluster/placement/namespace';
-import type { PutValue, ReadAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, PutValue } from '@meridian/server/node/service/key-values';
 import { resultOf } from '@meridian/server/node/service/outcome';
 import type { Level, RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
@@ -33,7 +33,8 @@ export interface Call {
 
 const plain = (text: string): PutValue => ({ body: Buffer.from(text), contentType: 'text/plain', ttlSeconds: null });
 const putOf = (text: string) => ({ kind: 'put', value: plain(text) }) as const;
-const textOf = ({ values }: Pick<ReadAnswer, 'values'>): string => values.map(({ body }) => Buffer.from(body)).join();
+const textOf = ({ values }: Pick<KeyReadResult, 'values'>): string =>
+  values.map(({ body }) => Buffer.from(body)).join();
 
 export const DELETE = 'a delete';
 /** Keys that a batch writes. */
@@ -75,20 +76,20 @@ export const LATER_CALLS: readonly Call[] = [
 
 async function readInSession({ service: { keyValues }, namespace, prefix, options }: Place): Promise<void> {
   const { head } = await keyValues.put(namespace, `${prefix}s`, plain('s'), undefined, options('session'));
-  const answer = await keyValues.get(namespace, `${prefix}s`, { ...options('session'), session: head.session });
-  deepStrictEqual(textOf(answer), 's');
+  const response = await keyValues.get(namespace, `${prefix}s`, { ...options('session'), session: head.session });
+  deepStrictEqual(textOf(response), 's');
 }
 
 async function readBounded({ service, namespace, prefix, options }: Place): Promise<void> {
-  const answer = await service.keyValues.get(namespace, `${prefix}none`, {
+  const response = await service.keyValues.get(namespace, `${prefix}none`, {
     ...options('eventual'),
     maxStalenessMs: 20_000,
   });
-  deepStrictEqual(answer.values, []);
+  deepStrictEqual(response.values, []);
 }
 
 async function update({ service, namespace, prefix, options }: Place): Promise<void> {
-  const decide = (found: ReadAnswer) => ({ result: textOf(found), mutation: putOf('updated') });
+  const decide = (found: KeyReadResult) => ({ result: textOf(found), mutation: putOf('updated') });
   deepStrictEqual(await service.keyValues.update(namespace, `${prefix}a`, { decide }, options()), 'a');
 }
 

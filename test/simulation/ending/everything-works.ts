@@ -48,7 +48,7 @@ class Client {
       { mode: 'strong' },
       this.#options('strong'),
     );
-    return this.#answerOf('the creation of a namespace', creating);
+    return this.#resultOf('the creation of a namespace', creating);
   }
 
   /**
@@ -80,7 +80,7 @@ class Client {
       for (const { name, trips, forwards = 1, shortPages = 1, make } of calls) {
         const [usualTrips, startedAtMs] = [trips[namespace.mode], time.nowMs];
         if (usualTrips === undefined) continue;
-        await this.#answerOf(`${name} in ${namespace.name}`, make(place));
+        await this.#resultOf(`${name} in ${namespace.name}`, make(place));
         const tookMs = time.nowMs - startedAtMs;
         const onceMs = isPlacedHere
           ? this.#msOf(usualTrips, [this.#member])
@@ -103,7 +103,7 @@ class Client {
     return trips * 2 * Math.max(...delaysMs) + NEARBY_MS + Math.max(1, 2 * trips) * network.bulkDelayMs;
   }
 
-  async #answerOf<Answer>(what: string, call: Promise<Answer>): Promise<Answer> {
+  async #resultOf<Result>(what: string, call: Promise<Result>): Promise<Result> {
     const silence = Promise.withResolvers<never>();
     const cancel = this.#cluster.time.at(RECOVERY_MS, () => silence.reject(new Error('no answer has come')));
     try {

@@ -1,4 +1,4 @@
-import { ANSWER, REQUEST } from '@meridian/core/protocol/messages';
+import { REQUEST, RESPONSE } from '@meridian/core/protocol/messages';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run } from '../runner/parts.ts';
 
@@ -26,7 +26,7 @@ export function heldMessages({ cluster, tell }: Run, random: SeededRandom): Faul
     async run() {
       network.heldUntil = (from, to, [kind, id], lane) =>
         lanes.get(`${from}>${to} ${lane}`) ??
-        (random.chance(kind === REQUEST || kind === ANSWER ? ofCalls : ofOthers)
+        (random.chance(kind === REQUEST || kind === RESPONSE ? ofCalls : ofOthers)
           ? hold(`the message ${from}>${to} ${kind} ${String(id)}`)
           : undefined);
       for (;;) {

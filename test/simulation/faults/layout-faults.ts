@@ -58,7 +58,7 @@ export class LayoutFaults {
       [2, () => this.#streamStalls(change)],
       [2, () => this.#diskIsLost(change)],
       [1, () => this.#crashes(change)],
-      [leavingRegions.size > 1 ? 3 : 0, () => this.#proposerDiesAfterItsAnswer(change)],
+      [leavingRegions.size > 1 ? 3 : 0, () => this.#proposerDiesAfterItsResponse(change)],
       [this.#sharing().length > 0 ? 4 : 0, () => this.#nodeMissesPhases(change)],
     ] as const;
     const inject = this.#random.pick(kinds.flatMap(([weight, kind]) => Array<typeof kind>(weight).fill(kind)));
@@ -95,7 +95,7 @@ export class LayoutFaults {
    * Only stores that leave accept what one of them proposes, and nobody else learns that it was chosen. They die before they can tell, and
    * it takes them a while to look for unfinished proposals again.
    */
-  async #proposerDiesAfterItsAnswer(change: Change): Promise<void> {
+  async #proposerDiesAfterItsResponse(change: Change): Promise<void> {
     if (!(await this.#until('copying', change))) return;
     const { network, time } = this.#cluster;
     const leaving = this.#membersOf(leavingIn(change));

@@ -1,5 +1,5 @@
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, DECIDED, REQUEST } from '@meridian/core/protocol/messages';
+import { DECIDED, REQUEST, RESPONSE } from '@meridian/core/protocol/messages';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run } from '../runner/parts.ts';
 
@@ -12,7 +12,7 @@ export function lossyCalls({ cluster: { network, time } }: Run, random: SeededRa
   return {
     async run() {
       network.send = (from, to, message) => {
-        if (message[KIND] !== REQUEST && message[KIND] !== ANSWER && message[KIND] !== DECIDED)
+        if (message[KIND] !== REQUEST && message[KIND] !== RESPONSE && message[KIND] !== DECIDED)
           return send(from, to, message);
         if (random.chance(loss) || (message[KIND] === DECIDED && !hasNotices)) return true;
         if (!random.chance(delays)) return send(from, to, message);

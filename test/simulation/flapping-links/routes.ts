@@ -30,11 +30,11 @@ export class Route {
     for (const resend of held) resend();
   }
 
-  roundTrips(count: number, onAnswer: () => void, onReset: () => void): void {
+  roundTrips(count: number, onResponse: () => void, onReset: () => void): void {
     this.#time.at(count * this.#rttMs, () => {
-      if (!this.#held) onAnswer();
+      if (!this.#held) onResponse();
       else if (this.#resets) onReset();
-      else this.#held.push(() => this.roundTrips(count, onAnswer, onReset));
+      else this.#held.push(() => this.roundTrips(count, onResponse, onReset));
     });
   }
 }
@@ -59,11 +59,11 @@ class Connection {
   }
 
   askForEcho(): void {
-    const onAnswer = (): void => {
+    const onResponse = (): void => {
       this.echoes += 1;
       this.receivedAtMs = this.#time.nowMs;
     };
-    this.#route.roundTrips(1, onAnswer, () => this.close());
+    this.#route.roundTrips(1, onResponse, () => this.close());
   }
 
   close(): void {

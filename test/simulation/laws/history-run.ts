@@ -216,7 +216,7 @@ export class HistoryRun {
   #write(at: number, name: string, act: Act, about: Partial<Write & Pick<Held, 'hasLessContext'>>): Write | undefined {
     const [replica, met, before] = [this.#replicas[at]!, this.#has[at]!, this.#view(at)];
     const makesInner = this.#history.workload.isNested && !about.isWhole && !jsonOf(replica.values()[0])?.inner;
-    const { answer, isStored } = replica.write(act);
+    const { answer: response, isStored } = replica.write(act);
     if (!isStored) {
       this.#tell(`at ${at}: ${name} is refused`);
       if (
@@ -226,7 +226,7 @@ export class HistoryRun {
         this.#complain('taken', `${name} is refused`);
       return undefined;
     }
-    const endMs = (typeof answer === 'object' ? answer.expiresAtMs : null) ?? NEVER;
+    const endMs = (typeof response === 'object' ? response.expiresAtMs : null) ?? NEVER;
     const write: Write = {
       ...{ name: `"${name}"`, at, timeMs: replica.nowMs(), saw: this.#known(at), met, before, facts: [], endMs },
       ...about,

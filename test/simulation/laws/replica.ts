@@ -65,7 +65,7 @@ export class Replica {
     return contextAfter(this.record!, sent, { store: this.#store, sequence: this.#sequence as Sequence });
   }
 
-  write<Answer>(act: (writer: RecordWriter) => Answer): { readonly answer: Answer; readonly isStored: boolean } {
+  write<Result>(act: (writer: RecordWriter) => Result): { readonly answer: Result; readonly isStored: boolean } {
     const writer = new RecordWriter(this.record ?? recordBefore(this.#removed), {
       firstDot: { store: this.#store, sequence: (this.#sequence + 1) as Sequence },
       wallMs: this.nowMs(),
@@ -73,13 +73,13 @@ export class Replica {
       ledgerPolicy: this.#isLww ? { keepMs: 1e9 } : undefined,
       compression: NO_COMPRESSION,
     });
-    const answer = act(writer);
+    const response = act(writer);
     const { record, steps } = writer;
     if (steps > 0) this.bytes = encodeRecord(record!);
     // An import must accept all that a store writes.
     if (steps > 0 && record?.changes) checkChanges(this.record!.changes!, record.vector);
     this.#sequence += steps;
-    return { answer, isStored: steps > 0 };
+    return { answer: response, isStored: steps > 0 };
   }
 
   /** What this store would hold after it has merged these records. */

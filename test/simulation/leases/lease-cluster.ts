@@ -4,7 +4,7 @@ import * as asked from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import * as wire from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
-import type { AnswerHead, ReadAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, ResultHead } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { optionsOf, type Regions, TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
@@ -35,7 +35,7 @@ export interface Trouble {
   readonly fate?: (send: () => void) => void;
 }
 
-type Request<Answer> = (options: RequestOptions) => Promise<Answer>;
+type Request<Result> = (options: RequestOptions) => Promise<Result>;
 
 export interface LeaseRun {
   failure: string | undefined;
@@ -54,7 +54,7 @@ export class LeaseCluster extends TestCluster {
   firstSetting: LocalReads | undefined;
   #troubles: readonly Trouble[] = [];
   /** The kinds of the answers to calls, by caller and id. */
-  readonly #answers = new Map<string, Kind>();
+  readonly #responses = new Map<string, Kind>();
   /** The highest version that any client has been told. Whatever begins now must not show a lower one. */
   #known = 0;
   /** `overwritten` counts the deletes that are known to precede an acknowledged write. */
@@ -78,12 +78,12 @@ export class LeaseCluster extends TestCluster {
 
   #kindsOf(from: NodeName, to: NodeName, message: wire.Message): readonly Kind[] {
     if (message[KIND] === wire.CHOSEN || message[KIND] === wire.REPLICATION_BATCH) return ['all', 'news'];
-    if (message[KIND] === wire.ANSWER)
-      return ['all', this.#answers.get(`${to} ${message[wire.ANSWER_FIELD.id]}`) ?? 'all'];
+    if (message[KIND] === wire.RESPONSE)
+      return ['all', this.#responses.get(`${to} ${message[wire.RESPONSE_FIELD.id]}`) ?? 'all'];
     if (carries(message, asked.TOMBSTONES)) return ['all', 'removals'];
     const isLease = carries(message, asked.LEASE) || carries(message, asked.RENEW_LEASES);
     if (!isLease && !carries(message, asked.REGISTER)) return ['all'];
-    this.#answers.set(`${from} ${message[wire.REQUEST_FIELD.id]}`, isLease ? 'grants' : 'replies');
+    this.#responses.set(`${from} ${message[wire.REQUEST_FIELD.id]}`, isLease ? 'grants' : 'replies');
     return isLease ? ['all', 'leases'] : ['all', 'questions', isAccept(message) ? 'accepts' : 'all'];
   }
 
@@ -131,12 +131,12 @@ export class LeaseCluster extends TestCluster {
   /** Returns whether it was answered. */
   async read(node: string, process = this.member(node).process): Promise<boolean> {
     const [least, { overwritten }] = [this.#known, this.#deletes];
-    const get: Request<ReadAnswer> = async (options) => process!.node.service.keyValues.get(NAMESPACE, KEY, options);
-    const answer = await this.#ask(process, 2_000, get);
-    if (!answer) return false;
-    if (answer.values.length > 0 || this.#deletes.begun === 0) this.#judge(node, answer.head, least);
+    const get: Request<KeyReadResult> = async (options) => process!.node.service.keyValues.get(NAMESPACE, KEY, options);
+    const response = await this.#ask(process, 2_000, get);
+    if (!response) return false;
+    if (response.values.length > 0 || this.#deletes.begun === 0) this.#judge(node, response.head, least);
     else if (overwritten === this.#deletes.begun) this.#fail(`${node} finds no value, after one was written`);
-    this.result.byLease += Number(answer.head.receipt.isByLease === true);
+    this.result.byLease += Number(response.head.receipt.isByLease === true);
     return true;
   }
 
@@ -166,13 +166,13 @@ export class LeaseCluster extends TestCluster {
 
   async delete(node: string): Promise<void> {
     const { process } = this.member(node);
-    const answer = await this.#ask(process, WRITE_MS, (options) => {
+    const response = await this.#ask(process, WRITE_MS, (options) => {
       this.#deletes.begun += 1;
       return this.node(node).service.keyValues.delete(NAMESPACE, KEY, undefined, options);
     });
-    if (!answer) return;
+    if (!response) return;
     this.#deletes.answered += 1;
-    this.#known = Math.max(this.#known, answer.head.version ?? 0);
+    this.#known = Math.max(this.#known, response.head.version ?? 0);
   }
 
   async setLocalReads(node: string, localReads: LocalReads | 'none', namespace = NAMESPACE): Promise<void> {
@@ -182,24 +182,24 @@ export class LeaseCluster extends TestCluster {
   }
 
   /** Returns whether it was answered. */
-  async #change(node: string, timeoutMs: number, write: Request<{ readonly head: AnswerHead } | undefined>) {
+  async #change(node: string, timeoutMs: number, write: Request<{ readonly head: ResultHead } | undefined>) {
     const [least, { begun, answered }] = [this.#known + 1, this.#deletes];
-    const answer = await this.#ask(this.member(node).process, timeoutMs, write);
-    if (!answer) return false;
-    this.#judge(node, answer.head, least);
+    const response = await this.#ask(this.member(node).process, timeoutMs, write);
+    if (!response) return false;
+    this.#judge(node, response.head, least);
     if (begun === answered) this.#deletes.overwritten = Math.max(this.#deletes.overwritten, begun);
     this.result.written += 1;
     return true;
   }
 
   /** `undefined` if the request fails. A process that is killed meanwhile never answers. */
-  async #ask<Answer>(process: Process | undefined, timeoutMs: number, request: Request<Answer>) {
+  async #ask<Result>(process: Process | undefined, timeoutMs: number, request: Request<Result>) {
     if (!process || process.clock.isPaused) return undefined;
     const answered = request(optionsOf({ isDefaultLevel: true, timeoutMs })).catch(() => undefined);
     return (await Promise.race([answered, this.time.sleep(2 * timeoutMs)])) ?? undefined;
   }
 
-  #judge(node: string, { version = 0 }: AnswerHead, least: number): void {
+  #judge(node: string, { version = 0 }: ResultHead, least: number): void {
     if (version < least) this.#fail(`${node} answers version ${version}, after ${least} was due`);
     this.#known = Math.max(this.#known, version);
   }

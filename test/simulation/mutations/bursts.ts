@@ -3,7 +3,7 @@ import { type Mutation, scenario, seeds } from './mutation.ts';
 const BATCH = 'packages/server/src/node/kv/batching/update-batch.ts';
 const QUEUES = 'packages/server/src/node/kv/batching/update-queues.ts';
 const RESOLVER = 'packages/server/src/node/strong/transactions/intent-resolver.ts';
-const ANSWER = 'packages/server/src/node/kv/batching/uncommitted-answer.ts';
+const RESPONSE = 'packages/server/src/node/kv/batching/uncommitted-answer.ts';
 
 /** Updates of the same strong keys share a commit, and each ends as it would alone. */
 export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -60,7 +60,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-mixes-up-keys': {
     rule: 'each update of a batch gets its values in the order of its own keys',
-    edits: [{ file: BATCH, find: 'answers = read.map(', replacement: 'answers = this.read.map(' }],
+    edits: [{ file: BATCH, find: 'readResults = read.map(', replacement: 'readResults = this.read.map(' }],
     foundBy: scenario('bursts', 'aSlidingWindowInOneRegion'),
   },
   'batch-forgets-earlier-writes': {
@@ -118,7 +118,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-keeps-etag': {
     rule: 'WATCH sees the writes of earlier updates of its batch',
-    edits: [{ file: ANSWER, find: '...UNCOMMITTED,', replacement: '...UNCOMMITTED, etag: before.head.etag,' }],
+    edits: [{ file: RESPONSE, find: '...UNCOMMITTED,', replacement: '...UNCOMMITTED, etag: before.head.etag,' }],
     foundBy: scenario('bursts', 'watchSeesTheScriptsBeforeIt'),
   },
   'batch-creates-and-deletes': {
@@ -153,13 +153,17 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-shows-expired-value': {
     rule: 'no update runs on an uncommitted value that is about to expire',
-    edits: [{ file: BATCH, find: 'this.#expiresSoon(found.get(key) as ReadAnswer)', replacement: 'false' }],
+    edits: [{ file: BATCH, find: 'this.#expiresSoon(found.get(key) as KeyReadResult)', replacement: 'false' }],
     foundBy: scenario('bursts', 'valuesThatExpireWithinABatch'),
   },
   'batch-commits-expired-value': {
     rule: 'an update whose value is about to expire does not fail the ones before it',
     edits: [
-      { file: BATCH, find: '!isFirst && next.some((answer) => this.#expiresSoon(answer))', replacement: 'false' },
+      {
+        file: BATCH,
+        find: '!isFirst && next.some((readResult) => this.#expiresSoon(readResult))',
+        replacement: 'false',
+      },
     ],
     foundBy: scenario('bursts', 'valuesThatExpireWithinABatch'),
   },

@@ -51,8 +51,8 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/local-read.ts',
-        find: 'return !reply.accepted || (answer',
-        replacement: 'return true || (answer',
+        find: 'return !reply.accepted || (readBallot',
+        replacement: 'return true || (readBallot',
       },
     ],
     foundBy: seeds('lease-scenarios', 120),
@@ -100,8 +100,8 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
-        find: 'confirmed.cover(key, leases, answer.value))\n      void this.#confirm(key, answer.found, leases, requestId);',
-        replacement: 'true) void this.#confirm(key, answer.found, confirmed.leasesFor(key), requestId);',
+        find: 'confirmed.cover(key, leases, result.value))\n      void this.#confirm(key, result.found, leases, requestId);',
+        replacement: 'true) void this.#confirm(key, result.found, confirmed.leasesFor(key), requestId);',
       },
     ],
     foundBy: seeds('lease-scenarios', 120),

@@ -11,7 +11,7 @@ export interface MutatedCall {
 }
 
 /** The process that `MutatedProcess` starts. */
-process.on('message', (asked: MutatedCall | string) => void answer(asked));
+process.on('message', (asked: MutatedCall | string) => void respond(asked));
 
 // The nodes of a run that has found its bug are abandoned, and may break further invariants while the next run begins.
 process.on('uncaughtException', (error) => {
@@ -19,7 +19,7 @@ process.on('uncaughtException', (error) => {
 });
 
 /** A name alone asks to find that mutation. */
-async function answer(asked: MutatedCall | string): Promise<void> {
+async function respond(asked: MutatedCall | string): Promise<void> {
   process.send?.({ result: await (typeof asked === 'string' ? findMutation(asked) : carryOut(asked)) });
 }
 

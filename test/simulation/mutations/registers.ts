@@ -95,9 +95,9 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/tally.ts',
-        find: 'return withAnswer(tally, at, reply);',
+        find: 'return withResponse(tally, at, reply);',
         replacement:
-          'const { answers, ...after } = withAnswer(tally, at, reply);\n  return { ...after, answers: [...answers, reply] };',
+          'const { responses, ...after } = withResponse(tally, at, reply);\n  return { ...after, answers: [...responses, reply] };',
       },
       {
         file: 'packages/server/src/node/strong/registers/proposing/rounds.ts',

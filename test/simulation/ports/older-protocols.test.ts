@@ -1,7 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { allCalls, DESCRIBE } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, ANSWER_FIELD, type Message, ORIGIN, REQUEST } from '@meridian/core/protocol/messages';
+import { type Message, ORIGIN, REQUEST, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { onCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { storedKey } from '@meridian/server/node/store/context.testing';
@@ -27,8 +27,8 @@ it('a simulated node of 0.8.0 rejects a call of 0.9.0', () =>
       const id = 1_000_000;
       const failures: Record<string, string | null> = {};
       network.inspect = (from, _to, message) => {
-        if (message[KIND] === ANSWER && message[ANSWER_FIELD.id] === id)
-          failures[from] = message[ANSWER_FIELD.failure]?.[0] ?? null;
+        if (message[KIND] === RESPONSE && message[RESPONSE_FIELD.id] === id)
+          failures[from] = message[RESPONSE_FIELD.failure]?.[0] ?? null;
       };
       for (const to of ['eu-1', 'ap-1'] as NodeName[])
         network.send('us-1' as NodeName, to, [REQUEST, id, 'test', 1_000, [DESCRIBE, storedKey('a')]]);

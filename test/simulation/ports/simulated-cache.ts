@@ -176,15 +176,15 @@ export class SimulatedCache implements Cache {
   }
 
   /** Sends a call, lets the server act, and returns its answer. */
-  #exchange<Answer>(act: () => Answer): Promise<Answer> {
+  #exchange<Result>(act: () => Result): Promise<Result> {
     if (this.#isClosed) return Promise.reject(new CacheFailedError('closed'));
     if (this.#server.isAway || this.isCutOff) return Promise.reject(new CacheFailedError('away'));
     return new Promise((resolve) => {
       const wayMs = this.#server.delayMs / 2;
       this.#after(wayMs, () =>
         this.#server.whenReached(() => {
-          const answer = act();
-          this.#after(wayMs, () => resolve(answer));
+          const response = act();
+          this.#after(wayMs, () => resolve(response));
         }),
       );
     });

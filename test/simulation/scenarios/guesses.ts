@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, rejects } from 'node:assert';
 import { MeridianError } from '@meridian/core/base/errors';
-import type { ReadAnswer, Updated } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, Updated } from '@meridian/server/node/service/key-values';
 import { type Regions, THREE_REGIONS, valuesOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import type { NamespaceChange } from '../../../packages/server/src/node/service/namespaces.ts';
 import {
@@ -34,14 +34,14 @@ function whileBehind(play: (clients: StrongClients) => Promise<void>, settings: 
 }
 
 async function guessOf(clients: StrongClients, node: string, key = 'k'): Promise<string> {
-  const answer = await clients.read(node, key, GUESS);
-  return `${answer.head.isGuess ? 'guess' : 'read'} ${valuesOf(answer)[0]}`;
+  const response = await clients.read(node, key, GUESS);
+  return `${response.head.isGuess ? 'guess' : 'read'} ${valuesOf(response)[0]}`;
 }
 
 /** Updates `k` in Tokyo, and returns the result and the values that `decide` has got. */
 async function update(clients: StrongClients, decide: (text: string) => Updated<string>): Promise<readonly string[]> {
   const seen: string[] = [];
-  const noting = (found: ReadAnswer) => {
+  const noting = (found: KeyReadResult) => {
     seen.push(valuesOf(found)[0] ?? '');
     return decide(seen.at(-1) as string);
   };
@@ -125,7 +125,7 @@ export function severalKeysOfATransaction(): Promise<void> {
       const asked = { operations: operations.map((more) => ({ key: 'k', action: 'get' as const, ...more })) };
       const { transactions } = cluster.node('ap-1').service;
       const { results, isGuess } = await transactions.run(EXACT, { ...asked, forUpdate: true }, strongOptions(GUESS));
-      return [isGuess, ...valuesOf(results[0] as ReadAnswer)];
+      return [isGuess, ...valuesOf(results[0] as KeyReadResult)];
     };
     deepStrictEqual(await read({}), [true, 'old']);
     deepStrictEqual(await read({ conditions: { ifMatch: '*' } }), [false, 'new']);

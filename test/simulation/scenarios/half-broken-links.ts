@@ -4,9 +4,9 @@ import { equal, ok } from 'node:assert';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
   isAccept,
-  isAnswer,
   isChosenNotice,
   isPrepare,
+  isReadResult,
 } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import {
   add,
@@ -135,7 +135,7 @@ export function badlyLinkedNodePutsOffUnfinishedProposal(): Promise<void> {
     cluster.passes = (from, to, message) => {
       if (from === 'us-3' && isPrepare(message)) prepares += 1;
       if (to !== 'us-3') return true;
-      return isAccept(message) ? ++accepts === 1 : !isChosenNotice(message) && !isAnswer(message);
+      return isAccept(message) ? ++accepts === 1 : !isChosenNotice(message) && !isReadResult(message);
     };
     for (const endMs = time.nowMs + PHASE_MS; time.nowMs < endMs; await time.sleep(400))
       await Promise.all(['us-1', 'us-2'].map((node) => strongIncrement(cluster, node)));

@@ -22,15 +22,15 @@ function fillFromRivalFirst(laterMs: number): Promise<void> {
     await cluster.node(LOST).service.namespaces.put(LOCKS.in, { mode: 'strong' }, optionsOf({ level: 'quorum' }));
     await cluster.settle();
 
-    let isAnswered = false;
+    let hasResponded = false;
     let mayWitnessFill = false;
     cluster.passes = (from, to, message) => {
-      if (message[KIND] === REPLICATION_BATCH) return isAnswered && to === LOST && (from === RIVAL || mayWitnessFill);
+      if (message[KIND] === REPLICATION_BATCH) return hasResponded && to === LOST && (from === RIVAL || mayWitnessFill);
       const isConsensus = carries(message, REGISTER);
-      return !isConsensus || (!isAnswered && from === LOST && to === WITNESS);
+      return !isConsensus || (!hasResponded && from === LOST && to === WITNESS);
     };
     await cluster.put(LOST, 'key', 'chosen', LOCKS);
-    isAnswered = true;
+    hasResponded = true;
     cluster.wipe(LOST);
     await codeOf(cluster.put(RIVAL, 'key', 'never accepted', LOCKS));
 

@@ -3,7 +3,7 @@ import { inspect } from 'node:util';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { ABSENT, absentResult, DIGESTS } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, ANSWER_FIELD } from '@meridian/core/protocol/messages';
+import { RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { putRow } from '@meridian/server/node/store/context.testing';
@@ -315,7 +315,7 @@ export function bootstrapEndsWithoutWitness(): Promise<void> {
       await deleteForGood(cluster, 'eu-1', 'n');
       cluster.simulated.replaceDisk(cluster.member('us-1'), older);
       cluster.passes = (_from, _to, message) => {
-        const result = message[KIND] === ANSWER && message[ANSWER_FIELD.result];
+        const result = message[KIND] === RESPONSE && message[RESPONSE_FIELD.result];
         if (absentResult.check(result)) Object.assign(result, { [absentResult.field.claims]: [] });
         return true;
       };

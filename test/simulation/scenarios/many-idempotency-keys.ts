@@ -17,8 +17,8 @@ function count(cluster: TestCluster, node: string, idempotencyKey: string, by = 
 /** Returns the numbers that the orders from `first` on have got. */
 async function order(cluster: TestCluster, first: number, orders: number, turn = 0): Promise<string[]> {
   const send = (at: number) => count(cluster, NODES[(at + turn) % NODES.length] as string, `order-${at}`);
-  const answers = await Promise.all(Array.from({ length: orders }, (_none, at) => send(first + at)));
-  return answers.map(({ counter }) => counter as string);
+  const responses = await Promise.all(Array.from({ length: orders }, (_none, at) => send(first + at)));
+  return responses.map(({ counter }) => counter as string);
 }
 
 async function fill(cluster: TestCluster, orders: number): Promise<string[]> {

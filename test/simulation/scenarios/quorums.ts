@@ -14,10 +14,10 @@ export function quorumWriteReachesTwoOfFive(): Promise<void> {
   return onCluster({ us: 1, eu: 1, ap: 1, sa: 1, af: 1 }, async (cluster) => {
     cluster.passes = (from, to, [kind]) =>
       from !== 'us-1' || to === 'eu-1' || (kind !== REPLICATION_BATCH && kind !== REQUEST);
-    const answer = await unlessRefused(cluster.put('us-1', 'key', 'value', QUORUM));
+    const response = await unlessRefused(cluster.put('us-1', 'key', 'value', QUORUM));
     for (const node of ['us-1', 'eu-1']) cluster.crash(node);
     const found = await cluster.get('ap-1', 'key', QUORUM);
-    if (answer) deepStrictEqual(found, ['value'], 'an acknowledged write is lost with a minority of its replicas');
+    if (response) deepStrictEqual(found, ['value'], 'an acknowledged write is lost with a minority of its replicas');
   });
 }
 

@@ -217,11 +217,11 @@ export function countsStayExactBesideSlowDecider(): Promise<void> {
     const counting = simulated.members.map(async ({ name, process }) => {
       while (!isOver) {
         await new Promise<void>((resolve) => void process?.clock.timer(150, resolve));
-        const answer = await cluster
+        const response = await cluster
           .node(name)
           .service.keyValues.edit('counts', 'key', { kind: 'increment', by: 1 }, options);
-        numbers.push(answer.counter);
-        deciders.add(answer.head.receipt.node);
+        numbers.push(response.counter);
+        deciders.add(response.head.receipt.node);
       }
     });
     await time.sleep(3_000);

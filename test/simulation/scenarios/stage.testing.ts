@@ -5,7 +5,7 @@ import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { RegisterState, RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, ANSWER_FIELD, type Message, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { type Message, REQUEST, REQUEST_FIELD, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
@@ -136,20 +136,20 @@ export class Stage {
   }
 
   /** Starts a request at a node, and returns once the other replicas have answered that node's question about the key. */
-  async afterReading<Answer>(
+  async afterReading<Result>(
     node: string,
     key: string,
-    start: () => Promise<Answer>,
-  ): Promise<{ answer: Promise<Answer> }> {
+    start: () => Promise<Result>,
+  ): Promise<{ answer: Promise<Result> }> {
     const asked = new Set<number>();
-    const answers = this.holdUp(({ from, to, message }) => {
+    const responses = this.holdUp(({ from, to, message }) => {
       if (from === node && message[KIND] === REQUEST && isAbout(message, key)) asked.add(message[REQUEST_FIELD.id]);
-      return to === node && message[KIND] === ANSWER && asked.has(message[ANSWER_FIELD.id]);
+      return to === node && message[KIND] === RESPONSE && asked.has(message[RESPONSE_FIELD.id]);
     });
-    const answer = start();
-    await this.until(`both other replicas have answered about ${key}`, () => answers.count >= 2);
-    answers.end();
-    return { answer };
+    const response = start();
+    await this.until(`both other replicas have answered about ${key}`, () => responses.count >= 2);
+    responses.end();
+    return { answer: response };
   }
 
   /** Whether none of these nodes has a row of the key. */

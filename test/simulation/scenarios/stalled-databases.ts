@@ -59,8 +59,8 @@ async function expectServed(cluster: TestCluster, forMs: number, timeoutMs: numb
     for (const { name } of cluster.simulated.members) {
       if (!cluster.node(name).service.status.isReady()) failures.add(`${name} is not ready`);
       for (const [what, send] of Object.entries(requests)) {
-        const answer = codeOf(send(cluster, name, `${what} ${name} ${cluster.time.nowMs}`, timeoutMs));
-        sent.push(answer.then((code) => code === 'no error' || failures.add(`${what} at ${name}: ${code}`)));
+        const response = codeOf(send(cluster, name, `${what} ${name} ${cluster.time.nowMs}`, timeoutMs));
+        sent.push(response.then((code) => code === 'no error' || failures.add(`${what} at ${name}: ${code}`)));
       }
     }
   await Promise.all(sent);

@@ -6,13 +6,13 @@ import { hasMarkers } from '@meridian/core/consensus/transactions/markers';
 import { CUT, CUT_FIELD, type CutCall, RESOLVE, RESOLVE_FIELD, TOMBSTONES } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import {
-  ANSWER,
-  ANSWER_FIELD,
   DECIDED,
   DECIDED_FIELD,
   type Message,
   REQUEST,
   REQUEST_FIELD,
+  RESPONSE,
+  RESPONSE_FIELD,
 } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { keysWithRestoredRequests, restored } from '../../../packages/server/src/node/backup/snapshots.testing.ts';
@@ -78,7 +78,7 @@ async function untilCopiedExcept(stage: Stage, late: readonly string[], begin: (
   const copying = new Set<string>();
   stage.observe(({ from, to, message }) => {
     if (message[KIND] === REQUEST && isStep(message, 'copy')) copying.add(`${to} ${message[REQUEST_FIELD.id]}`);
-    if (message[KIND] === ANSWER && to === LEADER) copying.delete(`${from} ${message[ANSWER_FIELD.id]}`);
+    if (message[KIND] === RESPONSE && to === LEADER) copying.delete(`${from} ${message[RESPONSE_FIELD.id]}`);
   });
   await begin();
   await stage.until('the early stores are copied', () => waiting.count === late.length && copying.size === 0);

@@ -110,13 +110,15 @@ export function snapshotBesideAnUnchosenValue(): Promise<void> {
     );
     const writing = stage.write('ap-1', a, 2);
     await stage.until('ap-1 has accepted', async () => (await stage.acceptedNumber('ap-1', a)) === 2);
-    const { answer } = await stage.afterReading('ap-1', b, () => numbersIn(cluster, 'ap-1', [a, b], LONG_TIMEOUT));
+    const { answer: response } = await stage.afterReading('ap-1', b, () =>
+      numbersIn(cluster, 'ap-1', [a, b], LONG_TIMEOUT),
+    );
     await stage.write('eu-1', b, 2);
     deepStrictEqual(await stage.read('eu-1', a), 1);
     accepts.end();
     await writing;
     others.end();
-    notDeepStrictEqual(await answer, [2, 1]);
+    notDeepStrictEqual(await response, [2, 1]);
   });
 }
 
@@ -128,12 +130,14 @@ export function snapshotAcrossARemoval(): Promise<void> {
     await stage.write('eu-1', a, 1);
     await stage.write('ap-1', b, 2);
     const slow = stage.holdUp(({ from, message }) => from === 'ap-1' && isAbout(message, a));
-    const { answer } = await stage.afterReading('ap-1', b, () => numbersIn(cluster, 'ap-1', [a, b], LONG_TIMEOUT));
+    const { answer: response } = await stage.afterReading('ap-1', b, () =>
+      numbersIn(cluster, 'ap-1', [a, b], LONG_TIMEOUT),
+    );
     await stage.write('eu-1', b, 3);
     await transact(cluster, 'eu-1', [{ key: a, action: { kind: 'delete' } }]);
     await stage.until('a is removed', () => stage.isRemovedAt(['us-1', 'eu-1'], a));
     slow.end();
-    deepStrictEqual(await answer, [null, 3]);
+    deepStrictEqual(await response, [null, 3]);
   });
 }
 

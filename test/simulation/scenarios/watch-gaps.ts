@@ -65,11 +65,11 @@ export function writeComesWhileReadBeginsToWait(): Promise<void> {
     const waiting = waitingForValue(5_000);
     for (let delayMs = 0; delayMs <= 300; delayMs += 25) {
       const [key, beganAtMs] = [`after-${delayMs}`, time.nowMs];
-      const [answer] = await Promise.all([
+      const [response] = await Promise.all([
         cluster.node('ap-1').service.watches.readWhenChanged('far', key, waiting, optionsOf()),
         time.sleep(delayMs).then(() => cluster.put('us-1', key, 'value', { in: 'far' })),
       ]);
-      deepStrictEqual(valuesOf(answer), ['value'], 'a read that waits misses a write');
+      deepStrictEqual(valuesOf(response), ['value'], 'a read that waits misses a write');
       ok(time.nowMs - beganAtMs < 2_000, `a read waits on after a write that came ${delayMs} ms after it`);
     }
   });

@@ -3,7 +3,7 @@
 import { deepStrictEqual } from 'node:assert';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { FRAGMENT } from '@meridian/core/protocol/messages';
-import type { ReadAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult } from '@meridian/server/node/service/key-values';
 import type { WatchEvent } from '@meridian/server/node/service/watch';
 import {
   codeOf,
@@ -62,7 +62,7 @@ class Follower {
   }
 }
 
-function valuesOf({ values }: Pick<ReadAnswer, 'values'>): readonly string[] {
+function valuesOf({ values }: Pick<KeyReadResult, 'values'>): readonly string[] {
   return values.map(({ body }) => Buffer.from(body).toString());
 }
 
@@ -240,14 +240,14 @@ function restartBehind(write: (cluster: TestCluster) => Promise<unknown>): Promi
     await cluster.put('us-1', 'key', 'old', { in: 'exact' });
     await cluster.settle();
     await write(cluster);
-    const answeredAtMs = cluster.time.nowMs;
+    const ackedPingSentAtMs = cluster.time.nowMs;
     cluster.crash('us-1');
     await cluster.time.sleep(5_000);
     await cluster.start('us-1');
     const follower = await new Follower().connect(cluster, 'us-1', 'exact');
     for (let looks = 0; looks < 200; looks++) {
       await cluster.time.sleep(100);
-      const claimsWrite = follower.stalenessMs < cluster.time.nowMs - answeredAtMs;
+      const claimsWrite = follower.stalenessMs < cluster.time.nowMs - ackedPingSentAtMs;
       if (claimsWrite) deepStrictEqual(follower.values.get('key'), ['new']);
     }
     deepStrictEqual(follower.stalenessMs < 1_000, true);
@@ -302,19 +302,19 @@ export async function waitAtLaggingNode(): Promise<void> {
       const tagOf = async (key: string) =>
         (await cluster.node('us-1').service.keyValues.get(namespace, key, optionsOf())).head.etag;
       const wait = async (key: string, tag: string) => {
-        const isNews = ({ head }: ReadAnswer) => head.etag !== tag;
+        const isNews = ({ head }: KeyReadResult) => head.etag !== tag;
         const client = {
           reidentify: () => ({ checkAhead: () => undefined }),
           ended: new Promise<void>(() => undefined),
         };
         const { watches } = cluster.node('ap-1').service;
-        const answer = await watches.readWhenChanged(
+        const response = await watches.readWhenChanged(
           namespace,
           key,
           { ...client, waitMs: 3_000, tags: [tag], isNews },
           optionsOf(),
         );
-        return answer.isBehind ? 'behind' : valuesOf(answer).join();
+        return response.isBehind ? 'behind' : valuesOf(response).join();
       };
       await createStrong(cluster);
       await cluster.put('us-1', 'key', 'old', there);

@@ -7,7 +7,7 @@ import type { SeededRandom } from '../ports/seeded-random.ts';
 import { lock, STRONG, unlock, update } from '../scenarios/busy-clients.testing.ts';
 import { Watcher } from '../scenarios/watcher.testing.ts';
 
-export interface Answer {
+export interface Result {
   readonly operation: string;
   readonly node: string;
   readonly atMs: number;
@@ -80,7 +80,7 @@ export const OPERATIONS = Object.keys({ ...OF_ALL, ...OF_HEALTHY });
 /** Clients that send each kind of request at a steady rate, whether or not the earlier ones were answered. */
 export class Clients {
   /** Only those of healthy nodes. */
-  readonly answers: Answer[] = [];
+  readonly answers: Result[] = [];
   isOver = false;
   readonly #operations: readonly string[];
   readonly #watchers: Watcher[] = [];
@@ -112,11 +112,11 @@ export class Clients {
     for (let count = 0; ; count++) {
       await time.sleep(everyMs * random.between(0.5, 1.5));
       if (this.isOver) return;
-      const answer = { operation, node, atMs: time.nowMs, ms: Number.POSITIVE_INFINITY, code: 'no answer' };
-      if (isHealthy) this.answers.push(answer);
+      const response = { operation, node, atMs: time.nowMs, ms: Number.POSITIVE_INFINITY, code: 'no answer' };
+      if (isHealthy) this.answers.push(response);
       const ask = async (): Promise<void> => {
-        answer.code = await codeOf(send({ ...client, name: `${operation} ${node} ${count}` }));
-        answer.ms = time.nowMs - answer.atMs;
+        response.code = await codeOf(send({ ...client, name: `${operation} ${node} ${count}` }));
+        response.ms = time.nowMs - response.atMs;
       };
       cluster.member(node).process?.clock.whenAwake(() => void ask());
     }

@@ -13,7 +13,7 @@ import { withDemoDelays } from '../../../packages/server/src/node/strong/transac
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { endRun } from '../ending/end-run.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
-import { type Answer, Clients, OPERATIONS } from './clients.ts';
+import { Clients, OPERATIONS, type Result } from './clients.ts';
 import { type Begin, cutLinks, killNode, type Part, TROUBLES, type Trouble } from './troubles.ts';
 
 const SHAPES: readonly Regions[] = [
@@ -43,7 +43,7 @@ interface Plan {
   readonly healthy: readonly NodeName[];
 }
 
-type Played = Record<keyof typeof WATCHED_MS, readonly Answer[]> & {
+type Played = Record<keyof typeof WATCHED_MS, readonly Result[]> & {
   readonly isNamed: boolean;
   /** What the last checks have found. */
   readonly atEnd: readonly string[];
@@ -62,7 +62,9 @@ export async function runSeed(seed: number): Promise<TwinRuns> {
   const story: string[] = [];
   const slow = await play(plan, trouble.begin, story);
   // If clients have fared as well as before the trouble, the second run could change nothing.
-  const isUnharmed = [slow.during, slow.after].every((answers) => worseThan(answers, [slow.before], 0).length === 0);
+  const isUnharmed = [slow.during, slow.after].every(
+    (responses) => worseThan(responses, [slow.before], 0).length === 0,
+  );
   const dead = isUnharmed ? slow : await play(plan, trouble.isOfLinks ? cutLinks : killNode, []);
   const findings = [
     ...worseThan(slow.during, [dead.during, slow.before]).map((line) => `worse than if it were dead: ${line}`),
@@ -102,7 +104,7 @@ async function play(
   };
   const run = async (cluster: TestCluster): Promise<void> => {
     const { time } = cluster;
-    const answersOf = async (graceMs: number, ms: number): Promise<readonly Answer[]> => {
+    const responsesOf = async (graceMs: number, ms: number): Promise<readonly Result[]> => {
       await time.sleep(graceMs);
       const from = clients.answers.length;
       await time.sleep(ms);
@@ -110,14 +112,14 @@ async function play(
     };
     await createNamespaces(cluster, regions);
     for (const node of [...healthy, part.node]) await clients.start(cluster, node, node !== part.node, random);
-    const before = await answersOf(2_000, WATCHED_MS.before);
+    const before = await responsesOf(2_000, WATCHED_MS.before);
     cluster.simulated.log.push(`${Math.round(time.nowMs)} the trouble begins`);
     const end = begin(cluster, part, random);
-    const during = await answersOf(GRACE_MS.begun, WATCHED_MS.during);
+    const during = await responsesOf(GRACE_MS.begun, WATCHED_MS.during);
     const isNamed = await isNamedBy(cluster, healthy.at(-1) as NodeName, part.node);
     await end();
     cluster.simulated.log.push(`${Math.round(time.nowMs)} the trouble ends`);
-    const after = await answersOf(GRACE_MS.ended, WATCHED_MS.after);
+    const after = await responsesOf(GRACE_MS.ended, WATCHED_MS.after);
     clients.isOver = true;
     await time.sleep(GRACE_MS.ended);
     story.push(
@@ -125,8 +127,8 @@ async function play(
       ...clients.answers.filter((one) => hasFailed(one) || one.ms > 1_000).map(lineOf),
     );
     // An answer that comes during the last checks is too late.
-    const answers = structuredClone({ before, during, after });
-    played = { ...answers, isNamed, atEnd: await findingsAtEnd(cluster, clients, random) };
+    const responses = structuredClone({ before, during, after });
+    played = { ...responses, isNamed, atEnd: await findingsAtEnd(cluster, clients, random) };
   };
   await onCluster(regions, run, prepare);
   return played as Played;
@@ -168,28 +170,28 @@ async function isNamedBy(cluster: TestCluster, asked: NodeName, troubled: string
   );
 }
 
-function hasFailed({ code }: Answer): boolean {
+function hasFailed({ code }: Result): boolean {
   return code !== 'no error';
 }
 
-function lineOf({ atMs, node, operation, code, ms }: Answer): string {
+function lineOf({ atMs, node, operation, code, ms }: Result): string {
   return `${Math.round(atMs)} ${node} ${operation}: ${code} after ${Math.round(ms)} ms`;
 }
 
 /** Names each kind of request that has fared worse than in all `controls`. A failure counts as infinitely slow. */
 function worseThan(
-  answers: readonly Answer[],
-  controls: readonly (readonly Answer[])[],
+  responses: readonly Result[],
+  controls: readonly (readonly Result[])[],
   failuresMax?: number,
 ): string[] {
-  return [...Map.groupBy(answers, ({ operation }) => operation)].flatMap(([operation, own]) => {
-    const others = controls.map((control) => control.filter((answer) => answer.operation === operation));
+  return [...Map.groupBy(responses, ({ operation }) => operation)].flatMap(([operation, own]) => {
+    const others = controls.map((control) => control.filter((response) => response.operation === operation));
     const failed = own.filter(hasFailed);
     const allowed = failuresMax ?? (others.flat().some(hasFailed) ? own.length : 0);
-    if (failed.length > allowed) return `${failed.length} of ${own.length} fail, as ${lineOf(failed[0] as Answer)}`;
-    return TOLERANCES.flatMap(({ name, share, times, plusMs, answersMin }) => {
+    if (failed.length > allowed) return `${failed.length} of ${own.length} fail, as ${lineOf(failed[0] as Result)}`;
+    return TOLERANCES.flatMap(({ name, share, times, plusMs, answersMin: responsesMin }) => {
       // Each node has its own distance to the replicas.
-      const controlMs = ({ node }: Answer): number =>
+      const controlMs = ({ node }: Result): number =>
         Math.max(
           ...others.map((some) =>
             percentile(
@@ -202,13 +204,13 @@ function worseThan(
         .filter((one) => hasFailed(one) || one.ms > times * controlMs(one) + plusMs)
         .filter((one) => Number.isFinite(controlMs(one)));
       const [first] = late;
-      if (!first || own.length < answersMin || late.length <= (1 - share) * own.length + 1) return [];
+      if (!first || own.length < responsesMin || late.length <= (1 - share) * own.length + 1) return [];
       return `${late.length} of ${own.length} are far above the ${name}, as ${lineOf(first)} instead of ${controlMs(first)} ms`;
     });
   });
 }
 
-function percentile(answers: readonly Answer[], share: number): number {
-  const sorted = Float64Array.from(answers, (one) => (hasFailed(one) ? Number.POSITIVE_INFINITY : one.ms)).sort();
+function percentile(responses: readonly Result[], share: number): number {
+  const sorted = Float64Array.from(responses, (one) => (hasFailed(one) ? Number.POSITIVE_INFINITY : one.ms)).sort();
   return Math.round(sorted[Math.floor(share * (sorted.length - 1))] ?? 0);
 }

@@ -3,9 +3,9 @@ import { parentPort } from 'node:worker_threads';
 import { failureOf, importRunSeed, type Kind } from '../kinds.ts';
 
 /** The thread that `SeedThread` starts. What a run throws ends the thread, and is reported as its error. */
-parentPort?.on('message', ([kind, seed]: [Kind, number]) => void answer(kind, seed));
+parentPort?.on('message', ([kind, seed]: [Kind, number]) => void respond(kind, seed));
 
-async function answer({ module, names }: Kind, seed: number): Promise<void> {
+async function respond({ module, names }: Kind, seed: number): Promise<void> {
   const outcome = await (await importRunSeed(module))(seed, names);
   // Lets Node report a rejection that nobody handles, which would otherwise count against the next seed.
   await setImmediate();

@@ -1,6 +1,6 @@
 import { isErrorCode, MeridianError } from '@meridian/core/base/errors';
 import type { MeridianNode } from '@meridian/server/node/node';
-import type { ReadAnswer, Updated } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, Updated } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
@@ -32,7 +32,7 @@ interface Told {
   readonly text?: string;
 }
 
-const textOf = ({ values }: ReadAnswer): string => Buffer.from(values[0]?.body ?? []).toString();
+const textOf = ({ values }: KeyReadResult): string => Buffer.from(values[0]?.body ?? []).toString();
 
 /** @throws MeridianError with the code of an error reply */
 function checked(reply: Reply): Reply {
@@ -113,8 +113,8 @@ const WAYS_WITH_COPY: typeof WAYS = {
     return reply === null ? { hasAppended: false } : { hasAppended: true, text };
   },
   'an update that only reads': ({ node, key, options }) => {
-    const decide = async ([found]: readonly ReadAnswer[]) => ({
-      result: { hasAppended: false, text: textOf(found as ReadAnswer) },
+    const decide = async ([found]: readonly KeyReadResult[]) => ({
+      result: { hasAppended: false, text: textOf(found as KeyReadResult) },
       writes: [],
     });
     return node.service.severalKeys.update(NAMESPACE, { read: [copyOf(key), key] }, { decide }, options);
@@ -181,9 +181,9 @@ export class BurstWorkload implements Workload {
     );
     log.story.push(`${sent}: ${JSON.stringify(told)} at ${Math.round(time.nowMs)}`);
     if (told.kind === 'unknown') return;
-    const answer: Told = told.kind === 'answered' ? told.answer : { hasAppended: false };
-    log.ended.push({ ...answer, word, knownLength });
-    log.knownLength = Math.max(log.knownLength, answer.text?.length ?? 0);
+    const response: Told = told.kind === 'answered' ? told.answer : { hasAppended: false };
+    log.ended.push({ ...response, word, knownLength });
+    log.knownLength = Math.max(log.knownLength, response.text?.length ?? 0);
   }
 
   #nextLog(): Log {

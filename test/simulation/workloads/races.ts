@@ -1,4 +1,4 @@
-import type { ReadAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult } from '@meridian/server/node/service/key-values';
 import { resultOf } from '@meridian/server/node/service/outcome';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
@@ -24,7 +24,7 @@ type Way = (
 const jsonOf = (json: unknown) => ({ body: Buffer.from(JSON.stringify(json)), contentType: 'application/json' });
 
 /** The fields of all siblings. */
-function fieldsIn({ values }: ReadAnswer): Readonly<Record<string, unknown>> {
+function fieldsIn({ values }: KeyReadResult): Readonly<Record<string, unknown>> {
   return Object.assign({}, ...values.map(({ body }) => JSON.parse(Buffer.from(body).toString())));
 }
 
@@ -50,7 +50,7 @@ const WAYS: Readonly<Record<string, Way>> = {
   'put in its turn': (service, namespace, key, field, options) =>
     readAndPut(service, namespace, key, field, { ...options, turn: field }),
   update: ({ keyValues }, namespace, key, field, options) => {
-    const decide = (read: ReadAnswer) =>
+    const decide = (read: KeyReadResult) =>
       ({ result: true, mutation: { kind: 'put', value: jsonOf({ ...fieldsIn(read), [field]: true }) } }) as const;
     return keyValues.update(namespace, key, { decide }, options);
   },

@@ -34,10 +34,10 @@ const commits: unknown[] = [];
 store.onCommit((commit) => commits.push([commit.from, commit.upTo, ...commit.rows.map((row) => row.key)]));
 report({ opened: 'opened', pid: process.pid });
 
-for await (const line of createInterface(process.stdin)) void answer(line);
+for await (const line of createInterface(process.stdin)) void respond(line);
 await store.close();
 
-async function answer(line: string): Promise<void> {
+async function respond(line: string): Promise<void> {
   const { id, ...command } = JSON.parse(line) as StoreCommand & { id: number };
   const startMs = performance.now();
   try {

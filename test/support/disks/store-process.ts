@@ -19,7 +19,7 @@ export type StoreCommand =
   | { readonly do: 'fill'; readonly path: string; readonly leaveBytes: number }
   | { readonly do: 'remove'; readonly path: string };
 
-export interface StoreAnswer {
+export interface StoreResponse {
   /** The result of the command, or the name of its error in `failure`. */
   readonly value?: unknown;
   readonly failure?: string;
@@ -39,7 +39,7 @@ export interface StoreProcessOptions {
 /** Opens a store in a child process, which tests can trace, kill, or run with a full disk. */
 export class StoreProcess {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
-  readonly #waiting = new Map<number, (answer: StoreAnswer) => void>();
+  readonly #waiting = new Map<number, (response: StoreResponse) => void>();
   readonly #acknowledged: string[] = [];
   readonly #exit: Promise<number | null>;
   readonly #opened: Promise<string>;
@@ -81,14 +81,14 @@ export class StoreProcess {
     return this.#acknowledged;
   }
 
-  ask(command: StoreCommand): Promise<StoreAnswer> {
+  ask(command: StoreCommand): Promise<StoreResponse> {
     const id = ++this.#count;
-    const answer = new Promise<StoreAnswer>((resolve, reject) => {
+    const response = new Promise<StoreResponse>((resolve, reject) => {
       this.#waiting.set(id, resolve);
       void this.#exit.then((code) => reject(new Error(`the store process ended with ${code}: ${this.#errors}`)));
     });
     this.#child.stdin.write(`${JSON.stringify({ id, ...command })}\n`);
-    return answer;
+    return response;
   }
 
   /** Sends SIGKILL, and waits for the end. If only a tracer was killed, the store would go on, and close in order. */
@@ -115,7 +115,7 @@ export class StoreProcess {
 
   #handleLine(line: string, open: (text: string) => void): void {
     const message = JSON.parse(line) as Partial<Record<'opened' | 'wrote', string>> &
-      Partial<Record<'id' | 'pid', number>> & { readonly answer?: StoreAnswer };
+      Partial<Record<'id' | 'pid', number>> & { readonly answer?: StoreResponse };
     this.#pid ??= message.pid;
     if (message.opened !== undefined) open(message.opened);
     if (message.wrote !== undefined) this.#acknowledged.push(message.wrote);

@@ -26,7 +26,7 @@ const LOOK: readonly Command[] = [
 const UNORDERED = /^(?:KEYS|HGETALL|HKEYS|HVALS|SMEMBERS|SUNION|SINTER|SDIFF)$/;
 
 /** Tests that Meridian answers seeded random commands as another server does. */
-export function itAnswersAsTheOtherServer({ ports, namespace, protocol, runs, comparesTexts }: Comparison): void {
+export function itRepliesAsTheOtherServer({ ports, namespace, protocol, runs, comparesTexts }: Comparison): void {
   /** Lists of members count without their order, and TTLs without the time that the test takes. */
   function compared([name = '']: Command, reply: RespReply | undefined): unknown {
     if (typeof reply === 'string' && /^-[A-Z]/.test(reply)) return comparesTexts ? reply : reply.split(' ')[0];
@@ -44,12 +44,12 @@ export function itAnswersAsTheOtherServer({ ports, namespace, protocol, runs, co
   async function expectSame<Case>(cases: fc.Arbitrary<Case>, numRuns: number, play: Play<Case>): Promise<void> {
     const both = ports().map((port) => new RespClient(port));
     expect(await both[0]?.send(`AUTH ${namespace} any`)).toBe('+OK');
-    const answers = async (client: RespClient, what: Case) => {
+    const replies = async (client: RespClient, what: Case) => {
       await client.pipeline(`HELLO ${protocol}`, 'FLUSHDB');
       return [...(await play(client, what)), ...(await sent(client, LOOK))];
     };
     const isSame = async (what: Case): Promise<void> => {
-      const [own, expected] = await Promise.all(both.map((client) => answers(client, what)));
+      const [own, expected] = await Promise.all(both.map((client) => replies(client, what)));
       expect(own).toEqual(expected);
     };
     await fc.assert(fc.asyncProperty(cases, isSame), { numRuns });

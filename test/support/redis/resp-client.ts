@@ -20,7 +20,7 @@ export class RespClient {
     this.socket.setEncoding('latin1').on('error', () => {});
     this.socket.on('data', (text: string) => {
       this.#input += text;
-      this.#answer();
+      this.#respond();
     });
     this.closed = once(this.socket, 'close').catch(() => undefined);
     void this.closed.then(() => {
@@ -47,7 +47,7 @@ export class RespClient {
     if (this.socket.destroyed) return Promise.resolve('closed');
     const reply = new Promise<RespReply>((resolve) => this.#waiting.push(resolve));
     // A message may have come before anybody waited for it.
-    this.#answer();
+    this.#respond();
     return reply;
   }
 
@@ -56,7 +56,7 @@ export class RespClient {
     return Promise.all(Array.from({ length: count }, () => this.reply()));
   }
 
-  #answer(): void {
+  #respond(): void {
     for (this.#at = 0; this.#waiting.length > 0; this.#at = 0) {
       const reply = this.#read();
       if (reply === undefined) return;

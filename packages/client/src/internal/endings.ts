@@ -15,8 +15,8 @@ export function kindOf(request: HttpRequest): CallKind {
   return request.headers?.['idempotency-key'] === undefined || request.onDoubt ? 'repeatable' : 'keyed';
 }
 
-export function endingOfAnswer(answer: HttpAnswer, { isLookup, isRetry }: Partial<Attempt> = {}): Ending {
-  const { status, headers } = answer;
+export function endingOfResponse(response: HttpAnswer, { isLookup, isRetry }: Partial<Attempt> = {}): Ending {
+  const { status, headers } = response;
   if (isLookup) {
     // A gateway may have removed the header, but a node responds to a lookup with a success only if it has the result.
     if (headers.has('meridian-replayed') || (status < 300 && headers.has('meridian-region'))) return 'done';
@@ -25,7 +25,7 @@ export function endingOfAnswer(answer: HttpAnswer, { isLookup, isRetry }: Partia
   const hasTicket = headers.has('meridian-ticket');
   if (isRetry && hasTicket) return 'done';
   if (status < 500 && hasTicket) return 'postponed';
-  return endingOfStatus(status, status < 500 && status !== 408 ? undefined : problemOf(answer).code);
+  return endingOfStatus(status, status < 500 && status !== 408 ? undefined : problemOf(response).code);
 }
 
 /** For an error. */
@@ -45,6 +45,6 @@ export function endingOfError(error: unknown, kind: CallKind): Ending {
 }
 
 /** Whether a node has too much to do. Unlike a rate limit, that is no reason to split a batch. */
-export function isOverload(answer: HttpAnswer): boolean {
-  return answer.status === 429 && problemOf(answer).figures.limit === 'nodeLoad';
+export function isOverload(response: HttpAnswer): boolean {
+  return response.status === 429 && problemOf(response).figures.limit === 'nodeLoad';
 }

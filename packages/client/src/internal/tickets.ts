@@ -21,7 +21,7 @@ export class Tickets extends BoundedMap<string, () => Ticket> {
     super(NAMESPACES_MAX);
   }
 
-  onAnswer(namespace: string, { headers }: HttpAnswer): void {
+  onResponse(namespace: string, { headers }: HttpAnswer): void {
     const ticket = ticketIn(headers.get('meridian-ticket') ?? '');
     if (!ticket) return;
     const ageMs = stopwatch();

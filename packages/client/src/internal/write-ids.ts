@@ -61,9 +61,9 @@ export class WriteIds implements Sender {
     if (namespace === undefined) return this.#sender.send(request);
     const sending =
       repeatedEffectOf(request) === 'again' ? this.#write(request, path, namespace) : this.#sender.send(request);
-    return sending.then((answer) => {
-      this.#tickets.onAnswer(namespace, answer);
-      return answer;
+    return sending.then((response) => {
+      this.#tickets.onResponse(namespace, response);
+      return response;
     });
   }
 
@@ -108,14 +108,14 @@ export class WriteIds implements Sender {
     };
     return this.#sender
       .send({ ...request, timeoutMs, identify, repeated: ticket ? 'same' : 'again', keyProgress: key.progress })
-      .then((answer) => {
-        const isRejected = answer.status === 400 && problemOf(answer).figures.parameter === WRITE_ID;
+      .then((response) => {
+        const isRejected = response.status === 400 && problemOf(response).figures.parameter === WRITE_ID;
         // A success without a ticket has come through a proxy or node that ignores ids.
-        if (isRejected || (answer.status < 300 && !answer.headers.has('meridian-ticket')))
+        if (isRejected || (response.status < 300 && !response.headers.has('meridian-ticket')))
           this.#tickets.delete(namespace);
-        if (!isRejected || !call.id) return answer;
+        if (!isRejected || !call.id) return response;
         const step = afterRejectedId(call.id.ticket !== undefined, call.ageMs?.() ?? 0, rejections);
-        if (step === 'give-up') return answer;
+        if (step === 'give-up') return response;
         if (step === 'in-doubt')
           throw new MeridianUnreachableError(this.endpoint, 'the write was delayed by more than a minute', {
             isTimeout: true,

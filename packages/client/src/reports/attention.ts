@@ -80,13 +80,13 @@ export function warningLines(regions: readonly RegionStatus[]): string[] {
 
 /** Two regions may have lost each other while the node that was asked reaches both. */
 function networkPartitionConcerns(regions: readonly RegionStatus[]): Concern[] {
-  const answering = regions.filter(({ reachable }) => reachable);
+  const reachableRegions = regions.filter(({ reachable }) => reachable);
   const misses = ({ nodes }: RegionStatus, other: RegionStatus): boolean =>
     nodes.every(
       ({ reachable, unreachable }) => !reachable || other.nodes.every(({ store }) => unreachable?.includes(store)),
     );
-  return answering.flatMap((one, at) =>
-    answering
+  return reachableRegions.flatMap((one, at) =>
+    reachableRegions
       .slice(at + 1)
       .filter((other) => misses(one, other) && misses(other, one))
       .map((other) => concern('failure', `${one.name} and ${other.name} cannot reach each other`)),

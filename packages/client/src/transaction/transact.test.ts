@@ -5,12 +5,12 @@ const TWO_NODES = { endpoints: ['http://a', 'http://b'] };
 
 it('sends operations with their conditions, and texts as they are', async () => {
   const { client, sent } = scripted([applied], { namespace: 'exact', consistency: 'session' });
-  const answer = await client.transact([
+  const response = await client.transact([
     { op: 'check', key: 'price', ifMatch: 'v7.1' },
     { op: 'put', key: 'order', value: 2n ** 64n, ifNoneMatch: '*', ttlSeconds: 5 },
     '{"op":"put","key":"n","value":1.0}',
   ]);
-  expect(answer).toMatchObject({ results: [{ status: 204 }, { status: 200 }, { status: 200 }], repeated: false });
+  expect(response).toMatchObject({ results: [{ status: 204 }, { status: 200 }, { status: 200 }], repeated: false });
   expect(sent[0]).toMatchObject({
     path: '/namespaces/exact/transaction',
     text: '{"operations":[{"op":"check","key":"price","ifMatch":"v7.1"},{"op":"put","key":"order","ifNoneMatch":"*","value":18446744073709551616,"ttl":5},{"op":"put","key":"n","value":1.0}]}',

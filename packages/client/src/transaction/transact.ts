@@ -22,15 +22,15 @@ export async function transact(
   const isWrite = steps.some((step) => step.isWrite);
   const options = { ...given, idempotencyKey: given.idempotencyKey ?? (isWrite ? newIdempotencyKey() : undefined) };
   given.signal?.throwIfAborted();
-  const answer = await requests.send(steps, options).catch((error: unknown) => {
+  const response = await requests.send(steps, options).catch((error: unknown) => {
     // The reason of an abort cannot carry a key, and the caller has no other way to learn one that was made here.
     const hidesKey = given.signal?.aborted && options.idempotencyKey !== given.idempotencyKey && isWrite;
     throw hidesKey ? outcomeUnknown(options.idempotencyKey as string, error) : error;
   });
   // The code of a proxy's answer does not say that the request may have been forwarded.
-  if (answer.doubt && adviceFor(answer.status, problemOf(answer).code) !== 'check')
-    throw outcomeUnknown(options.idempotencyKey as string, problemOf(answer));
-  return requests.applied(steps, answer, options);
+  if (response.doubt && adviceFor(response.status, problemOf(response).code) !== 'check')
+    throw outcomeUnknown(options.idempotencyKey as string, problemOf(response));
+  return requests.applied(steps, response, options);
 }
 
 function stepOf(given: TransactionOperation | string, index: number): Step {

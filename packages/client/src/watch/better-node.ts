@@ -38,9 +38,9 @@ export class BetterNode {
     const search = new AbortController();
     this.#search = search;
     this.#connect(reach, search.signal).then(
-      (answer) => {
-        if (search.signal.aborted) return discard(answer);
-        this.#found = answer;
+      (response) => {
+        if (search.signal.aborted) return discard(response);
+        this.#found = response;
         this.#onFound();
       },
       () => {
@@ -60,6 +60,6 @@ export class BetterNode {
   }
 }
 
-export function discard(answer: HttpAnswer | undefined): void {
-  answer?.stream?.cancel().catch(() => undefined);
+export function discard(response: HttpAnswer | undefined): void {
+  response?.stream?.cancel().catch(() => undefined);
 }

@@ -20,9 +20,9 @@ const refusal = (status: number, code: string) => Response.json({ status, code, 
 const errorEvent = (status: number, code: string) => `event: error\ndata: ${JSON.stringify({ status, code })}\n\n`;
 
 /** The client of a node that gives these answers, and the last one from then on. */
-function clientOf(...answers: ((url: URL, headers: Headers) => Response)[]): MeridianClient {
+function clientOf(...responses: ((url: URL, headers: Headers) => Response)[]): MeridianClient {
   const fetch: typeof globalThis.fetch = async (url, init) =>
-    (answers.length > 1 ? answers.shift() : answers[0])?.(
+    (responses.length > 1 ? responses.shift() : responses[0])?.(
       new URL(url as string),
       new Headers(init?.headers),
     ) as Response;

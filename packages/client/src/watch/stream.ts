@@ -57,16 +57,16 @@ export async function* sentEvents(
     for (; ; failures++) {
       let isConnected = false;
       try {
-        const answer = better.end() ?? (await connect(requests, watched, { ...options, cursor }));
+        const response = better.end() ?? (await connect(requests, watched, { ...options, cursor }));
         [isConnected, hasBegun] = [true, true];
         const { endpoint } = requests.connection;
         const delays = new Delays();
         dropping = new AbortController();
-        const timeMs = Date.parse(answer.headers.get('date') ?? '');
+        const timeMs = Date.parse(response.headers.get('date') ?? '');
         options.onConnected?.({ endpoint, timeMs, drop: () => dropping.abort() });
         const ended = AbortSignal.any([signal, dropping.signal]);
         let isReady = false;
-        for await (const sent of eventsIn(answer, endpoint, Math.max(SILENCE_MS_MIN, 3 * progressMs), ended)) {
+        for await (const sent of eventsIn(response, endpoint, Math.max(SILENCE_MS_MIN, 3 * progressMs), ended)) {
           if (sent.type === 'error') throw errorIn(sent);
           const [event, freshness] = delays.corrected(sent);
           if (delays.mayHaveSlept) dropping.abort();
@@ -104,7 +104,7 @@ async function connect(
   reachAbove?: number,
 ): Promise<HttpAnswer> {
   const { cursor, values, progressMs, signal } = options;
-  const answer = ensureSuccess(
+  const response = ensureSuccess(
     await requests.connection.send({
       method: 'GET',
       path: watchPath(requests.namespaceOf(options)),
@@ -114,11 +114,11 @@ async function connect(
       signal,
     }),
   );
-  if (answer.stream && answer.headers.get('content-type')?.startsWith('text/event-stream')) {
-    return answer;
+  if (response.stream && response.headers.get('content-type')?.startsWith('text/event-stream')) {
+    return response;
   }
-  await answer.stream?.cancel();
-  throw foreign(requests.connection.endpoint, answer.status);
+  await response.stream?.cancel();
+  throw foreign(requests.connection.endpoint, response.status);
 }
 
 /** Reads only as fast as the events are taken, so a slow reader fills no memory. Silence counts only while it waits. */

@@ -78,7 +78,7 @@ function noteOf({ name, reachable, lagMs, nodes }: RegionStatus, here: string): 
   if (name === here) return 'this node';
   if (lagMs) return `${durationText(lagMs)} behind`;
   if (!reachable) return 'unreachable';
-  const answering = nodes.filter((node) => node.reachable).length;
-  if (answering < nodes.length) return `${answering} of ${nodes.length} nodes`;
+  const reachableCount = nodes.filter((node) => node.reachable).length;
+  if (reachableCount < nodes.length) return `${reachableCount} of ${nodes.length} nodes`;
   return lagMs === 0 ? 'up to date' : '';
 }

@@ -28,7 +28,7 @@ export function summaryOf(
   const broken = brokenText(regions, links, here);
   if (broken) return { tone: 'bad', text: broken.text, detail: [broken.doubt, detail].join(' ').trim() };
   const down = regions.flatMap(({ nodes }) => nodes.filter(({ reachable }) => !reachable)).map(({ name }) => name);
-  if (down.length > 0) return { tone: 'warn', text: noAnswerText(down), detail };
+  if (down.length > 0) return { tone: 'warn', text: notRespondingText(down), detail };
   if (isLate) return { tone: 'warn', text: `All regions are connected, but ${behind.name} is behind.`, detail };
   const relayed = links.filter(isRelayed);
   if (relayed.length > 0) return { tone: 'warn', text: relayText(relayed), detail };
@@ -51,7 +51,7 @@ function brokenText(
       doubt: `Either ${here} is cut off, or the others are down.`,
     };
   return {
-    text: `${noAnswerText(silent)} ${cutText(cut, links)}`.trim(),
+    text: `${notRespondingText(silent)} ${cutText(cut, links)}`.trim(),
     doubt: `${listText(silent)} ${silent.length === 1 ? 'is' : 'are'} down, or cut off from all other regions.`,
   };
 }
@@ -61,7 +61,7 @@ function relayText([first, ...more]: readonly Link[]): string {
   return `The link between ${first.ends[0].name} and ${first.ends[1].name} is down. Traffic goes through ${first.via}.`;
 }
 
-function noAnswerText(names: readonly string[]): string {
+function notRespondingText(names: readonly string[]): string {
   return `${listText(names)} ${names.length === 1 ? 'is' : 'are'} not responding.`;
 }
 

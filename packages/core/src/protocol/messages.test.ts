@@ -98,8 +98,8 @@ const messages: Readonly<Record<string, readonly unknown[]>> = {
   echo: [wire.ECHO, false, bytes],
   chosen: [wire.CHOSEN, 'us-1.a1/x1', ['shop.1\0k'], [7]],
   'chosen of nothing': [wire.CHOSEN, '', [], []],
-  answer: [wire.ANSWER, 1, null, { any: ['thing'] }],
-  failure: [wire.ANSWER, 1, ['STORE_FULL', 'the disk is full', '{}'], null],
+  answer: [wire.RESPONSE, 1, null, { any: ['thing'] }],
+  failure: [wire.RESPONSE, 1, ['STORE_FULL', 'the disk is full', '{}'], null],
   ...Object.fromEntries(Object.entries(calls).map(([name, call]) => [name, request(call)])),
 };
 const each = Object.entries(messages);
@@ -126,7 +126,7 @@ describe.each(each)('a message of kind %s', (_name, message) => {
 
   it('is refused with a field of a wrong type', () => {
     message.forEach((_, at) => {
-      if (message[0] === wire.ANSWER && at === 3) return; // Results differ by call.
+      if (message[0] === wire.RESPONSE && at === 3) return; // Results differ by call.
       for (const wrong of [undefined, Number.NaN, -1, 0.5, 2 ** 53, 1n, () => 0, {}, new Map(), Symbol('x')]) {
         expect(isMessage(message.with(at, wrong)), `field ${at}`).toBe(false);
       }

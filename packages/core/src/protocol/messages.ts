@@ -46,7 +46,7 @@ export const APPLIED = 3;
 export const PING = 4;
 export const PONG = 5;
 export const REQUEST = 6;
-export const ANSWER = 7;
+export const RESPONSE = 7;
 export const CHOSEN = 8;
 export const UNFOLLOW = 9;
 export const COMMITTED = 10;
@@ -149,8 +149,8 @@ const failure = tuple({ code: text(64) }, { detail: text(1000) }, { figuresJson:
 export type Failure = ValueOf<typeof failure>;
 /** The result in the answer to a call. Any value passes here: results differ by call, so the caller checks them. */
 const result: Shape<unknown> = { name: 'result', check: (_value): _value is unknown => true };
-const answer = tuple({ kind: only(ANSWER) }, { id: whole }, { failure: nullable(failure) }, { result });
-export const ANSWER_FIELD = answer.field;
+const response = tuple({ kind: only(RESPONSE) }, { id: whole }, { failure: nullable(failure) }, { result });
+export const RESPONSE_FIELD = response.field;
 
 /** Tells replicas that proposals were chosen. The message has no answer, and may be lost. */
 const chosen = tuple(
@@ -249,7 +249,7 @@ const messages = [
   ping,
   pong,
   request,
-  answer,
+  response,
   chosen,
   unfollow,
   committed,
@@ -286,7 +286,7 @@ export type Applied = ValueOf<typeof applied>;
 export type Ping = ValueOf<typeof ping>;
 export type Pong = ValueOf<typeof pong>;
 export type Request = ValueOf<typeof request>;
-export type Answer = ValueOf<typeof answer>;
+export type CallResponse = ValueOf<typeof response>;
 export type Unfollow = ValueOf<typeof unfollow>;
 export type Decided = ValueOf<typeof decided>;
 export type Published = ValueOf<typeof published>;

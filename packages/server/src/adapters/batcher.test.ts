@@ -40,8 +40,8 @@ describe('a batcher', () => {
       itemsMax: () => 1,
       send: (items) => (items[0] === 1 ? Promise.reject(new Error('lost')) : Promise.resolve(items)),
     });
-    const answers = await Promise.allSettled([1, 2].map((item) => batcher.ask(item)));
-    expect(answers.map(({ status }) => status)).toEqual(['rejected', 'fulfilled']);
+    const responses = await Promise.allSettled([1, 2].map((item) => batcher.ask(item)));
+    expect(responses.map(({ status }) => status)).toEqual(['rejected', 'fulfilled']);
   });
 
   it('answers with undefined if a batch has no answer', async () => {

@@ -54,11 +54,11 @@ export class RetryPolicy {
 }
 
 /** Retries a request that is safe to repeat, as long as its failures are temporary. @throws the last error */
-export async function withRetries<Answer>(
-  request: () => Promise<Answer>,
+export async function withRetries<Result>(
+  request: () => Promise<Result>,
   pause: Pause,
   attemptsMax?: number,
-): Promise<Answer> {
+): Promise<Result> {
   const retryPolicy = new RetryPolicy(attemptsMax);
   for (;;) {
     try {

@@ -164,15 +164,15 @@ export class ServedNode {
     const exchange: Exchange = { method, path, headers, body: body.toString() };
     this.requests.push(exchange);
     const reply = await this.intercept(method, new URL(path, 'http://node'), exchange.body);
-    if (reply) return answerWith(reply, response);
+    if (reply) return resultWith(reply, response);
     const passed = send({ host: '127.0.0.1', port: this.#started?.port, agent: this.#agent, method, path, headers });
-    const [answer] = (await once(passed.end(body), 'response')) as [IncomingMessage];
-    exchange.answerHeaders = answer.headers;
-    response.writeHead(answer.statusCode ?? 500, answer.headers).end(await buffer(answer));
+    const [result] = (await once(passed.end(body), 'response')) as [IncomingMessage];
+    exchange.answerHeaders = result.headers;
+    response.writeHead(result.statusCode ?? 500, result.headers).end(await buffer(result));
   }
 }
 
-function answerWith({ status, body, raw, headers }: Reply, response: ServerResponse): void {
+function resultWith({ status, body, raw, headers }: Reply, response: ServerResponse): void {
   const type = status >= 400 ? 'application/problem+json' : 'application/json';
   // The client knows an answer of Meridian by the header with its region.
   response.writeHead(status, { 'content-type': type, 'meridian-region': 'us-east', ...headers });

@@ -17,7 +17,7 @@ const CHECKS_PER_TIMEOUT = 6;
  * Answers input that Node could not parse as an HTTP request, and closes the connection. `requestTimeoutMs` is how long a whole
  * request may take to arrive.
  */
-export function answerClientError(
+export function handleClientError(
   error: NodeJS.ErrnoException,
   socket: Socket,
   requestId: string,
@@ -38,7 +38,7 @@ export function answerClientError(
     // reports a late request only once, so its time starts again with its turn.
     onTurn(last.response, () => {
       const check = () => {
-        if (!last.request.complete) answerClientError(error, socket, requestId, requestTimeoutMs);
+        if (!last.request.complete) handleClientError(error, socket, requestId, requestTimeoutMs);
       };
       setTimeout(check, requestTimeoutMs).unref();
     });
@@ -69,13 +69,13 @@ function watch(socket: Socket, request: IncomingMessage, forMs: number, end: () 
 }
 
 /** Whether a request was answered before its body has arrived. It must get no second answer. */
-function isAnsweredEarly(socket: Socket): boolean {
+function hasRespondedEarly(socket: Socket): boolean {
   return incompleteRequest(socket) !== undefined && currentResponse(socket) === undefined;
 }
 
 function endWithError(error: NodeJS.ErrnoException, socket: Socket, requestId: string, requestTimeoutMs: number): void {
-  if (closesAfterAnswer(socket)) return;
-  if (!socket.writable || owesAnswer(socket) || isAnsweredEarly(socket)) {
+  if (closesAfterResponse(socket)) return;
+  if (!socket.writable || hasPendingResponse(socket) || hasRespondedEarly(socket)) {
     socket.destroy();
     return;
   }
@@ -90,9 +90,9 @@ function isOfRedisClient({ rawPacket }: Error & { readonly rawPacket?: Buffer })
 }
 
 /** Answers the method CONNECT, for which Node passes on the bare socket. Otherwise the client would not know why it closed. */
-export function answerConnect(socket: Socket, requestId: string, requestTimeoutMs: number): void {
+export function rejectConnect(socket: Socket, requestId: string, requestTimeoutMs: number): void {
   socket.on('error', () => {});
-  if (!socket.writable || owesAnswer(socket)) {
+  if (!socket.writable || hasPendingResponse(socket)) {
     socket.destroy();
     return;
   }
@@ -103,7 +103,7 @@ export function answerConnect(socket: Socket, requestId: string, requestTimeoutM
 }
 
 /** Answers a client that speaks without TLS to a port that requires it, whatever it sent, and closes the connection. */
-export function answerWithoutTls(socket: Socket, requestId: string, lingerMs: number): void {
+export function rejectPlaintext(socket: Socket, requestId: string, lingerMs: number): void {
   const error = new MeridianError(
     'INVALID_REQUEST',
     'This port only accepts HTTPS. Use a URL that begins with https://.',
@@ -140,7 +140,7 @@ function problemOf(code: string): MeridianError {
  * Whether another answer has begun, or is due for an earlier request. Then no error must be sent: the client would take it
  * for that answer, although the earlier request may have taken effect.
  */
-function owesAnswer(socket: Socket): boolean {
+function hasPendingResponse(socket: Socket): boolean {
   const current = currentResponse(socket);
   return current !== undefined && (current.headersSent || current.req.complete);
 }
@@ -149,7 +149,7 @@ function owesAnswer(socket: Socket): boolean {
  * If an earlier request still waits for its answer, makes the connection close after that answer. So a client that sent one
  * byte too many still learns the result of its write. Returns whether there is such a request.
  */
-function closesAfterAnswer(socket: Socket): boolean {
+function closesAfterResponse(socket: Socket): boolean {
   const current = currentResponse(socket);
   if (!current || current.headersSent || !current.req.complete) return false;
   current.shouldKeepAlive = false;

@@ -386,10 +386,10 @@ class Connection {
         this.#onChange = resolve;
       });
     }
-    const answer = this.#text;
+    const response = this.#text;
     this.#text = '';
-    if (/^connection: close\r$/im.test(answer)) this.close();
-    return answer;
+    if (/^connection: close\r$/im.test(response)) this.close();
+    return response;
   }
 
   close(): void {
@@ -419,7 +419,7 @@ function connectionTo(opened: Opened, more: string, credentials: string | Shown)
 }
 
 /** Sends one request, and returns the whole answer without its time. */
-async function answerOf(
+async function toReadResult(
   opened: Opened,
   method: string,
   asked: Asked,
@@ -431,14 +431,14 @@ async function answerOf(
   const type = body === undefined ? '' : `Content-Type: ${media}\r\nContent-Length: ${content.length}\r\n`;
   const login = typeof credentials === 'string' ? credentials : '';
   const head = `${method} ${path} HTTP/1.1\r\nHost: a\r\nX-Request-Id: same\r\n${headers}${more}${login}${type}\r\n`;
-  const answer = await connectionTo(opened, more, credentials).exchange(head + content);
-  return answer.replace(/^Date: .*\r\n/m, '');
+  const response = await connectionTo(opened, more, credentials).exchange(head + content);
+  return response.replace(/^Date: .*\r\n/m, '');
 }
 
 function ignore(): void {}
 
-const statusOf = (answer: string) => Number(answer.slice(9, 12));
-const bodyOf = (answer: string) => answer.slice(answer.indexOf('\r\n\r\n') + 4);
+const statusOf = (response: string) => Number(response.slice(9, 12));
+const bodyOf = (response: string) => response.slice(response.indexOf('\r\n\r\n') + 4);
 
 const READERS = [
   ['plain', '', 0],
@@ -467,11 +467,11 @@ describe('the calls of this test', () => {
     const [method = ''] = call.split(' ');
     for (const asked of requests) {
       const [held, nothing] = await Promise.all(
-        [full, empty].map((opened) => answerOf(opened, method, asked, 'Authorization: Bearer admins\r\n')),
+        [full, empty].map((opened) => toReadResult(opened, method, asked, 'Authorization: Bearer admins\r\n')),
       );
       expect([401, 403], asked.path).not.toContain(statusOf(held as string));
       // A session token differs as soon as one server has had more writes, whatever the request is about.
-      const [one, other] = [held, nothing].map((answer) => answer?.replace(/^meridian-session: .*\r\n/im, ''));
+      const [one, other] = [held, nothing].map((response) => response?.replace(/^meridian-session: .*\r\n/im, ''));
       if (asked.tells ?? true) expect(one, asked.path).not.toBe(other);
       if (method !== 'GET') await refill();
     }
@@ -487,11 +487,11 @@ describe.each(READERS)('read by the %s HTTP reader, a client', (_reader, again, 
         const [method = ''] = call.split(' ');
         for (const asked of requests) {
           // An administrator has just read the same. No cache may give that to the client.
-          if (method === 'GET') await answerOf(full, method, asked, `${again}Authorization: Bearer admins\r\n`);
+          if (method === 'GET') await toReadResult(full, method, asked, `${again}Authorization: Bearer admins\r\n`);
           const callsBefore = full.node.namesOfCalls.length;
           readByNode = 0;
           const [held, nothing] = await Promise.all(
-            [full, empty].map((opened) => answerOf(opened, method, asked, again, credentials)),
+            [full, empty].map((opened) => toReadResult(opened, method, asked, again, credentials)),
           );
           // Only the other reader can stream an answer.
           expect(readByNode, 'the other reader got the request').toBe(call.endsWith('/watch') ? 2 : 2 * byNode);
@@ -511,7 +511,7 @@ describe.each(READERS)('read by the %s HTTP reader, a client', (_reader, again, 
       for (const call of Object.keys(CALLS).filter((one) => one.startsWith('GET ')))
         for (const asked of CALLS[call] as readonly Asked[]) {
           const [held, nothing] = await Promise.all(
-            [full, empty].map((opened) => answerOf(opened, 'HEAD', asked, again, credentials)),
+            [full, empty].map((opened) => toReadResult(opened, 'HEAD', asked, again, credentials)),
           );
           expect(held, asked.path).toBe(nothing);
         }
@@ -519,8 +519,8 @@ describe.each(READERS)('read by the %s HTTP reader, a client', (_reader, again, 
 
     it('gets only the status from health checks', async () => {
       for (const [call, expected] of Object.entries(PUBLIC)) {
-        const answer = await answerOf(full, 'GET', { path: call.slice(4) }, again, credentials);
-        expect([statusOf(answer), bodyOf(answer)]).toEqual([200, expected]);
+        const response = await toReadResult(full, 'GET', { path: call.slice(4) }, again, credentials);
+        expect([statusOf(response), bodyOf(response)]).toEqual([200, expected]);
       }
     });
   });

@@ -8,7 +8,7 @@ import type { Compressor } from '../ports/compressor.ts';
 import type { HistorySource } from '../ports/history.ts';
 import type { Log } from '../ports/log.ts';
 import type { Machine } from '../ports/machine.ts';
-import type { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
+import type { ArrivingBodies, UnsentResponses } from './connection/client-memory.ts';
 import type { HttpLimits } from './limits.ts';
 import type { LongRequests } from './long-requests.ts';
 import type { ClientAddresses, RequestIds } from './request/client.ts';
@@ -60,7 +60,7 @@ export interface HttpContext {
   /** Whether the node serves the console. */
   readonly hasConsole: boolean;
   readonly limits: HttpLimits;
-  readonly unsent: UnsentAnswers;
+  readonly unsent: UnsentResponses;
   readonly arriving: ArrivingBodies;
   readonly longRequests: LongRequests;
   readonly pauses: Pauses;

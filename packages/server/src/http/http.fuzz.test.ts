@@ -12,15 +12,15 @@ const TIME_MS = 4000;
 const options = { numRuns: 5000, interruptAfterTimeLimit: TIME_MS, markInterruptAsFailure: false };
 
 /** Any input must get a valid answer: never a 500, and no text of a library. */
-function checkAnswer(answer: Awaited<ReturnType<Opened['call']>>): void {
-  expect(answer.statusCode).not.toBe(500);
-  expect(answer.statusCode).toBeGreaterThanOrEqual(200);
-  if (answer.statusCode < 400 || answer.payload === '') return;
-  expect(answer.headers['content-type']).toBe('application/problem+json');
-  const problem = answer.json();
+function checkResponse(response: Awaited<ReturnType<Opened['call']>>): void {
+  expect(response.statusCode).not.toBe(500);
+  expect(response.statusCode).toBeGreaterThanOrEqual(200);
+  if (response.statusCode < 400 || response.payload === '') return;
+  expect(response.headers['content-type']).toBe('application/problem+json');
+  const problem = response.json();
   if (problem.code === undefined) return;
   expect(isErrorCode(problem.code)).toBe(true);
-  expect(problem.status).toBe(answer.statusCode);
+  expect(problem.status).toBe(response.statusCode);
 }
 
 const paths = [
@@ -118,7 +118,7 @@ describe('the HTTP server', () => {
         type,
         payload,
         async (method, url, contentType, bytes) => {
-          checkAnswer(await opened.call(method, url, { headers: { 'content-type': contentType }, payload: bytes }));
+          checkResponse(await opened.call(method, url, { headers: { 'content-type': contentType }, payload: bytes }));
         },
       ),
       options,
@@ -138,8 +138,8 @@ describe('the HTTP server', () => {
           payload: '{"value":1}',
         });
         expect(put.json().key).toBe(text);
-        checkAnswer(await opened.call('GET', `${path}?${encodeURI(query)}`));
-        checkAnswer(await opened.call('GET', `/kv/?cursor=${encodeURIComponent(query)}&limit=2`));
+        checkResponse(await opened.call('GET', `${path}?${encodeURI(query)}`));
+        checkResponse(await opened.call('GET', `/kv/?cursor=${encodeURIComponent(query)}&limit=2`));
       }),
       options,
     );
@@ -179,7 +179,7 @@ describe('the HTTP server', () => {
         fc.constantFrom('GET', 'PUT', 'DELETE'),
         fc.dictionary(name, value, { maxKeys: 4 }),
         async (method, headers) => {
-          checkAnswer(await opened.call(method, '/kv/a', { headers, ...(method === 'PUT' ? { payload: '1' } : {}) }));
+          checkResponse(await opened.call(method, '/kv/a', { headers, ...(method === 'PUT' ? { payload: '1' } : {}) }));
         },
       ),
       options,

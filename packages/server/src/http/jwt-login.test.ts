@@ -80,12 +80,12 @@ describe('a client with a JWT', () => {
       'a.b.c',
       'mrd_stolen',
     ];
-    const answers = new Set<string>();
+    const responses = new Set<string>();
     for (const token of tokens) {
       const client = await new RawClient(port).send(withToken(GET, token)).until(problem(401, 'UNAUTHENTICATED'));
-      answers.add(client.text.replace(/Date: .*/, ''));
+      responses.add(client.text.replace(/Date: .*/, ''));
     }
-    expect(answers.size).toBe(1);
+    expect(responses.size).toBe(1);
     expect(closed.logged.map(({ fields }) => fields.client)).toEqual([
       'unknown credentials (JWT: expired)',
       'unknown credentials (JWT: unknown issuer)',

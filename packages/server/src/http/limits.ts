@@ -89,9 +89,9 @@ export const PIPELINED_MAX = 64;
 /** How many of them may already read from the store. Each value may have the largest size. */
 export const READ_AHEAD_MAX = 8;
 
-const BATCH_ANSWER_BYTES = 4 * 1024 * 1024;
+const BATCH_RESPONSE_BYTES = 4 * 1024 * 1024;
 
 /** Space for values in the answer to a batch: enough for many small ones, or for one of the largest size as base64. */
-export function batchAnswerBytesMax(valueBytesMax: number): number {
-  return Math.max(BATCH_ANSWER_BYTES, Math.ceil(valueBytesMax / 3) * 4 + ENVELOPE_BYTES);
+export function batchResponseBytesMax(valueBytesMax: number): number {
+  return Math.max(BATCH_RESPONSE_BYTES, Math.ceil(valueBytesMax / 3) * 4 + ENVELOPE_BYTES);
 }

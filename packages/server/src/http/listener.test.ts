@@ -328,9 +328,9 @@ describe('expectations', () => {
 describe('the documentation pages', () => {
   it.each(['/docs/json', '/%64ocs/json', '/%64ocs/static/index.html'])('are sent completely: %s', async (path) => {
     await listen();
-    const answer = await fetch(`http://127.0.0.1:${port}${path}`);
-    expect(answer.status).toBe(200);
-    expect((await answer.text()).length).toBeGreaterThan(100);
+    const response = await fetch(`http://127.0.0.1:${port}${path}`);
+    expect(response.status).toBe(200);
+    expect((await response.text()).length).toBeGreaterThan(100);
   });
 });
 
@@ -349,9 +349,9 @@ describe('connections', () => {
       const wire = await client()
         .send(put)
         .until(/^Keep-Alive: timeout=1\r$/m);
-      const answeredAtMs = performance.now();
+      const ackedPingSentAtMs = performance.now();
       await wire.closed();
-      expect(performance.now() - answeredAtMs).toBeGreaterThan(1_500);
+      expect(performance.now() - ackedPingSentAtMs).toBeGreaterThan(1_500);
     }
   });
 

@@ -3,8 +3,8 @@ import type { Socket } from 'node:net';
 import { MeridianError } from '@meridian/core/base/errors';
 import { CLIENT_SOCKETS } from '../admission/listening-sockets.ts';
 import { enableTls } from '../admission/tls-connections.ts';
-import { answerClientError, answerConnect, answerWithoutTls } from './client-errors.ts';
-import { closeUnlessAnswered, closeWhenSent } from './connection/closing.ts';
+import { handleClientError, rejectConnect, rejectPlaintext } from './client-errors.ts';
+import { closeUnlessResponding, closeWhenSent } from './connection/closing.ts';
 import { allowHalfOpen } from './connection/node-internals.ts';
 import { beginInTurn } from './connection/pipelining.ts';
 import { type PlainHandling, plainRequestFilter } from './connection/plain/plain-connection.ts';
@@ -13,7 +13,7 @@ import { HOST } from './connection/plain/plain-request.ts';
 import { markAwaitingContinue } from './connection/read-body.ts';
 import type { HttpContext } from './http-context.ts';
 import { HEADER_BYTES_MAX } from './limits.ts';
-import { answerCors } from './response/cors.ts';
+import { handleCors } from './response/cors.ts';
 import { refuse } from './response/send.ts';
 import { UnknownHeaders } from './unknown-headers.ts';
 
@@ -36,7 +36,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
     const fault = http.isStopping
       ? new MeridianError('SHUTTING_DOWN', 'This node is stopping. Send the request to another node.')
       : faultOf(request);
-    if (answerCors(http.corsOrigins, request, response)) return;
+    if (handleCors(http.corsOrigins, request, response)) return;
     unknownHeaders.report(request, response);
     if (fault) refuseAndClose(request, response, fault);
     else handle(request, response);
@@ -64,9 +64,9 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   );
   server.on('connection', (socket: Socket) => {
     closeWhenSent(socket, limits.requestTimeoutMs);
-    socket.once('end', () => closeUnlessAnswered(socket, limits.leftTimeoutMs));
+    socket.once('end', () => closeUnlessResponding(socket, limits.leftTimeoutMs));
   });
-  server.answerPlain({
+  server.handlePlainRequests({
     handle: traced(handle) as unknown as PlainHandling['handle'],
     admit: http.longRequests.admit,
     isPlain: (request) => isPlain(request) && !unknownHeaders.areIn(request.headers),
@@ -85,12 +85,12 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
     refuseAndClose(request, response, error);
   });
   server.on('connect', (_request, socket) => {
-    answerConnect(socket as Socket, http.ids.of(), limits.requestTimeoutMs);
+    rejectConnect(socket as Socket, http.ids.of(), limits.requestTimeoutMs);
   });
   server.on('clientError', (error: NodeJS.ErrnoException, socket) => {
-    answerClientError(error, socket as Socket, http.ids.of(), limits.requestTimeoutMs);
+    handleClientError(error, socket as Socket, http.ids.of(), limits.requestTimeoutMs);
   });
-  if (http.tls) enableTls(server, http.tls, (socket) => answerWithoutTls(socket, http.ids.of(), limits.lingerMs));
+  if (http.tls) enableTls(server, http.tls, (socket) => rejectPlaintext(socket, http.ids.of(), limits.lingerMs));
   return server;
 }
 

@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { overloaded, RequestQueue } from '../admission/request-queue.ts';
 import type { HttpContext } from './http-context.ts';
-import { abort, refuse, writeAnswers } from './response/send.ts';
+import { abort, refuse, writeResponses } from './response/send.ts';
 
 /** Load balancers and operators need these most when a node has too much to do. */
 const URGENT = /^\/(?:health|metrics|admin)(?:[/?]|$)/;
@@ -41,7 +41,7 @@ export function queued(http: HttpContext, next: RequestListener): Queued {
       waitingBytes -= bytesOf(request);
       refuseForLoad(http, request, response);
     },
-    finishTurn: writeAnswers,
+    finishTurn: writeResponses,
   });
   return {
     onConnection: () => queue.onConnection(),

@@ -76,9 +76,9 @@ describe.each([
     ['a form that opens the answer', { ...loadedAs('document', 'navigate'), Origin: OTHER }],
     ['a page that only names an allowed one as its referrer', { Origin: 'null', Referer: `${SHOP}/` }],
   ])('a write from %s is refused', async (_who, headers) => {
-    const answer = await ask(listed, 'DELETE /kv/code', headers);
-    expect(answer).toMatch(refusal);
-    expect(answer).toContain('--cors-origins');
+    const response = await ask(listed, 'DELETE /kv/code', headers);
+    expect(response).toMatch(refusal);
+    expect(response).toContain('--cors-origins');
     expect(listed.node.calls).toEqual([]);
   });
 
@@ -109,9 +109,9 @@ describe.each([
   });
 
   it('an allowed page can embed a value', async () => {
-    const answer = await ask(listed, 'GET /kv/code?raw', { ...loadedAs('script'), Referer: `${SHOP}/cart` });
-    expect(answer).toMatch(success);
-    expect(answer).not.toContain(KEPT_TO_ITSELF);
+    const response = await ask(listed, 'GET /kv/code?raw', { ...loadedAs('script'), Referer: `${SHOP}/cart` });
+    expect(response).toMatch(success);
+    expect(response).not.toContain(KEPT_TO_ITSELF);
   });
 
   it('any host is answered by default', async () => {
@@ -126,9 +126,9 @@ describe.each([
   it.each(['page.example', 'db.example.page.example', 'mydb.example', 'nodes.example', '127.0.0.1.page.example'])(
     'the host %s is refused, also if the browser takes the page for one of the node',
     async (Host) => {
-      const answer = await ask(listed, 'GET /kv/code', { Host, 'Sec-Fetch-Site': 'same-origin' });
-      expect(answer).toMatch(refusal);
-      expect(answer).toContain('--allowed-hosts');
+      const response = await ask(listed, 'GET /kv/code', { Host, 'Sec-Fetch-Site': 'same-origin' });
+      expect(response).toMatch(refusal);
+      expect(response).toContain('--allowed-hosts');
       expect(listed.node.calls).toEqual([]);
     },
   );

@@ -16,7 +16,7 @@ import type { Log } from '../ports/log.ts';
 import type { Machine } from '../ports/machine.ts';
 import type { SpanSink } from '../ports/spans.ts';
 import { authenticated } from './authentication.ts';
-import { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
+import { ArrivingBodies, UnsentResponses } from './connection/client-memory.ts';
 import type { App, HttpContext, MetricsSource, WanLab } from './http-context.ts';
 import { HEADER_BYTES_MAX, HTTP_LIMITS, type HttpLimits } from './limits.ts';
 import { createListener } from './listener.ts';
@@ -190,7 +190,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     corsOrigins,
     tls,
     limits,
-    unsent: new UnsentAnswers(limits.unsentBytesMax, clientOf),
+    unsent: new UnsentResponses(limits.unsentBytesMax, clientOf),
     arriving: new ArrivingBodies(limits.arrivingBytesMax, clientOf),
     longRequests: new LongRequests(new ConnectionLimits(limits.connectionsMax, limits.connectionsPerAddressMax)),
     pauses: new Pauses(limits.pauseMsMin),

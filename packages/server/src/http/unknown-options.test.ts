@@ -33,9 +33,9 @@ it.each([
   ['POST /kv/batch {"operations":[{"op":"delete","key":"a","ifMatch":"v1"}]}', 'in a transaction'],
 ])('refuses %s, and keeps the guard in its advice', async (request, advice) => {
   const [method = '', url = '', payload] = request.split(' ');
-  const answer = await opened.call(method, url, payload ? { headers: JSON_HEADERS, payload } : {});
-  expect([answer.statusCode, answer.json().detail]).toEqual([400, expect.stringContaining(advice)]);
-  expect(answer.json().detail).not.toMatch(/leave/i);
+  const response = await opened.call(method, url, payload ? { headers: JSON_HEADERS, payload } : {});
+  expect([response.statusCode, response.json().detail]).toEqual([400, expect.stringContaining(advice)]);
+  expect(response.json().detail).not.toMatch(/leave/i);
 });
 
 it.each(['{}', 'null', 'text', '{"dryRun":false}'])(
@@ -52,25 +52,28 @@ it('reads the context of a DELETE whatever else its body has', async () => {
 });
 
 it('deletes no prefix if a header asks for a dry run', async () => {
-  const answer = await opened.call('DELETE', '/kv/?prefix=cart', { headers: { 'Meridian-Dry-Run': 'true' } });
-  expect([answer.statusCode, answer.json().detail]).toEqual([400, expect.stringContaining('"dryRun" in the query')]);
+  const response = await opened.call('DELETE', '/kv/?prefix=cart', { headers: { 'Meridian-Dry-Run': 'true' } });
+  expect([response.statusCode, response.json().detail]).toEqual([
+    400,
+    expect.stringContaining('"dryRun" in the query'),
+  ]);
 });
 
 async function warningOf(names: readonly string[]): Promise<string | null> {
-  const answer = await fetch(`${origin}/kv/a`, { headers: Object.fromEntries(names.map((name) => [name, '1'])) });
-  await answer.arrayBuffer();
-  return answer.headers.get('meridian-warning');
+  const response = await fetch(`${origin}/kv/a`, { headers: Object.fromEntries(names.map((name) => [name, '1'])) });
+  await response.arrayBuffer();
+  return response.headers.get('meridian-warning');
 }
 
 it('accepts an unknown header, and says so in each answer and once in the log', async () => {
   const warning =
     'The header "meridian-consistency" is unknown, and was ignored. Send it as "consistency" in the query.';
-  const answer = await fetch(`${origin}/kv/a`, {
+  const response = await fetch(`${origin}/kv/a`, {
     method: 'PUT',
     body: 'a',
     headers: { 'Meridian-Consistency': 'strong' },
   });
-  expect([answer.status, answer.headers.get('meridian-warning')]).toEqual([201, warning]);
+  expect([response.status, response.headers.get('meridian-warning')]).toEqual([201, warning]);
   expect(await warningOf(['Meridian-Consistency'])).toBe(warning);
   expect(opened.logged.flatMap(({ fields }) => fields.header ?? [])).toEqual(['meridian-consistency']);
 });

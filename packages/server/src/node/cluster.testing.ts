@@ -9,7 +9,7 @@ import { SeededRandom } from '../../../../test/simulation/ports/seeded-random.ts
 import { SimulatedDisk } from '../../../../test/simulation/ports/simulated-store.ts';
 import { VirtualTime } from '../../../../test/simulation/ports/virtual-time.ts';
 import type { MeridianNode } from './node.ts';
-import type { ReadAnswer } from './service/key-values.ts';
+import type { KeyReadResult } from './service/key-values.ts';
 import type { RequestOptions } from './service/request.ts';
 
 /**
@@ -137,7 +137,7 @@ export function optionsOf(more: Partial<RequestOptions> = {}): RequestOptions {
   return { requestId: 'test', level: 'eventual', timeoutMs: 2_000, ...more };
 }
 
-export function valuesOf({ values }: ReadAnswer): readonly string[] {
+export function valuesOf({ values }: KeyReadResult): readonly string[] {
   return values.map(({ body }) => decoder.decode(body));
 }
 

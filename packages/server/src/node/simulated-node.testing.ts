@@ -177,8 +177,8 @@ class RunningCluster {
   /** An answer that the node gives without a promise stays one, because front ends have a shorter path for it. */
   call(part: string, call: string, args: readonly unknown[]): unknown {
     const answering = Reflect.get(this.node.service, part) as Readonly<Record<string, Call>>;
-    const answer: unknown = Reflect.apply(answering[call] as Call, answering, args);
-    return answer instanceof Promise ? this.until(answer) : answer;
+    const response: unknown = Reflect.apply(answering[call] as Call, answering, args);
+    return response instanceof Promise ? this.until(response) : response;
   }
 
   /** Lets time pass until `work` has settled. */

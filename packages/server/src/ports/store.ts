@@ -203,7 +203,7 @@ export interface Shared {
    */
   refresh(): Promise<void>;
   /** Whether the database answers this process. `false` after a query has waited for a second, until one is answered. */
-  readonly isAnswering: boolean;
+  readonly isResponding: boolean;
   /** Set if a database responds, but must not be used. A phrase for operators, with the remedy. */
   readonly rejection?: string | undefined;
   /** Set while another listed server is a primary with a different history of the store. A phrase for operators, with the remedy. */

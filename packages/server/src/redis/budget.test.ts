@@ -157,7 +157,7 @@ function countReads({ keyValues, severalKeys }: Service): () => number {
   let [nowMs, inTurn, most] = [performance.now(), 0, 0];
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
-  const counted = <Answer>(read: () => Answer): Answer => {
+  const counted = <Reply>(read: () => Reply): Reply => {
     if (inTurn === 0) setImmediate(() => (inTurn = 0));
     nowMs += 1;
     most = Math.max(most, ++inTurn);

@@ -10,7 +10,7 @@ import { type Protocol, type RedisError, Refusal, redisErrorOf, refusal } from '
 import { copyOf } from './protocol/values.ts';
 
 /** The expected size of an answer, until the connection has had one. */
-const FIRST_ANSWER_BYTES = 1024 * 1024;
+const FIRST_REPLY_BYTES = 1024 * 1024;
 
 const USER_LENGTH_MAX = 256;
 
@@ -47,7 +47,7 @@ export class Client {
   transaction: MultiTransaction | undefined;
   watched: Watched | undefined;
   /** The expected size of each answer that is not ready yet. */
-  expectedBytes = FIRST_ANSWER_BYTES;
+  expectedBytes = FIRST_REPLY_BYTES;
   /** It has sent `QUIT`. */
   isLeaving = false;
   /** Set by its connection. */

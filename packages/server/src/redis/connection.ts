@@ -6,7 +6,7 @@ import type { Outlet } from './channels/pushes.ts';
 import type { Client } from './client.ts';
 import { dispatch } from './dispatch.ts';
 import { type Backlog, Pipeline } from './execution/pipeline.ts';
-import { answering } from './execution/work.ts';
+import { replying } from './execution/work.ts';
 import type { OutputPart } from './protocol/output.ts';
 import { bytesOfCommand, CommandParser, HttpInput, ProtocolError } from './protocol/parser.ts';
 import { RedisError, Refusal } from './protocol/replies.ts';
@@ -21,7 +21,7 @@ const READ_AHEAD_BYTES = 256 * 1024;
 const WRITTEN_BYTES = 256 * 1024;
 /** How long a closed connection still takes input. Otherwise the client's system might drop the last answers. */
 const LINGER_MS = 1_000;
-const HTTP_ANSWER =
+const HTTP_RESPONSE =
   'HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port of Meridian speaks the Redis protocol. Its HTTP API has another one.\n';
 
 const LEFT_DURING_PAUSE = new Refusal(
@@ -253,8 +253,8 @@ export class Connection implements LimitedConnection, Outlet {
   }
 
   #fail(error: RedisError): void {
-    if (error instanceof HttpInput && this.#socket.bytesWritten === 0) this.#part = HTTP_ANSWER;
-    else this.#pipeline.add(answering(error), 0);
+    if (error instanceof HttpInput && this.#socket.bytesWritten === 0) this.#part = HTTP_RESPONSE;
+    else this.#pipeline.add(replying(error), 0);
     this.end();
   }
 

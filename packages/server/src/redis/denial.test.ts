@@ -60,7 +60,7 @@ describe.each([
     const admin = full.connect();
     for (const user of ['vault', 'default'])
       await admin.pipeline(`AUTH ${user} admins`, 'SET hidden value', 'SELECT 1', 'SELECT 0');
-    const answers = async ({ connect }: typeof full) => {
+    const replies = async ({ connect }: typeof full) => {
       const client = connect();
       const first = await client.send(login);
       const alone = await client.pipeline(...ASKED);
@@ -70,7 +70,7 @@ describe.each([
         rest: await client.pipeline('UNWATCH', 'MULTI', 'GET hidden', 'DEL hidden', 'EXEC', 'SELECT 1', 'GET hidden'),
       };
     };
-    const [held, nothing] = [await answers(full), await answers(empty)];
+    const [held, nothing] = [await replies(full), await replies(empty)];
     expect(held).toEqual(nothing);
     expect(
       held.alone.filter(

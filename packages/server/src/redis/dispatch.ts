@@ -5,7 +5,7 @@ import { checkWhileSubscribed } from './commands/channels.ts';
 import { commandOf } from './commands/table.ts';
 import { onRefused, queued } from './commands/transactions.ts';
 import type { Pipeline } from './execution/pipeline.ts';
-import { ALONE, answering, type CommandWork } from './execution/work.ts';
+import { ALONE, type CommandWork, replying } from './execution/work.ts';
 import { RedisError } from './protocol/replies.ts';
 
 /**
@@ -46,17 +46,17 @@ export function dispatch(
 
 function refused(client: Client, command: readonly string[] | RedisError, thrown: unknown): CommandWork {
   onRefused(client, command instanceof RedisError ? '' : (command[0] as string));
-  return admitted(client, answering(client.failed(thrown)), false);
+  return admitted(client, replying(client.failed(thrown)), false);
 }
 
 function admitted(client: Client, work: CommandWork, isOverloaded: boolean): CommandWork {
   const keys = work.keys === ALONE ? 0 : work.keys.length;
   if (isOverloaded && keys > 0) {
     client.frontEnd.refusedForLoad += 1;
-    return answering(client.failed(overloaded()));
+    return replying(client.failed(overloaded()));
   }
   const refusal = overLimit(client, Math.max(1, keys));
-  return refusal ? answering(client.failed(refusal)) : work;
+  return refusal ? replying(client.failed(refusal)) : work;
 }
 
 /** Each key counts as a request. */

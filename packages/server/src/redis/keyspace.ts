@@ -4,7 +4,14 @@ import type { Verb } from '@meridian/core/cluster/access/grants';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { addedBytesMax } from '@meridian/core/record/edits/edit-value';
-import type { AnswerHead, PutValue, ReadAnswer, Updated, Updater, WriteAnswer } from '../node/service/key-values.ts';
+import type {
+  KeyReadResult,
+  KeyWriteResult,
+  PutValue,
+  ResultHead,
+  Updated,
+  Updater,
+} from '../node/service/key-values.ts';
 import type { NonAtomic } from '../node/service/namespaces.ts';
 import { type Outcome, resultOf } from '../node/service/outcome.ts';
 import type { RequestOptions } from '../node/service/request.ts';
@@ -16,7 +23,7 @@ import type { FrontEnd } from './front-end.ts';
 import { hasCode, RedisError } from './protocol/replies.ts';
 
 /** Works on a key in memory. Work that can be long is done in steps. */
-export type OnCopy<Result> = (copy: WorkingCopy, head: AnswerHead) => Result | Coroutine<Result>;
+export type OnCopy<Result> = (copy: WorkingCopy, head: ResultHead) => Result | Coroutine<Result>;
 
 /** The fields of a hash take about so many times the memory of its stored form. */
 const FIELDS_GROWTH = 8;
@@ -84,15 +91,15 @@ export class Keyspace {
   }
 
   /** Reads the winning value of a key. `use` must not keep more of it than it returns. */
-  get<Result>(key: string, use: (answer: ReadAnswer) => Result): Result | Promise<Result> {
+  get<Result>(key: string, use: (readResult: KeyReadResult) => Result): Result | Promise<Result> {
     return this.budget.withMemory((reserve) => {
       this.ensureConnected();
-      const answer = this.#read(key, reserve);
-      return answer instanceof Promise ? answer.then(use) : use(answer);
+      const readResult = this.#read(key, reserve);
+      return readResult instanceof Promise ? readResult.then(use) : use(readResult);
     });
   }
 
-  #read(key: string, reserve: Reserve): ReadAnswer | Promise<ReadAnswer> {
+  #read(key: string, reserve: Reserve): KeyReadResult | Promise<KeyReadResult> {
     return this.#reservedOnceRead(this.service.keyValues.get(this.name, key, this.#optionsOfRead(reserve)), reserve);
   }
 
@@ -117,19 +124,22 @@ export class Keyspace {
 
   readonly #inTurn: RequestOptions['inTurn'] = (work) => this.budget.queue.call(work);
 
-  #reservedOnceRead(answer: ReadAnswer | Promise<ReadAnswer>, reserve: Reserve): ReadAnswer | Promise<ReadAnswer> {
-    return answer instanceof Promise
-      ? answer.then((later) => this.#reserved(later, reserve))
-      : this.#reserved(answer, reserve);
+  #reservedOnceRead(
+    readResult: KeyReadResult | Promise<KeyReadResult>,
+    reserve: Reserve,
+  ): KeyReadResult | Promise<KeyReadResult> {
+    return readResult instanceof Promise
+      ? readResult.then((later) => this.#reserved(later, reserve))
+      : this.#reserved(readResult, reserve);
   }
 
-  #reserved(answer: ReadAnswer, reserve: Reserve): ReadAnswer {
-    reserve(this.memoryOf(answer));
-    return answer;
+  #reserved(readResult: KeyReadResult, reserve: Reserve): KeyReadResult {
+    reserve(this.memoryOf(readResult));
+    return readResult;
   }
 
   /** About how many bytes it takes to work on a value that was read. */
-  memoryOf({ values }: ReadAnswer): number {
+  memoryOf({ values }: KeyReadResult): number {
     const winner = values[0];
     if (typeof winner?.fields !== 'object') return winner?.body.length ?? 0;
     const bytes = winner.fields.storedBytes;
@@ -138,12 +148,12 @@ export class Keyspace {
   }
 
   /** A working copy that is only looked at needs no `namespace`, which has the default TTL. */
-  copyOf(found: ReadAnswer | undefined, namespace?: Namespace, nowMs = this.nowMs()): WorkingCopy {
+  copyOf(found: KeyReadResult | undefined, namespace?: Namespace, nowMs = this.nowMs()): WorkingCopy {
     const seconds = namespace?.defaultTtlSeconds;
     return new WorkingCopy(found?.values[0], nowMs, seconds ? seconds * 1_000 : null, this.frontEnd.limits);
   }
 
-  put(key: string, value: PutValue): Promise<WriteAnswer> {
+  put(key: string, value: PutValue): Promise<KeyWriteResult> {
     return this.service.keyValues.put(this.name, key, value, undefined, this.options);
   }
 
@@ -164,22 +174,25 @@ export class Keyspace {
   }
 
   /** Reads the keys of a run at one moment. `use` must not keep more of their values than it returns. */
-  getAll<Result>(keys: readonly string[], use: (answers: readonly ReadAnswer[]) => Result): Result | Promise<Result> {
+  getAll<Result>(
+    keys: readonly string[],
+    use: (readResults: readonly KeyReadResult[]) => Result,
+  ): Result | Promise<Result> {
     return this.budget.withMemory((reserve) => {
       this.ensureConnected();
-      const reserved = (answers: readonly ReadAnswer[]): Result => {
-        reserve(answers.reduce((sum, answer) => sum + this.memoryOf(answer), 0));
-        return use(answers);
+      const reserved = (readResults: readonly KeyReadResult[]): Result => {
+        reserve(readResults.reduce((sum, readResult) => sum + this.memoryOf(readResult), 0));
+        return use(readResults);
       };
-      const answers = this.service.severalKeys.get(this.name, keys, this.#optionsOfRead(reserve, true));
-      return answers instanceof Promise ? answers.then(reserved) : reserved(answers);
+      const readResults = this.service.severalKeys.get(this.name, keys, this.#optionsOfRead(reserve, true));
+      return readResults instanceof Promise ? readResults.then(reserved) : reserved(readResults);
     });
   }
 
   /** Like `getAll`, for different keys of which some may be written. */
   commit<Result>(
     operations: readonly StepOperation[],
-    use: (outcomes: readonly Outcome<ReadAnswer>[]) => Result,
+    use: (outcomes: readonly Outcome<KeyReadResult>[]) => Result,
   ): Result | Promise<Result> {
     if (operations.every(({ action }) => action === 'get'))
       return this.getAll(
@@ -198,7 +211,7 @@ export class Keyspace {
     });
   }
 
-  edit(key: string, edit: Edit): Promise<WriteAnswer> {
+  edit(key: string, edit: Edit): Promise<KeyWriteResult> {
     return this.service.keyValues.edit(this.name, key, edit, this.options);
   }
 
@@ -219,15 +232,15 @@ export class Keyspace {
   load<Result>(key: string, reserve: Reserve, onCopy: OnCopy<Result>): Result | Promise<Result> {
     const { queue } = this.budget;
     const { statistics } = this.frontEnd;
-    const read = (): ReadAnswer | Promise<ReadAnswer> => this.#read(key, reserve);
-    const copyOf = (answer: ReadAnswer): WorkingCopy => this.copyOf(answer);
-    function* use(answer: ReadAnswer): Coroutine<Result> {
-      statistics.countRead(answer.values.length > 0);
-      return yield* stepsOf(onCopy(copyOf(answer), answer.head));
+    const read = (): KeyReadResult | Promise<KeyReadResult> => this.#read(key, reserve);
+    const copyOf = (readResult: KeyReadResult): WorkingCopy => this.copyOf(readResult);
+    function* use(readResult: KeyReadResult): Coroutine<Result> {
+      statistics.countRead(readResult.values.length > 0);
+      return yield* stepsOf(onCopy(copyOf(readResult), readResult.head));
     }
     function* readAndUse(): Coroutine<Result | Promise<Result>> {
-      const answer = read();
-      return answer instanceof Promise ? answer.then((later) => queue.run(use(later))) : yield* use(answer);
+      const readResult = read();
+      return readResult instanceof Promise ? readResult.then((later) => queue.run(use(later))) : yield* use(readResult);
     }
     return queue.run(readAndUse());
   }
@@ -241,7 +254,7 @@ export class Keyspace {
    */
   async update<Result>(key: string, onCopy: OnCopy<Result>): Promise<Result> {
     const { queue } = this.budget;
-    function* decided(copy: WorkingCopy, head: AnswerHead, reserve: Reserve): Coroutine<Updated<Result>> {
+    function* decided(copy: WorkingCopy, head: ResultHead, reserve: Reserve): Coroutine<Updated<Result>> {
       const result = yield* stepsOf(onCopy(copy, head));
       reserve(MADE_COPIES * copy.madeBytes);
       const { mutation, edits } = yield* copy.writes();

@@ -6,10 +6,10 @@ import { openResp } from './resp.testing.ts';
 
 it('refuses only those commands of a pipeline that have waited too long and have not begun', async () => {
   const { frontEnd } = (await openResp()).server;
-  const answers: unknown[] = [];
+  const replies: unknown[] = [];
   const order = new CommandOrder(new Client(frontEnd, 1, { requestId: '' }), {
-    answer: ({ work }, reply) => answers.push([work.keys, reply]),
-    onAnswered: () => {},
+    answer: ({ work }, reply) => replies.push([work.keys, reply]),
+    onReplied: () => {},
   });
   const enqueue = (key: string) =>
     order.enqueue({ work: { keys: [key], run: () => new Promise(() => {}) }, beginsRun: false, waitedMs: 0 });
@@ -20,6 +20,6 @@ it('refuses only those commands of a pipeline that have waited too long and have
   enqueue('new');
   expect(order.watch(1)).toBe(true);
   order.refuseOverdue();
-  expect(answers).toMatchObject([[['late'], { kind: 'RATE_LIMITED' }]]);
+  expect(replies).toMatchObject([[['late'], { kind: 'RATE_LIMITED' }]]);
   expect([frontEnd.refusedForLoad, order.watch(0)]).toEqual([1, false]);
 });

@@ -113,8 +113,8 @@ describe('a client that misbehaves', () => {
 
   it('is told so if it speaks HTTP, and nothing of its request runs', async () => {
     const { port, node } = await openResp();
-    const answer = await fetch(`http://127.0.0.1:${port}/`, { method: 'POST', body: 'set a 1\r\n' });
-    expect([answer.status, await answer.text(), node.calls]).toEqual([
+    const reply = await fetch(`http://127.0.0.1:${port}/`, { method: 'POST', body: 'set a 1\r\n' });
+    expect([reply.status, await reply.text(), node.calls]).toEqual([
       400,
       expect.stringContaining('Redis protocol'),
       [],

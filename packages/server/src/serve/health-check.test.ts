@@ -15,8 +15,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-const liveButNotReady: RequestListener = ({ url }, answer) =>
-  answer.writeHead(url === '/health/live' ? 200 : 503).end();
+const liveButNotReady: RequestListener = ({ url }, response) =>
+  response.writeHead(url === '/health/live' ? 200 : 503).end();
 const check = (env: Record<string, string>, probe = 'live') => checkHealth(probe, { env, folder });
 
 async function portOf(server: http.Server): Promise<number> {

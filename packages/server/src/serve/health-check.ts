@@ -7,7 +7,7 @@ import { NODE_SETTINGS } from '../config/settings.ts';
 import { tlsSettings } from '../config/tls-settings.ts';
 import { parseYaml } from '../config/yaml-text.ts';
 
-const ANSWER_MS_MAX = 4_000;
+const RESPONSE_MS_MAX = 4_000;
 
 /**
  * Asks the node that these settings describe for `/health/PROBE`. A container runs this every few seconds, in a new
@@ -39,10 +39,14 @@ function statusOf(url: string, scheme: 'http' | 'https'): Promise<number | undef
   const { get } = createRequire(import.meta.url)(`node:${scheme}`) as typeof import('node:https');
   return new Promise((done, fail) => {
     // The certificate is for the names that clients use, not for the address in this container. Nothing secret is sent.
-    const request = get(url, { rejectUnauthorized: false, signal: AbortSignal.timeout(ANSWER_MS_MAX) }, (answer) => {
-      answer.resume();
-      done(answer.statusCode);
-    });
+    const request = get(
+      url,
+      { rejectUnauthorized: false, signal: AbortSignal.timeout(RESPONSE_MS_MAX) },
+      (response) => {
+        response.resume();
+        done(response.statusCode);
+      },
+    );
     request.on('error', fail);
   });
 }

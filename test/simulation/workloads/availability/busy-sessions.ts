@@ -2,7 +2,7 @@ import type { RegionName } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import type { MeridianNode } from '@meridian/server/node/node';
-import type { ReadAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import { Requests } from '../../cluster/requests.ts';
@@ -109,10 +109,10 @@ export class BusySessions {
     const number = this.#predecessors.push(this.#acknowledged.length) - 1;
     const value = { body: Buffer.from(String(number)), contentType: 'text/plain' };
     this.#inDoubt.add(key);
-    const answer = await this.#call(this.#writer, `write ${key}`, ({ service }, options) =>
+    const response = await this.#call(this.#writer, `write ${key}`, ({ service }, options) =>
       service.keyValues.put(OF_SESSIONS.name, key, value, undefined, options),
     );
-    if (!answer) return;
+    if (!response) return;
     this.#inDoubt.delete(key);
     this.#acknowledged.push({ key, number });
     this.counts.acknowledged += 1;
@@ -121,11 +121,11 @@ export class BusySessions {
 
   async #read(session: Session, key: string): Promise<void> {
     const seen = session.mustSee.get(key) ?? 0;
-    const answer = await this.#call(session, `read ${key}`, async ({ service }, options) =>
+    const response = await this.#call(session, `read ${key}`, async ({ service }, options) =>
       service.keyValues.get(OF_SESSIONS.name, key, options),
     );
-    if (!answer) return;
-    const number = numberIn(answer);
+    if (!response) return;
+    const number = numberIn(response);
     const wanted = seen <= this.#lostUpTo ? Math.min(seen, this.#survived.get(key) ?? seen) : seen;
     if (number < wanted)
       throw new InvariantBroken(5, `${session.name} must see write ${wanted} of ${key}, but has read write ${number}`);
@@ -135,11 +135,11 @@ export class BusySessions {
   }
 
   /** Returns `undefined` if the call has failed. The session keeps its token even then. */
-  async #call<Answer extends { readonly head: { readonly session: string } }>(
+  async #call<Result extends { readonly head: { readonly session: string } }>(
     session: Session,
     what: string,
-    send: (node: MeridianNode, options: RequestOptions) => Promise<Answer>,
-  ): Promise<Answer | undefined> {
+    send: (node: MeridianNode, options: RequestOptions) => Promise<Result>,
+  ): Promise<Result | undefined> {
     const beganAtMs = this.#run.cluster.time.nowMs;
     const member = this.#balancer.nodeFor(session.region);
     const { tokens } = member.process!.node.service;
@@ -165,6 +165,6 @@ function raise({ mustSee }: Session, { key, number }: Write): void {
   mustSee.set(key, Math.max(number, mustSee.get(key) ?? 0));
 }
 
-function numberIn({ values }: ReadAnswer): number {
+function numberIn({ values }: KeyReadResult): number {
   return Math.max(0, ...values.map(({ body }) => Number(Buffer.from(body).toString())));
 }

@@ -5,7 +5,7 @@ import { dotText } from '@meridian/core/record/causality/dot';
 import { covers, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import type { MeridianNode } from '@meridian/server/node/node';
-import type { ReadAnswer, WriteAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, KeyWriteResult } from '@meridian/server/node/service/key-values';
 import type { Level, RequestOptions } from '@meridian/server/node/service/request';
 import type { Member } from '../../cluster/member.ts';
 import { contextIn, Requests } from '../../cluster/requests.ts';
@@ -87,7 +87,7 @@ export class Clients {
   }
 
   /** The answer. `undefined` if the node refused, or did not answer. */
-  async #ask<Answer>(member: Member, request: (node: MeridianNode) => Promise<Answer>): Promise<Answer | undefined> {
+  async #ask<Result>(member: Member, request: (node: MeridianNode) => Promise<Result>): Promise<Result | undefined> {
     const told = await this.#requests.ask(member, request);
     return told.kind === 'answered' ? told.answer : undefined;
   }
@@ -97,9 +97,9 @@ export class Clients {
   }
 
   /** Returns the name of the write. */
-  #onAcknowledged(namespace: SimulatedNamespace, key: RecordKey, level: Level, answer: WriteAnswer): string {
-    const { vector, own } = contextIn(key, answer.head.context);
-    const store: StoreId = answer.head.receipt.store;
+  #onAcknowledged(namespace: SimulatedNamespace, key: RecordKey, level: Level, response: KeyWriteResult): string {
+    const { vector, own } = contextIn(key, response.head.context);
+    const store: StoreId = response.head.receipt.store;
     const name = dotText(own ?? { store, sequence: vector.get(store) as Sequence });
     this.counts.acknowledged += 1;
     this.#trace.add(`${this.#cluster.time.nowMs} acknowledged ${name} ${level}`);
@@ -222,11 +222,14 @@ export class Clients {
     given: { context?: string; session?: string; ttlSeconds?: number } = {},
   ) {
     const value = { body: encoder.encode(body), contentType: 'text/plain', ttlSeconds: given.ttlSeconds };
-    const answer = await this.#ask(member, (node) =>
+    const response = await this.#ask(member, (node) =>
       node.service.keyValues.put(namespace.name, key, value, given.context, this.options(level, given.session)),
     );
-    if (!answer) return undefined;
-    return { answer, name: this.#onAcknowledged(namespace, this.#cluster.keyIn(namespace, key), level, answer) };
+    if (!response) return undefined;
+    return {
+      answer: response,
+      name: this.#onAcknowledged(namespace, this.#cluster.keyIn(namespace, key), level, response),
+    };
   }
 
   async read(
@@ -235,23 +238,23 @@ export class Clients {
     key: string,
     level: Level,
     session?: string,
-  ): Promise<ReadAnswer | undefined> {
+  ): Promise<KeyReadResult | undefined> {
     const startedAtMs = this.#cluster.time.nowMs;
-    const answer = await this.#ask(member, async (node) =>
+    const response = await this.#ask(member, async (node) =>
       node.service.keyValues.get(namespace.name, key, this.options(level, session)),
     );
-    if (!answer) return undefined;
+    if (!response) return undefined;
     this.counts.reads += 1;
-    for (const { expiresAtMs } of answer.values)
+    for (const { expiresAtMs } of response.values)
       this.#clocks.checkVisible(`${namespace.name}/${key}`, expiresAtMs, startedAtMs);
     // A value that a client saw must survive any crash. Otherwise its dot could be issued again for another value.
-    for (const { body } of answer.values)
+    for (const { body } of response.values)
       this.#oracle.checkSeen(
         this.#cluster.keyIn(namespace, key),
         decoder.decode(body),
         this.holders(namespace, this.#cluster.keyIn(namespace, key)),
       );
-    return answer;
+    return response;
   }
 
   async #writeExpiring(
@@ -268,10 +271,10 @@ export class Clients {
   }
 
   async remove(member: Member, namespace: SimulatedNamespace, key: string, level: Level): Promise<void> {
-    const answer = await this.#ask(member, (node) =>
+    const response = await this.#ask(member, (node) =>
       node.service.keyValues.delete(namespace.name, key, undefined, this.options(level)),
     );
-    if (answer?.existed) this.#onAcknowledged(namespace, this.#cluster.keyIn(namespace, key), level, answer);
+    if (response?.existed) this.#onAcknowledged(namespace, this.#cluster.keyIn(namespace, key), level, response);
   }
 
   async #readModifyWrite(member: Member, namespace: SimulatedNamespace, key: string, level: Level): Promise<void> {
@@ -291,24 +294,24 @@ export class Clients {
     namespace: SimulatedNamespace,
     key: string,
     level: Level,
-    { answer, name }: { readonly answer: WriteAnswer; readonly name: string },
+    { answer: response, name }: { readonly answer: KeyWriteResult; readonly name: string },
     seen: readonly string[],
   ): Promise<void> {
     const writer = this.#member();
     if (!writer) return;
     const body = this.#newBody();
-    const { vector, own } = contextIn(this.#cluster.keyIn(namespace, key), answer.head.context);
+    const { vector, own } = contextIn(this.#cluster.keyIn(namespace, key), response.head.context);
     // Where the last writer wins, the context covers only writes that the replica knew.
     const told = this.#oracle
       .writesOf(this.#cluster.keyIn(namespace, key))
       .filter((write) => covers(vector, write.dot));
     const kept = seen.filter((one) => told.some((write) => write.name === one));
     this.#oracle.announce(this.#cluster.keyIn(namespace, key), body, own ? kept : [...kept, name], own);
-    await this.#put(writer, namespace, key, body, level, { context: answer.head.context });
+    await this.#put(writer, namespace, key, body, level, { context: response.head.context });
   }
 
   /** A context covers the values that were shown, and also tombstones, expired values and values that lost to the last writer. */
-  #announce(key: RecordKey, body: string, read: ReadAnswer): readonly string[] {
+  #announce(key: RecordKey, body: string, read: KeyReadResult): readonly string[] {
     const vector = this.#vectorOf(key, read.head.context);
     const shown = new Set(read.values.map((value) => decoder.decode(value.body)));
     const isLww = key.startsWith('last.');
@@ -372,15 +375,15 @@ export class Clients {
     namespace: SimulatedNamespace,
     key: string,
   ): Promise<void> {
-    const answer = await this.read(member, namespace, key, 'session', session.token);
-    if (!answer) {
+    const response = await this.read(member, namespace, key, 'session', session.token);
+    if (!response) {
       session.refused();
       return;
     }
-    const bodies = answer.values.map(({ body }) => decoder.decode(body));
+    const bodies = response.values.map(({ body }) => decoder.decode(body));
     const writers = bodies.map((body) => this.#sessionsOfBodies.get(body)).filter((seen) => seen !== undefined);
-    session.token = answer.head.session;
-    const vector = this.#vectorOf(this.#cluster.keyIn(namespace, key), answer.head.context);
+    session.token = response.head.session;
+    const vector = this.#vectorOf(this.#cluster.keyIn(namespace, key), response.head.context);
     // A key without a record has no vector. It was removed, or never written.
     if (vector.size === 0)
       this.#oracle.checkRemoved(
@@ -397,8 +400,8 @@ export class Clients {
     if (this.#random.chance(0.5)) {
       const body = this.strong.newBody();
       this.#sessionsOfBodies.set(body, session.snapshot());
-      const answer = await this.strong.sessionWrite(member, place, body, session.token);
-      if (answer) session.token = answer.head.session;
+      const response = await this.strong.sessionWrite(member, place, body, session.token);
+      if (response) session.token = response.head.session;
       return;
     }
     const read = await this.strong.read(member, place, session.token);

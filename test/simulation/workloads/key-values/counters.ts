@@ -5,7 +5,7 @@ import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { showingAt } from '@meridian/core/record/view/showing.testing';
 import { shownValues } from '@meridian/core/record/view/whole-values';
-import type { WriteAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyWriteResult } from '@meridian/server/node/service/key-values';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import type { Member } from '../../cluster/member.ts';
 import { contextIn, type Requests } from '../../cluster/requests.ts';
@@ -119,7 +119,7 @@ export class Counters {
 }
 
 /** The name of the increment, and what it has added. */
-function countedBy(key: RecordKey, { head }: WriteAnswer, by: number): [string, Counted] {
+function countedBy(key: RecordKey, { head }: KeyWriteResult, by: number): [string, Counted] {
   const { store } = head.receipt;
   const dot = { store, sequence: contextIn(key, head.context).vector.get(store) as Sequence };
   return [dotText(dot), { dot, by }];

@@ -24,7 +24,7 @@ import {
 import { REGISTER, type RegisterCall, type RegisterResult, registerResult } from '@meridian/core/protocol/calls';
 import { EXTRA, extraOf, knownValues } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, ANSWER_FIELD, type Message, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { type Message, REQUEST_FIELD, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { floorOf } from '@meridian/server/node/store/notes/register-floors';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
@@ -335,20 +335,20 @@ export class RegisterOracle {
       this.#asked.set(`${from.name} ${message[REQUEST_FIELD.id]}`, message[REQUEST_FIELD.call]);
       return;
     }
-    if (message[KIND] !== ANSWER || message[ANSWER_FIELD.failure] !== null) return;
-    const asked = this.#asked.get(`${to} ${message[ANSWER_FIELD.id]}`);
-    this.#asked.delete(`${to} ${message[ANSWER_FIELD.id]}`);
+    if (message[KIND] !== RESPONSE || message[RESPONSE_FIELD.failure] !== null) return;
+    const asked = this.#asked.get(`${to} ${message[RESPONSE_FIELD.id]}`);
+    this.#asked.delete(`${to} ${message[RESPONSE_FIELD.id]}`);
     // `lossy-calls` sends answers late. One from a disk that was lost meanwhile says nothing about the new disk.
     if (
       !asked ||
       (from.process &&
-        (message[ANSWER_FIELD.result] as RegisterResult)[registerResult.field.storeId] !== from.process.store.id)
+        (message[RESPONSE_FIELD.result] as RegisterResult)[registerResult.field.storeId] !== from.process.store.id)
     )
       return;
     const [, keys, bytes] = asked;
     const questions = decodeQuestions(bytes, keys.length);
     const replies = decodeReplies(
-      (message[ANSWER_FIELD.result] as RegisterResult)[registerResult.field.replies],
+      (message[RESPONSE_FIELD.result] as RegisterResult)[registerResult.field.replies],
       questions,
     );
     keys.forEach((key, at) => {

@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import type { PutValue, ReadAnswer, WriteAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, KeyWriteResult, PutValue } from '@meridian/server/node/service/key-values';
 import type { Level } from '@meridian/server/node/service/request';
 import { versionOf } from '../../../histories/version-order.ts';
 import type { Member } from '../../cluster/member.ts';
@@ -175,7 +175,7 @@ export class StrongClients {
     return `s${this.#requests.next()}`;
   }
 
-  write(member: Member, place: Place): Promise<WriteAnswer | undefined> {
+  write(member: Member, place: Place): Promise<KeyWriteResult | undefined> {
     const body = this.newBody();
     return this.#change(member, place, { f: 'write', input: body, body });
   }
@@ -209,7 +209,7 @@ export class StrongClients {
     member: Member,
     place: Place,
     session?: string,
-  ): Promise<(Read & { readonly answer: ReadAnswer }) | undefined> {
+  ): Promise<(Read & { readonly answer: KeyReadResult }) | undefined> {
     const { namespace, key } = place;
     const level: Level = namespace.mode === 'strong' && session !== undefined ? 'session' : 'strong';
     const startedAtMs = this.#cluster.time.nowMs;
@@ -237,7 +237,7 @@ export class StrongClients {
   }
 
   #onRead(
-    outcome: Outcome<ReadAnswer>,
+    outcome: Outcome<KeyReadResult>,
     pending: PendingOperation,
     place: Place,
     member: Member,
@@ -272,7 +272,7 @@ export class StrongClients {
    * Makes one change. If its outcome is unknown and it has an idempotency key, it is retried at other nodes, and counts as one
    * operation that takes effect at most once.
    */
-  async #change(member: Member, place: Place, change: Change, session?: string): Promise<WriteAnswer | undefined> {
+  async #change(member: Member, place: Place, change: Change, session?: string): Promise<KeyWriteResult | undefined> {
     const { namespace } = place;
     const mayBeIdempotent = namespace.mode === 'strong' && !place.key.startsWith(DELETED);
     const isIdempotent = mayBeIdempotent && this.#random.chance(IDEMPOTENT_SHARE);
@@ -318,7 +318,7 @@ export class StrongClients {
     { f, body, ifMatch, ifNoneMatch, context, ttlSeconds }: Change,
     idempotencyKey: string | undefined,
     session: string | undefined,
-  ): Promise<Outcome<WriteAnswer>> {
+  ): Promise<Outcome<KeyWriteResult>> {
     const hasConditions = ifMatch !== undefined || ifNoneMatch !== undefined || idempotencyKey !== undefined;
     const conditions = hasConditions ? { ifMatch, ifNoneMatch, idempotencyKey } : undefined;
     // Some have so little time that they stop between two rounds, and leave an unfinished proposal.
@@ -338,16 +338,16 @@ export class StrongClients {
     pending: PendingOperation,
     place: Place,
     { f, body }: Change,
-    answer: WriteAnswer,
+    reply: KeyWriteResult,
     member: Member,
   ): void {
     this.counts.acknowledged += 1;
     const isRegister = place.namespace.mode === 'strong';
-    pending.ok(null, isRegister ? answer.head.etag : undefined);
+    pending.ok(null, isRegister ? reply.head.etag : undefined);
     if (isRegister)
       this.#oracle.checkAcknowledged(
         this.#keyOf(place),
-        versionOf(answer.head.etag) ?? 0,
+        versionOf(reply.head.etag) ?? 0,
         body,
         `a ${f} at ${member.name}`,
       );
@@ -359,14 +359,14 @@ export class StrongClients {
     place: Place,
     body: string,
     session: string | undefined,
-  ): Promise<WriteAnswer | undefined> {
+  ): Promise<KeyWriteResult | undefined> {
     return this.#change(member, place, { f: 'write', input: body, body }, session);
   }
 }
 
 /** A delete has done nothing if there was no value. */
-function isDone({ body }: Change, answer: WriteAnswer): boolean {
-  return body !== undefined || answer.existed;
+function isDone({ body }: Change, reply: KeyWriteResult): boolean {
+  return body !== undefined || reply.existed;
 }
 
 function nameOf({ namespace, key }: Place): string {

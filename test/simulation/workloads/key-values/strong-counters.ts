@@ -1,4 +1,4 @@
-import type { ReadAnswer, Updated } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, Updated } from '@meridian/server/node/service/key-values';
 import { checkCounters } from '../../../histories/counters.ts';
 import { operationsOf } from '../../../histories/operation.ts';
 import { Recorder } from '../../../histories/recorder.ts';
@@ -20,7 +20,7 @@ export class StrongCounters {
   readonly #random: SeededRandom;
   readonly #requests: Requests;
   readonly #recorder: Recorder;
-  readonly #answers = new Set<string>();
+  readonly #replies = new Set<string>();
 
   constructor(cluster: SimulatedCluster, random: SeededRandom, requests: Requests) {
     this.#cluster = cluster;
@@ -56,7 +56,7 @@ export class StrongCounters {
       );
       if (told.kind === 'refused' && attempt === 1) return complete({ type: 'fail', error: told.code });
       if (told.kind !== 'answered') continue;
-      this.#onAnswer(`${told.answer.counter} in ${namespace}`);
+      this.#onResponse(`${told.answer.counter} in ${namespace}`);
       return complete({ type: 'ok' });
     }
     complete({ type: 'info' });
@@ -65,7 +65,7 @@ export class StrongCounters {
   /** Adds one by reading the number and writing the next, as commands of Redis do that the node cannot apply in place. */
   async #update(member: Member, namespace: string): Promise<void> {
     const complete = this.#recorder.invoke(this.#recorder.newProcess(), { f: 'increment', key: namespace, value: 1 });
-    const decide = ({ values }: ReadAnswer): Updated<number> => {
+    const decide = ({ values }: KeyReadResult): Updated<number> => {
       const next = numberIn(values) + 1;
       const value = { body: Buffer.from(String(next)), contentType: 'application/json' };
       return { result: next, mutation: { kind: 'put', value } };
@@ -75,13 +75,13 @@ export class StrongCounters {
     );
     if (told.kind === 'refused') return complete({ type: 'fail', error: told.code });
     if (told.kind === 'unknown') return complete({ type: 'info' });
-    this.#onAnswer(`${told.answer} in ${namespace}`);
+    this.#onResponse(`${told.answer} in ${namespace}`);
     complete({ type: 'ok' });
   }
 
-  #onAnswer(answer: string): void {
-    if (this.#answers.has(answer)) throw new InvariantBroken(3, `two increments were answered with ${answer}`);
-    this.#answers.add(answer);
+  #onResponse(reply: string): void {
+    if (this.#replies.has(reply)) throw new InvariantBroken(3, `two increments were answered with ${reply}`);
+    this.#replies.add(reply);
   }
 
   async #read(member: Member, namespace: string): Promise<void> {
@@ -99,6 +99,6 @@ export class StrongCounters {
   }
 }
 
-function numberIn([winner]: ReadAnswer['values']): number {
+function numberIn([winner]: KeyReadResult['values']): number {
   return Number(Buffer.from(winner?.body ?? []).toString());
 }

@@ -204,11 +204,11 @@ export class KeyValueWorkload implements Workload {
       for (const level of ['eventual', 'session', 'quorum'] as const) {
         const key = `after-${member.name}`;
         const writtenIn = await clients.write(member, namespace, key, level);
-        const answer = await clients.read(member, namespace, key, level);
+        const response = await clients.read(member, namespace, key, level);
         // A write and an eventual read may go to different regions if this one has no replica, or one that is still graded as slow.
-        const isLocal = writtenIn === member.region && answer?.head.receipt.region === member.region;
-        const mayMiss = level === 'eventual' && answer !== undefined && !isLocal;
-        if (!writtenIn || !(answer?.values.length || mayMiss)) fail(`${namespace.name} at level ${level}`);
+        const isLocal = writtenIn === member.region && response?.head.receipt.region === member.region;
+        const mayMiss = level === 'eventual' && response !== undefined && !isLocal;
+        if (!writtenIn || !(response?.values.length || mayMiss)) fail(`${namespace.name} at level ${level}`);
       }
     }
     for (const namespace of ALL_NAMESPACES) {

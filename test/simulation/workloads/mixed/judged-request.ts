@@ -10,7 +10,7 @@ import {
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { digestOfText, UNKNOWN_DIGEST } from '@meridian/core/record/values/digests';
 import { pathOf } from '@meridian/core/record/values/paths';
-import type { ListAnswer, ReadAnswer, WriteAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, KeyWriteResult, ListResult } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../../cluster/requests.ts';
 import { type Route, UNKNOWN } from './front.ts';
 import { describeShown, describeVector, type KeyHistory, type KnownWrite, SHOWN } from './key-history.ts';
@@ -101,7 +101,7 @@ export class JudgedRequest implements Listener {
     return this.operation.isOneStep ? written > 0 : !this.operation.isStepwise && written === this.#contacts.size;
   }
 
-  onRead(key: string, { head, values }: ReadAnswer, extent: Extent, startedAtMs: number): void {
+  onRead(key: string, { head, values }: KeyReadResult, extent: Extent, startedAtMs: number): void {
     this.session = head.session;
     this.#guarded(() => {
       const read = this.#onShown(key, { context: head.context, values }, extent, startedAtMs);
@@ -110,7 +110,7 @@ export class JudgedRequest implements Listener {
     });
   }
 
-  onListed({ items }: ListAnswer, extent: Extent, startedAtMs: number): void {
+  onListed({ items }: ListResult, extent: Extent, startedAtMs: number): void {
     this.#guarded(() => {
       for (const item of items) this.#onShown(item.key, item, extent, startedAtMs);
     });
@@ -134,7 +134,7 @@ export class JudgedRequest implements Listener {
   }
 
   /** The context of a PUT's answer covers what its client had seen and its own value, and no more. */
-  onPut(key: string, { head }: WriteAnswer): void {
+  onPut(key: string, { head }: KeyWriteResult): void {
     this.session = head.session;
     const contact = this.#contact(key);
     const { history } = contact;
@@ -326,14 +326,14 @@ export class JudgedRequest implements Listener {
     const plays = choices.map((choice) => this.#play(choice, reply));
     const fitting = plays.filter((play) => matches(play.reply, reply));
     const { history } = this.#contact(this.operation.keys[0] as string);
-    const answers = `answers ${describeReply(reply)} to "${this.operation.text}" at ${this.route.member.name}`;
+    const responses = `answers ${describeReply(reply)} to "${this.operation.text}" at ${this.route.member.name}`;
     if (fitting.length === 0)
       throw history.broken(
         SHOWN,
-        `${answers}, and not ${[...new Set(plays.map((play) => describeReply(play.reply)))].join(' or ')}`,
+        `${responses}, and not ${[...new Set(plays.map((play) => describeReply(play.reply)))].join(' or ')}`,
       );
     if (!fitting.some(({ drafts }) => [...drafts].every(([key, draft]) => isCarriedOut(this.#contact(key), draft))))
-      throw history.broken(1, `${answers}, and has not written it`);
+      throw history.broken(1, `${responses}, and has not written it`);
   }
 }
 

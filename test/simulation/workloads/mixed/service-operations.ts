@@ -1,5 +1,5 @@
 import type { Edit } from '@meridian/core/record/edits/edit';
-import type { PutValue, Updater, WriteAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyWriteResult, PutValue, Updater } from '@meridian/server/node/service/key-values';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 import {
   type Choice,
@@ -150,7 +150,7 @@ function edit(
   countedIn?: (value: Value) => Json,
 ): Operation {
   const { namespace, key } = choice;
-  const replyFor = ({ counter, expiresAtMs }: WriteAnswer): Reply => [
+  const replyFor = ({ counter, expiresAtMs }: KeyWriteResult): Reply => [
     counter === undefined ? null : canonical(JSON.parse(counter)),
     expiresAtMs ?? NEVER,
   ];

@@ -1,7 +1,7 @@
 // The calls of the service on several keys.
 
 import { DELETE } from '@meridian/core/record/mutation';
-import type { KeyOperation, ReadAnswer, UpdateMutation } from '@meridian/server/node/service/key-values';
+import type { KeyOperation, KeyReadResult, UpdateMutation } from '@meridian/server/node/service/key-values';
 import { resultOf } from '@meridian/server/node/service/outcome';
 import type { KeysUpdater } from '@meridian/server/node/service/several-keys';
 import { TransactionFailed } from '@meridian/server/node/service/transactions';
@@ -31,7 +31,7 @@ function told(shown: Shown | undefined): Reply {
   return shown ? describe(shown.value) : null;
 }
 
-function winnerOf({ values: [winner] }: ReadAnswer): Shown | undefined {
+function winnerOf({ values: [winner] }: KeyReadResult): Shown | undefined {
   return winner && shownOf(winner);
 }
 
@@ -154,7 +154,7 @@ function getSeveral({ namespace, key, other }: Choice): Operation {
     keys,
     isOneStep: true,
     send: async ({ service, options }) =>
-      (await service.severalKeys.get(namespace.name, keys, options)).map((answer) => told(winnerOf(answer))),
+      (await service.severalKeys.get(namespace.name, keys, options)).map((response) => told(winnerOf(response))),
     play: (draftOf) => keys.map((one) => told(draftOf(one).winner)),
   };
 }
@@ -171,7 +171,7 @@ function writeSeveral(choice: Choice): Operation {
     send: async ({ service, options }) =>
       (await service.severalKeys.commit(namespace.name, operations, options))
         .map(resultOf)
-        .map((answer, at) => (parts[at]?.action === 'get' ? told(winnerOf(answer)) : answer.existed)),
+        .map((response, at) => (parts[at]?.action === 'get' ? told(winnerOf(response)) : response.existed)),
     play: (draftOf) =>
       parts.map(({ key, action, play }) => {
         const { winner } = draftOf(key);

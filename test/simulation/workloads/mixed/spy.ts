@@ -1,5 +1,5 @@
 import type { MeridianNode } from '@meridian/server/node/node';
-import type { ListAnswer, ReadAnswer, WriteAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, KeyWriteResult, ListResult } from '@meridian/server/node/service/key-values';
 import { resultOf } from '@meridian/server/node/service/outcome';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { SeveralKeysService } from '@meridian/server/node/service/several-keys';
@@ -11,13 +11,13 @@ export type Extent = 'all' | 'winner' | 'ends' | 'end of winner';
 export interface Listener {
   /** Set when the request is sent. */
   requestId?: string;
-  onRead(key: string, answer: ReadAnswer, extent: Extent, startedAtMs: number): void;
-  onListed(answer: ListAnswer, extent: Extent, startedAtMs: number): void;
+  onRead(key: string, response: KeyReadResult, extent: Extent, startedAtMs: number): void;
+  onListed(response: ListResult, extent: Extent, startedAtMs: number): void;
   /** An `update` has decided on the last read, and will return `result` if its write succeeds. */
   onUpdateDecided(result: unknown): void;
   /** The reads of an update of several keys are over, so its commands do not run as a pipeline. */
   onOneStep(): void;
-  onPut(key: string, answer: WriteAnswer): void;
+  onPut(key: string, response: KeyWriteResult): void;
 }
 
 /**
@@ -42,17 +42,17 @@ export class Spy {
     const listener = ({ requestId }: RequestOptions) => this.listeners.get(requestId);
     keyValues.get = (namespace, key, options) => {
       const startedAtMs = node.clusterClock.wallMs();
-      const heard = (answer: ReadAnswer): ReadAnswer => {
-        listener(options)?.onRead(key, answer, options.takesFields ? 'winner' : 'all', startedAtMs);
-        return answer;
+      const heard = (response: KeyReadResult): KeyReadResult => {
+        listener(options)?.onRead(key, response, options.takesFields ? 'winner' : 'all', startedAtMs);
+        return response;
       };
-      const answer = get(namespace, key, options);
-      return answer instanceof Promise ? answer.then(heard) : heard(answer);
+      const response = get(namespace, key, options);
+      return response instanceof Promise ? response.then(heard) : heard(response);
     };
     keyValues.put = async (namespace, key, value, context, options) => {
-      const answer = await put(namespace, key, value, context, options);
-      listener(options)?.onPut(key, answer);
-      return answer;
+      const response = await put(namespace, key, value, context, options);
+      listener(options)?.onPut(key, response);
+      return response;
     };
     keyValues.update = (namespace, key, updater, options) => {
       const startedAtMs = node.clusterClock.wallMs();
@@ -67,13 +67,13 @@ export class Spy {
     listenToSteps(severalKeys, listener, () => node.clusterClock.wallMs());
     listing.list = async (namespace, range, options) => {
       const startedAtMs = node.clusterClock.wallMs();
-      const answer = await list(namespace, range, options);
+      const response = await list(namespace, range, options);
       listener(options)?.onListed(
-        answer,
+        response,
         range.withConflicts === false ? 'end of winner' : range.withBodies === false ? 'ends' : 'all',
         startedAtMs,
       );
-      return answer;
+      return response;
     };
   }
 }
@@ -86,10 +86,10 @@ function listenToSteps(
   const [get, commit, update] = [steps.get.bind(steps), steps.commit.bind(steps), steps.update.bind(steps)];
   steps.get = async (namespace, keys, options) => {
     const startedAtMs = nowMs();
-    const answers = await get(namespace, keys, options);
-    for (const [at, answer] of answers.entries())
-      listener(options)?.onRead(keys[at] as string, answer, options.takesFields ? 'winner' : 'all', startedAtMs);
-    return answers;
+    const responses = await get(namespace, keys, options);
+    for (const [at, response] of responses.entries())
+      listener(options)?.onRead(keys[at] as string, response, options.takesFields ? 'winner' : 'all', startedAtMs);
+    return responses;
   };
   steps.commit = async (namespace, operations, options) => {
     const startedAtMs = nowMs();
@@ -102,8 +102,8 @@ function listenToSteps(
   steps.update = (namespace, keys, updater, options) => {
     const startedAtMs = nowMs();
     const decide: typeof updater.decide = async (found, settings) => {
-      for (const [at, answer] of found.entries())
-        listener(options)?.onRead(keys.read[at] as string, answer, 'winner', startedAtMs);
+      for (const [at, response] of found.entries())
+        listener(options)?.onRead(keys.read[at] as string, response, 'winner', startedAtMs);
       if (keys.read.length !== 1 || keys.replaced?.length) listener(options)?.onOneStep();
       const updated = await updater.decide(found, settings);
       listener(options)?.onUpdateDecided(updated.result);

@@ -4,7 +4,12 @@ import { type Answer, type Call, hasSerialOrder, type Step } from './serializabi
 const get = (key: string): Step => ({ op: 'get', key });
 const put = (key: string, value: number): Step => ({ op: 'put', key, value, expires: false });
 const absent = (key: string): Step => ({ op: 'check', key, value: null, etag: '' });
-const call = (fromMs: number, toMs: number, steps: Step[], answer?: Answer): Call => ({ fromMs, toMs, steps, answer });
+const call = (fromMs: number, toMs: number, steps: Step[], response?: Answer): Call => ({
+  fromMs,
+  toMs,
+  steps,
+  answer: response,
+});
 const both = [put('a', 1), put('b', 2)];
 
 describe('the search for a serial order', () => {

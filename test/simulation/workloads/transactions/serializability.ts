@@ -34,7 +34,7 @@ function apply(state: State, { steps, id }: Call): readonly [State, Answer] {
   const receipt = id === undefined || isRead(steps) ? undefined : state.receipts[id];
   if (receipt) return [state, receipt.steps === steps ? receipt.answer : 'reused'];
   const values = { ...state.values };
-  const answer: (number | null)[] = [];
+  const response: (number | null)[] = [];
   for (const step of steps) {
     const { key, op } = step;
     const present = values[key];
@@ -46,12 +46,12 @@ function apply(state: State, { steps, id }: Call): readonly [State, Answer] {
       if (value < (step.min ?? value)) return [state, 'refused'];
       values[key] = { value, expires: present?.expires ?? false };
     }
-    answer.push(op === 'get' || op === 'add' ? (values[key]?.value ?? null) : null);
+    response.push(op === 'get' || op === 'add' ? (values[key]?.value ?? null) : null);
   }
-  if (isRead(steps)) return [state, answer];
+  if (isRead(steps)) return [state, response];
   return [
-    { values, receipts: id === undefined ? state.receipts : { ...state.receipts, [id]: { steps, answer } } },
-    answer,
+    { values, receipts: id === undefined ? state.receipts : { ...state.receipts, [id]: { steps, answer: response } } },
+    response,
   ];
 }
 
@@ -62,15 +62,15 @@ export function hasSerialOrder(history: readonly Call[]): boolean {
     const firstEndMs = Math.min(...open.map(endOf));
     if (firstEndMs === Number.POSITIVE_INFINITY) return true;
     const live = Object.entries(state.values).filter(([, held]) => held);
-    const receipts = Object.entries(state.receipts).map(([id, { answer }]) => `${id} ${String(answer)}`);
+    const receipts = Object.entries(state.receipts).map(([id, { answer: response }]) => `${id} ${String(response)}`);
     const name = JSON.stringify([open, live.sort(([one], [other]) => (one < other ? -1 : 1)), receipts.sort()]);
     if (tried.has(name)) return false;
     tried.add(name);
     const moves = open.flatMap((at) => {
       const call = history[at]!;
       if (call.fromMs > firstEndMs) return [];
-      const [after, answer] = apply(state, call);
-      const fits = call.answer ? JSON.stringify(answer) === JSON.stringify(call.answer) : after !== state;
+      const [after, response] = apply(state, call);
+      const fits = call.answer ? JSON.stringify(response) === JSON.stringify(call.answer) : after !== state;
       return fits ? [{ at, after }] : [];
     });
     const goOn = ({ at, after }: (typeof moves)[number]) =>

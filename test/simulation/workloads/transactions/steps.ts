@@ -2,7 +2,7 @@
 
 import { isErrorCode, MeridianError } from '@meridian/core/base/errors';
 import { DELETE } from '@meridian/core/record/mutation';
-import type { ReadAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { KeysUpdater, KeyUpdated, SeveralKeysService } from '@meridian/server/node/service/several-keys';
 import type { FrontEnds, Reply } from '../mixed/operation.ts';
@@ -28,7 +28,7 @@ function checked(reply: Reply): Reply {
   throw isErrorCode(code) ? new MeridianError(code, 'The Redis port has refused it.') : new Error(reply);
 }
 
-function answerOf(steps: readonly Step[], reply: Reply): readonly (number | null)[] {
+function toReadResult(steps: readonly Step[], reply: Reply): readonly (number | null)[] {
   const replies = checked(reply) as readonly Reply[];
   return steps.map(({ op }, at) =>
     (op === 'get' || op === 'add') && replies[at] !== null ? Number(replies[at]) : null,
@@ -47,8 +47,9 @@ export function withoutBound(step: Step): Step {
 /** Uses `MGET` or `MSET` where one of them says the same as `MULTI`. */
 export async function sendToRedis(redis: Redis, steps: readonly Step[]): Promise<Answer> {
   if (steps.every(({ op }) => op === 'get'))
-    return answerOf(steps, await redis(['MGET', ...steps.map(({ key }) => key)]));
-  if (!steps.every((step) => step.op === 'put' && !step.expires)) return answerOf(steps, await redis(...queued(steps)));
+    return toReadResult(steps, await redis(['MGET', ...steps.map(({ key }) => key)]));
+  if (!steps.every((step) => step.op === 'put' && !step.expires))
+    return toReadResult(steps, await redis(...queued(steps)));
   checked(await redis(['MSET', ...steps.flatMap((step) => commandOf(step).slice(1))]));
   return steps.map(() => null);
 }
@@ -71,7 +72,7 @@ export async function watch(redis: Redis, keys: readonly string[]): Promise<read
 export async function execute(redis: Redis, writes: readonly Step[]): Promise<readonly (number | null)[]> {
   const reply = await redis(...queued(writes));
   if (reply === null) throw new MeridianError('RATE_LIMITED', 'A watched key has changed.');
-  return answerOf(writes, reply);
+  return toReadResult(writes, reply);
 }
 
 /** Each step must have a key of its own. */
@@ -83,7 +84,7 @@ export function sendToService(
 ): Promise<Answer> {
   const updater: KeysUpdater<Answer> = {
     decide: async (found) => {
-      const after = steps.map((step, at) => numberAfter(step, found[at] as ReadAnswer));
+      const after = steps.map((step, at) => numberAfter(step, found[at] as KeyReadResult));
       const isRefused = steps.some((step, at) => step.op === 'add' && Number(after[at]) < (step.min ?? -Infinity));
       return isRefused ? { result: 'refused', writes: [] } : { result: after, writes: steps.flatMap(writesOf) };
     },
@@ -91,7 +92,7 @@ export function sendToService(
   return service.update(namespace, { read: steps.map(({ key }) => key) }, updater, options);
 }
 
-function numberAfter(step: Step, { values: [winner] }: ReadAnswer): number | null {
+function numberAfter(step: Step, { values: [winner] }: KeyReadResult): number | null {
   const present = winner ? Number(Buffer.from(winner.body).toString()) : null;
   if (step.op === 'add') return (present ?? 0) + step.amount;
   return step.op === 'get' ? present : null;

@@ -62,8 +62,8 @@ export class TransactionWorkload implements Workload {
     const story = wrong.history
       .toSorted((one, other) => one.fromMs - other.fromMs)
       .map(
-        ({ fromMs, toMs, steps, id = '', answer }) =>
-          `${Math.round(fromMs)} to ${Math.round(toMs)} ${id} ${steps.map((step) => Object.values(step).join(' ')).join(', ')}: ${JSON.stringify(answer)}`,
+        ({ fromMs, toMs, steps, id = '', answer: response }) =>
+          `${Math.round(fromMs)} to ${Math.round(toMs)} ${id} ${steps.map((step) => Object.values(step).join(' ')).join(', ')}: ${JSON.stringify(response)}`,
       );
     throw new InvariantBroken(
       SERIALIZABLE,

@@ -27,7 +27,7 @@ export async function checkWaitingRead(
   await time.sleep(random.between(0, 1_500));
   await write(random.pick(members), key);
   const writtenAtMs = time.nowMs;
-  const answer = await reading;
-  if (!waiting.isNews(answer) || time.nowMs - writtenAtMs > WAKES_WITHIN_MS)
+  const response = await reading;
+  if (!waiting.isNews(response) || time.nowMs - writtenAtMs > WAKES_WITHIN_MS)
     throw watchBroken(`a read that waited for ${key} was not woken by its write`);
 }

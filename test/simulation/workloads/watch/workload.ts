@@ -148,12 +148,12 @@ export class WatchWorkload implements Workload {
     if (!process || process.clock.isPaused) return;
     const [{ keyValues }, [{ name }], { time }] = [process.node.service, this.namespaces, this.#run.cluster];
     const value = { body: Buffer.from(`${key} at ${time.nowMs}`), contentType: 'text/plain', ttlSeconds };
-    const onAnswer = this.#acknowledged.onSent(key, isDelete || ttlSeconds !== null);
+    const onResponse = this.#acknowledged.onSent(key, isDelete || ttlSeconds !== null);
     try {
       const { head } = await (isDelete
         ? keyValues.delete(name, key, undefined, OPTIONS)
         : keyValues.put(name, key, value, undefined, OPTIONS));
-      onAnswer(time.nowMs, head.context);
+      onResponse(time.nowMs, head.context);
       this.#written += 1;
     } catch (error) {
       if (!(error instanceof MeridianError)) throw error;

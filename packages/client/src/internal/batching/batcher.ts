@@ -5,11 +5,11 @@ import { MeridianUnreachableError, problemOf } from '../../errors.ts';
 import { type Json, jsonArray, jsonObject } from '../../json-text.ts';
 import { keysPath, type Path, path } from '../../paths.ts';
 import { Slots } from '../../slots.ts';
-import { endingOfAnswer, endingOfError, endingOfStatus, isOverload } from '../endings.ts';
+import { endingOfError, endingOfResponse, endingOfStatus, isOverload } from '../endings.ts';
 import { afterBatch, afterBatchedCall, SLOW_MS } from '../retry-policy.ts';
 import { atTurnEnd } from '../turn-end.ts';
 import { BatchingSupport } from './offers.ts';
-import { answersIn, type BatchedAnswer } from './results.ts';
+import { type BatchedResponse, splitBatchResponse } from './results.ts';
 
 const CALLS_MAX = 100;
 /** Far below the body limits of proxies, the lowest of which is commonly 1 MB. A character takes up to three bytes. */
@@ -120,13 +120,13 @@ export class Batcher {
     const deadlineMs = performance.now() + timeoutMs;
     const whole = await this.#inTurn(call, texts).catch((error: unknown) => ({ error }));
     const leftMs = deadlineMs - performance.now();
-    const answers = 'status' in whole ? answersIn(whole, group.length) : undefined;
-    if (answers) {
-      for (const [at, answer] of answers.entries())
-        (group[at] as WaitingCall).resolve(callOutcomeOf(answer, isRead, leftMs));
+    const responses = 'status' in whole ? splitBatchResponse(whole, group.length) : undefined;
+    if (responses) {
+      for (const [at, response] of responses.entries())
+        (group[at] as WaitingCall).resolve(callOutcomeOf(response, isRead, leftMs));
       return;
     }
-    const ending = 'status' in whole ? endingOfAnswer(whole) : endingOfError(whole.error, 'plain');
+    const ending = 'status' in whole ? endingOfResponse(whole) : endingOfError(whole.error, 'plain');
     const { goesAlone, pauses } = afterBatch(
       isRead,
       'status' in whole && isOverload(whole) ? 'declined' : ending,
@@ -152,8 +152,8 @@ export class Batcher {
 }
 
 /** A node rejects a whole batch for one invalid call, which says nothing against later batches. */
-function rejectsACall(answer: HttpAnswer): boolean {
-  const { code, detail } = problemOf(answer);
+function rejectsACall(response: HttpAnswer): boolean {
+  const { code, detail } = problemOf(response);
   return code === 'INVALID_BODY' && !detail.includes('automatic');
 }
 
@@ -192,12 +192,12 @@ function requestOf({ namespace, isRead, keyPath, authorization }: Candidate, tex
   };
 }
 
-function callOutcomeOf(answer: BatchedAnswer, isRead: boolean, leftMs: number): CallOutcome {
-  if (answer.status < 300) return answer;
-  const { status, code } = answer;
+function callOutcomeOf(response: BatchedResponse, isRead: boolean, leftMs: number): CallOutcome {
+  if (response.status < 300) return response;
+  const { status, code } = response;
   const step = afterBatchedCall(isRead, endingOfStatus(status, code), code, leftMs);
   if (step === 'alone') return { leftMs };
-  return step === 'in-doubt' ? Object.assign(answer, { doubt: {} }) : answer;
+  return step === 'in-doubt' ? Object.assign(response, { doubt: {} }) : response;
 }
 
 /** A success without results has come from another server, and must not pass for the success of each call. */

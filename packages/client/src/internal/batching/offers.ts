@@ -49,7 +49,7 @@ export class BatchingSupport {
   }
 
   /** For each response to a single call. */
-  onAnswer(namespace: string, { headers }: HttpAnswer): void {
+  onResponse(namespace: string, { headers }: HttpAnswer): void {
     const fromMs = this.#fromMs.get(namespace);
     if (headers.has('meridian-batching')) {
       if (fromMs === undefined || fromMs === Number.POSITIVE_INFINITY) this.#fromMs.set(namespace, 0);

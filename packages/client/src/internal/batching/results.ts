@@ -20,7 +20,7 @@ interface Batch {
 }
 
 /** The responses that the calls of an automatic batch would have got on their own. `undefined` if it is not a response to such a batch. */
-export function answersIn(whole: HttpAnswer, count: number): readonly BatchedAnswer[] | undefined {
+export function splitBatchResponse(whole: HttpAnswer, count: number): readonly BatchedResponse[] | undefined {
   const region = whole.headers.get('meridian-region');
   const text = textOf(whole);
   const results = whole.status === 200 && region !== null ? resultsIn(text) : undefined;
@@ -28,7 +28,7 @@ export function answersIn(whole: HttpAnswer, count: number): readonly BatchedAns
   let exact: readonly Result[] | undefined;
   const batch = { region, exact: () => (exact ??= (parseExact(text) as { results: Result[] }).results) };
   const isRounded = digitsIn(text) !== undefined;
-  return results.map((result, at) => new BatchedAnswer(batch, at, result, isRounded));
+  return results.map((result, at) => new BatchedResponse(batch, at, result, isRounded));
 }
 
 function resultsIn(text: string): readonly Result[] | undefined {
@@ -40,7 +40,7 @@ function resultsIn(text: string): readonly Result[] | undefined {
   }
 }
 
-export class BatchedAnswer implements HttpAnswer {
+export class BatchedResponse implements HttpAnswer {
   readonly status: number;
   readonly json: unknown;
   /** Of an error. */

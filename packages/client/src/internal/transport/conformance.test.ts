@@ -79,8 +79,8 @@ describe.each(TRANSPORTS)('the transport %s', (_name, scheme, isDirect, create) 
   it.each([200, 307, 404, 503])('returns the status %i with its headers and body', async (status) => {
     respond = (response) =>
       response.writeHead(status, { Location: '/other', 'X-Twice': ['a', 'b'], 'Content-Length': 2 }).end('no');
-    const { headers, bytes, ...answer } = await send().response;
-    expect([answer.status, Buffer.from(bytes).toString(), lengths, seen.length]).toEqual([status, 'no', [2], 1]);
+    const { headers, bytes, ...response } = await send().response;
+    expect([response.status, Buffer.from(bytes).toString(), lengths, seen.length]).toEqual([status, 'no', [2], 1]);
     expect([headers.get('x-twice'), headers.get('etag'), headers.has('location')]).toEqual(['a, b', null, true]);
   });
 

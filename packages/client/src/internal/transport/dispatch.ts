@@ -46,7 +46,7 @@ class Handler implements Exchange {
   readonly response: Promise<HttpAnswer>;
   readonly #onHead: Outgoing['onHead'];
   readonly #chunks: Uint8Array[] = [];
-  #resolve: (answer: HttpAnswer) => void = () => {};
+  #resolve: (httpResponse: HttpAnswer) => void = () => {};
   #reject: (failure: NoResponse) => void = () => {};
   /** Set just before the request is written to a connection. */
   #connection: { abort(reason: Error): void } | undefined;

@@ -99,9 +99,9 @@ class NodeTransport implements Transport {
         : this.#overFetch.send(request);
     const [{ mark }, sentAtMs] = [pool, performance.now()];
     let isAborted = false;
-    const onResponse = (answer: HttpAnswer): HttpAnswer => {
+    const onResponse = (response: HttpAnswer): HttpAnswer => {
       pool.onResponse();
-      return answer;
+      return response;
     };
     const onFailure = (error: NoResponse): never => {
       if (isAborted ? performance.now() - sentAtMs >= SLOW_MS : error.failure.wasSent) pool.onLost(mark);

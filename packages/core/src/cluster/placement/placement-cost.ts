@@ -111,11 +111,11 @@ function costFrom(region: string, copies: Copies, rttMs: RoundTrips): RegionCost
 
 /** A first write takes one round trip only if the proposer's region lacks a single vote for a majority, and otherwise two. */
 function latencyAt(proposer: string, copies: Copies, rttMs: (to: string) => number): Wait {
-  const answersMs = [...copies]
+  const replyTimesMs = [...copies]
     .flatMap(([region, count]) => Array<number>(count).fill(region === proposer ? 0 : rttMs(region)))
     .sort((one, other) => one - other);
-  const required = quorumOf(answersMs.length);
-  const readMs = answersMs[required - 1] as number;
+  const required = quorumOf(replyTimesMs.length);
+  const readMs = replyTimesMs[required - 1] as number;
   return { readMs, firstWriteMs: (copies.get(proposer) ?? 0) >= required - 1 ? readMs : 2 * readMs };
 }
 

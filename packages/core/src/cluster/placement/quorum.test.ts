@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { RegionName, StoreId, StoreName } from '../../base/ids.ts';
-import type { Held, Member, ReplicaAnswer } from '../../consensus/paxos/messages.ts';
-import { onAnswers, startRead as startRegisterRead } from '../../consensus/paxos/proposer.ts';
+import type { Held, Member, ReplicaReply } from '../../consensus/paxos/messages.ts';
+import { onReplies, startRead as startRegisterRead } from '../../consensus/paxos/proposer.ts';
 import { ballot, holding, P, proposal } from '../../consensus/paxos/register.testing.ts';
 import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import {
@@ -43,21 +43,21 @@ const isMajority = (text: string, stores: ReadonlySet<StoreName>): boolean =>
 describe.each(REPLICATION_BATCH)('while two layouts decide, and $what', ({ before, after }) => {
   const quorum = majorityOfBoth(replicasIn(before), replicasIn(after));
   const all = [...new Set([...namesIn(before), ...namesIn(after)])];
-  const answers = subsetsOf(all).map((stores) => ({
+  const responses = subsetsOf(all).map((stores) => ({
     stores,
     others: all.filter((store) => !stores.has(store)),
     suffices: isMajority(before, stores) && isMajority(after, stores),
   }));
 
   it('those sets of replicas are enough that have a majority of each', () => {
-    for (const { stores, suffices } of answers)
+    for (const { stores, suffices } of responses)
       expect([...stores, isEnough(quorum, stores)]).toEqual([...stores, suffices]);
-    const sizes = answers.filter(({ suffices }) => suffices).map(({ stores }) => stores.size);
+    const sizes = responses.filter(({ suffices }) => suffices).map(({ stores }) => stores.size);
     expect(quorum.required).toBe(Math.min(...sizes));
   });
 
   it('they decide reads and writes, and without them both are impossible', () => {
-    for (const { stores, others, suffices } of answers) {
+    for (const { stores, others, suffices } of responses) {
       let read = startRead(all, quorum);
       let write = startWrite(all, quorum);
       for (const store of stores) [read, write] = [addReply(read, store, undefined), addDurable(write, store)];
@@ -70,15 +70,15 @@ describe.each(REPLICATION_BATCH)('while two layouts decide, and $what', ({ befor
   it('they decide what a register holds', () => {
     const members = all.map((name): Member => ({ name, id: `${name}.1` as StoreId }));
     const reply: Held = { kind: 'held', promised: ballot(4), ...holding(proposal(4)) };
-    for (const { stores, suffices } of answers) {
+    for (const { stores, suffices } of responses) {
       const { operation } = startRegisterRead(
         { id: P, quorum, compression: NO_COMPRESSION },
         { round: 9, wallMs: 0, members },
       );
       const heard = members.map(
-        (member): ReplicaAnswer => ({ member, reply: stores.has(member.name) ? reply : undefined }),
+        (member): ReplicaReply => ({ member, reply: stores.has(member.name) ? reply : undefined }),
       );
-      expect([...stores, onAnswers(operation, heard).kind]).toEqual([...stores, suffices ? 'done' : 'retry']);
+      expect([...stores, onReplies(operation, heard).kind]).toEqual([...stores, suffices ? 'done' : 'retry']);
     }
   });
 });

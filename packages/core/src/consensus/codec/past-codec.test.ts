@@ -8,8 +8,8 @@ import { encodeResults } from './transaction-codec.ts';
 
 const pastWith = (changes: Partial<RegisterValue>) =>
   encodeRegisterValue(value(2, { body: null, contentType: '', ...changes }));
-const answering = (...answer: number[]) => ({
-  requests: [applied('id', 1, { answer: Uint8Array.from(answer) })],
+const answering = (...reply: number[]) => ({
+  requests: [applied('id', 1, { answer: Uint8Array.from(reply) })],
   markers: NO_MARKERS,
 });
 const [, FLAGS = 0, ...REST] = encodeResults([{ value: null, existed: true, counter: undefined }]);

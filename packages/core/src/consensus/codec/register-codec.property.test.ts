@@ -183,7 +183,7 @@ describe('any register', () => {
               encodeRegister({ promised: ballot, accepted: { ballot, value }, committed: undefined, isHearsay: false }),
             );
           const { body, requests } = markers.intent?.next ?? plain;
-          const counted = body ? [body] : requests.flatMap(({ answer }) => answer ?? []);
+          const counted = body ? [body] : requests.flatMap(({ answer: reply }) => reply ?? []);
           expect(lengthOf({ ...plain, markers })).toBe(counted.reduce((sum, { length }) => sum + 100 + length, 0));
           expect(lengthOf(plain)).toBeUndefined();
         },

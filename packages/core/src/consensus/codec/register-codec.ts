@@ -79,8 +79,8 @@ export function hasIntentInRegister(bytes: Uint8Array): boolean {
 /** About what the row of a register takes besides its value. */
 const REGISTER_BYTES = 100;
 
-const plusAnswer: RequestFold = (sum, _hasIdempotencyKey, _timeMs, answerBytes) =>
-  answerBytes === undefined ? sum : sum + REGISTER_BYTES + answerBytes;
+const addResultSize: RequestFold = (sum, _hasIdempotencyKey, _timeMs, resultBytes) =>
+  resultBytes === undefined ? sum : sum + REGISTER_BYTES + resultBytes;
 
 /**
  * About the length that the row of a key that has been in a transaction will have if its intent commits. `undefined` for other keys.
@@ -93,7 +93,7 @@ export function resolvedRegisterLength(bytes: Uint8Array): number | undefined {
   // An idempotency record has no body, but keeps the answer of its transaction.
   return hasBodyNext(reader)
     ? REGISTER_BYTES + plainBytesOf(readReadableValue(reader))
-    : foldRequests(reader, plusAnswer);
+    : foldRequests(reader, addResultSize);
 }
 
 /** Whether the key has been in a transaction, by its last accepted value. @throws MalformedBytes */

@@ -45,7 +45,7 @@ const REQUEST_WRITER = 16;
 /** Set if the request was an increment, whose result follows its id. */
 const REQUEST_COUNTED = 32;
 /** Set in the idempotency record of a transaction, whose results follow the id. */
-const REQUEST_ANSWERED = 64;
+const REQUEST_HAS_RESULT = 64;
 /** The flags for a request's own expiry and writer. The request that wrote the current value must not have them: it uses the value's. */
 const REQUEST_NOT_OF_VALUE = REQUEST_EXPIRES | REQUEST_WRITER;
 const REQUEST_FLAGS =
@@ -55,7 +55,7 @@ const REQUEST_FLAGS =
   REQUEST_EXPIRES |
   REQUEST_WRITER |
   REQUEST_COUNTED |
-  REQUEST_ANSWERED;
+  REQUEST_HAS_RESULT;
 
 /** Up to this many requests are checked for duplicate ids by comparing every pair. */
 const FEW_REQUESTS = 4;
@@ -223,7 +223,7 @@ function writeRequests(writer: ByteWriter, value: RegisterValue): void {
         (isOfValue || expiresAtMs === null ? 0 : REQUEST_EXPIRES) |
         (isOfValue || requestsWriter === null ? 0 : REQUEST_WRITER) |
         (counter === undefined ? 0 : REQUEST_COUNTED) |
-        (request.answer ? REQUEST_ANSWERED : 0),
+        (request.answer ? REQUEST_HAS_RESULT : 0),
     );
     writer.shortText(id);
     if (counter !== undefined) writer.shortText(counter);
@@ -458,7 +458,7 @@ function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: num
     if (flags > REQUEST_FLAGS || (isOfValue && flags & REQUEST_NOT_OF_VALUE)) return false;
     if (flags & (REQUEST_WRITER | REQUEST_COUNTED) && !(flags & REQUEST_HAS_KEY)) return false;
     if (!skipId(reader, 2 * count) || (flags & REQUEST_COUNTED && reader.skipText() === 0)) return false;
-    if (flags & REQUEST_ANSWERED) reader.skipBlob();
+    if (flags & REQUEST_HAS_RESULT) reader.skipBlob();
     const version = isOfValue ? valuesVersion : reader.varint();
     if (version <= last || version > valuesVersion || (version === valuesVersion && !isOfValue)) return false;
     last = version;
@@ -488,7 +488,7 @@ export type RequestFold = (
   total: number,
   hasIdempotencyKey: boolean,
   timeMs: number,
-  answerBytes: number | undefined,
+  resultBytes: number | undefined,
 ) => number;
 
 /** Computes a total, starting from 0, over the requests of the next value. Neither decodes nor checks them. @throws MalformedBytes */
@@ -526,7 +526,7 @@ function passRequests(reader: ByteReader, fold?: RequestFold, valuesTimeMs = 0):
     const flags = reader.uint8();
     reader.skipTextUnchecked(); // id
     if (flags & REQUEST_COUNTED) reader.skipTextUnchecked();
-    const answerBytes = flags & REQUEST_ANSWERED ? reader.skipBlob() : undefined;
+    const resultBytes = flags & REQUEST_HAS_RESULT ? reader.skipBlob() : undefined;
     let timeMs = valuesTimeMs;
     if (!(flags & REQUEST_OF_VALUE)) {
       reader.varint(); // version
@@ -534,7 +534,7 @@ function passRequests(reader: ByteReader, fold?: RequestFold, valuesTimeMs = 0):
       if (flags & REQUEST_EXPIRES) reader.varint();
       if (flags & REQUEST_WRITER) reader.skipTextUnchecked();
     }
-    if (fold) total = fold(total, (flags & REQUEST_HAS_KEY) !== 0, timeMs, answerBytes);
+    if (fold) total = fold(total, (flags & REQUEST_HAS_KEY) !== 0, timeMs, resultBytes);
   }
   return total;
 }
@@ -556,7 +556,7 @@ function readRequests(
     const hasIdempotencyKey = (flags & REQUEST_HAS_KEY) !== 0;
     const existed = (flags & REQUEST_EXISTED) !== 0;
     const counter = flags & REQUEST_COUNTED ? reader.shortText() : undefined;
-    const answer = flags & REQUEST_ANSWERED ? reader.blob() : undefined;
+    const encodedResults = flags & REQUEST_HAS_RESULT ? reader.blob() : undefined;
     if (isOfValue) {
       const { version, timeMs, expiresAtMs } = value;
       requests[at] = {
@@ -568,7 +568,7 @@ function readRequests(
         existed,
         writer: hasIdempotencyKey ? value.writer : null,
         counter,
-        answer,
+        answer: encodedResults,
       };
       continue;
     }
@@ -578,7 +578,17 @@ function readRequests(
     const expiresAtMs = flags & REQUEST_EXPIRES ? readTime(reader) : null;
     const writer = flags & REQUEST_WRITER ? readWriter(reader, writerBefore) : null;
     writerBefore = writer ?? writerBefore;
-    requests[at] = { id, hasIdempotencyKey, version, timeMs, expiresAtMs, existed, writer, counter, answer };
+    requests[at] = {
+      id,
+      hasIdempotencyKey,
+      version,
+      timeMs,
+      expiresAtMs,
+      existed,
+      writer,
+      counter,
+      answer: encodedResults,
+    };
   }
   return requests;
 }

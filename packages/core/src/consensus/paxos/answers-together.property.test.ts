@@ -7,7 +7,7 @@ import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts'
 import { type Ballot, ZERO_BALLOT } from './ballot.ts';
 import type { Member, PaxosReply } from './messages.ts';
 import type { Attempt, Transition } from './operation.ts';
-import { onAnswers, startChanges, startRead } from './proposer.ts';
+import { onReplies, startChanges, startRead } from './proposer.ts';
 import { ballot, holding, P, proposal, Q, request, value } from './register.testing.ts';
 
 const MEMBERS: readonly Member[] = ['a', 'b', 'c', 'd', 'e'].map((name) => ({
@@ -89,15 +89,15 @@ describe.each([
         const required = (count >> 1) + 1;
         const first = start(required, { round: OWN.round, wallMs: NOW_MS, members }, { condition });
         expect(first).toMatchObject({ kind: 'wait', send: { repliesNeeded: required } });
-        const answers = members.slice(0, required).map((member, at) => ({ member, reply: all[at] }));
+        const replies = members.slice(0, required).map((member, at) => ({ member, reply: all[at] }));
         let step: Transition = first;
-        for (const answer of answers) {
+        for (const reply of replies) {
           expect(step.kind).toBe('wait');
-          step = onAnswers(step.operation, [answer]);
+          step = onReplies(step.operation, [reply]);
         }
         const isOpen = step.kind === 'wait' && step.send === undefined;
         seen[isOpen ? 'open' : 'decided'] += 1;
-        expect(onAnswers(first.operation, answers)).toEqual(step);
+        expect(onReplies(first.operation, replies)).toEqual(step);
       }),
       { numRuns: 2_000 },
     );

@@ -1,7 +1,7 @@
 import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import { accept, commit, prepare, query, replay } from './acceptor.ts';
 import type { Held } from './messages.ts';
-import { onAnswers, startRead } from './proposer.ts';
+import { onReplies, startRead } from './proposer.ts';
 import { ballot, MEMBERS, P, value } from './register.testing.ts';
 import { EMPTY_REGISTER, type Proposal, type RegisterState } from './register.ts';
 
@@ -73,12 +73,12 @@ function look(
 ): void {
   const { read, accepted } = moment;
   if (!read) return;
-  const answers = [read, { at, reply }].map((one) => {
+  const replies = [read, { at, reply }].map((one) => {
     const member = MEMBERS[one.at];
     if (!member) throw new Error('no such member');
     return { member, reply: one.reply };
   });
-  const done = onAnswers(READ.operation, answers);
+  const done = onReplies(READ.operation, replies);
   if (done.kind !== 'done' || done.result.kind !== 'read') {
     found.open += 1;
     return;

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { type HistoryEntry, isLinearizable, type PlainAnswer, type PlainCall } from './linearizable.testing.ts';
+import { type HistoryEntry, isLinearizable, type PlainCall, type PlainReply } from './linearizable.testing.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const put = (token: string, expires = false): PlainCall => ({ op: 'put', token, expires });
 const read: PlainCall = { op: 'read' };
-const saw = (version: number, found: string | null): PlainAnswer => ({ kind: 'read', version, found });
-const made = (version: number, found: boolean): PlainAnswer => ({ kind: 'changed', version, found });
-const entry = (invokedAt: number, returnedAt: number, call: PlainCall, answer?: PlainAnswer): HistoryEntry => {
-  return { call, invokedAt, returnedAt, answer, isVoid: false };
+const saw = (version: number, found: string | null): PlainReply => ({ kind: 'read', version, found });
+const made = (version: number, found: boolean): PlainReply => ({ kind: 'changed', version, found });
+const entry = (invokedAt: number, returnedAt: number, call: PlainCall, reply?: PlainReply): HistoryEntry => {
+  return { call, invokedAt, returnedAt, answer: reply, isVoid: false };
 };
-const failed = (version: number): PlainAnswer => ({ kind: 'condition-failed', version, found: true });
+const failed = (version: number): PlainReply => ({ kind: 'condition-failed', version, found: true });
 
 describe('a history that some order explains', () => {
   it.each<readonly [string, HistoryEntry[]]>([

@@ -15,7 +15,7 @@ export type PlainCall =
   | { readonly op: 'delete' }
   | { readonly op: 'add'; readonly by: number; readonly max: number; readonly expires: boolean };
 
-export interface PlainAnswer {
+export interface PlainReply {
   readonly kind: 'read' | 'changed' | 'unchanged' | 'exists' | 'condition-failed' | 'out-of-bounds';
   readonly version: number;
   /** Of a read: what was found. Of an increment: the number. Of all else: whether something alive was there before. */
@@ -27,7 +27,7 @@ export interface HistoryEntry {
   readonly invokedAt: number;
   /** `Infinity` while nobody knows whether it took effect. */
   returnedAt: number;
-  answer: PlainAnswer | undefined;
+  answer: PlainReply | undefined;
   /** Known to have done nothing: it need not stand in any order. */
   isVoid: boolean;
 }
@@ -44,10 +44,10 @@ const START: PlainState = { version: 0, token: null, expires: false };
  * answers: the search of Wing and Gong, *Testing and Verifying Concurrent Objects*, 1993, with a memo. For up to 30 entries.
  */
 export function isLinearizable(history: readonly HistoryEntry[], next: NextVersion = oneMore): boolean {
-  const entries = history.filter(({ isVoid, answer, call }) => !isVoid && (answer || call.op !== 'read'));
+  const entries = history.filter(({ isVoid, answer: reply, call }) => !isVoid && (reply || call.op !== 'read'));
   const tried = new Set<string>();
   const search = (done: number, state: PlainState): boolean => {
-    if (entries.every(({ answer }, at) => !answer || done & (1 << at))) return true;
+    if (entries.every(({ answer: reply }, at) => !reply || done & (1 << at))) return true;
     const key = `${done} ${state.version} ${state.token} ${state.expires}`;
     if (tried.has(key)) return false;
     tried.add(key);
@@ -63,13 +63,13 @@ export function isLinearizable(history: readonly HistoryEntry[], next: NextVersi
   return search(0, START);
 }
 
-function fits(told: PlainAnswer | undefined, answer: PlainAnswer): boolean {
-  return !told || (told.kind === answer.kind && told.version === answer.version && told.found === answer.found);
+function fits(told: PlainReply | undefined, reply: PlainReply): boolean {
+  return !told || (told.kind === reply.kind && told.version === reply.version && told.found === reply.found);
 }
 
 interface Outcome {
   readonly state: PlainState;
-  readonly answer: PlainAnswer;
+  readonly answer: PlainReply;
 }
 
 /** A value that may expire does so alone, seen by a reader who was never answered, or in the hands of this very call. */
@@ -85,7 +85,7 @@ function outcomeOf(state: PlainState, call: PlainCall, isAlive: boolean, next: N
   // An expired value is gone for good, by a tombstone of the next version.
   const left =
     isAlive || state.token === null ? state : { version: next(state.version, null), token: null, expires: false };
-  const found = (kind: PlainAnswer['kind'], what: string | boolean | null): Outcome => ({
+  const found = (kind: PlainReply['kind'], what: string | boolean | null): Outcome => ({
     state: left,
     answer: { kind, version: left.version, found: what },
   });
@@ -98,8 +98,8 @@ function outcomeOf(state: PlainState, call: PlainCall, isAlive: boolean, next: N
     const before = isAlive ? Number(state.token) : 0;
     const sum = String(before + call.by);
     if (before + call.by > call.max) return found('out-of-bounds', String(before));
-    const { state: after, answer } = made(sum, isAlive ? state.expires : call.expires);
-    return { state: after, answer: { ...answer, found: sum } };
+    const { state: after, answer: reply } = made(sum, isAlive ? state.expires : call.expires);
+    return { state: after, answer: { ...reply, found: sum } };
   }
   if (call.op === 'delete') return isAlive ? made(null, false) : found('unchanged', false);
   if (call.op === 'create') return isAlive ? found('exists', true) : made(call.token, call.expires);

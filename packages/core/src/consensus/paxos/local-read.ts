@@ -10,11 +10,11 @@ import { replyAt, type Tally } from './tally.ts';
  * accepted no ballot above `answer`, the ballot that the read returned. When one of them accepts a newer value, it tells the proposer
  * about the lease holder, so the holder gets that value too.
  */
-export function witnessesOf(queries: Tally<QueryReply>, answer: Ballot | undefined): readonly Member[] {
+export function witnessesOf(queries: Tally<QueryReply>, readBallot: Ballot | undefined): readonly Member[] {
   return queries.members.filter((_member, at) => {
     const reply = replyAt(queries, at);
     if (reply?.kind !== 'held') return false;
-    return !reply.accepted || (answer !== undefined && compareBallots(reply.accepted.ballot, answer) <= 0);
+    return !reply.accepted || (readBallot !== undefined && compareBallots(reply.accepted.ballot, readBallot) <= 0);
   });
 }
 
@@ -28,7 +28,11 @@ export function witnessesOfWrite(accepts: Tally<AcceptReply>): readonly Member[]
  * be known to be chosen, and must be at least as new as that. A value that has expired by `wallMs` is not served, because only a majority
  * can decide that it has expired.
  */
-export function isAnswer({ accepted, committed }: RegisterState, ballot: Ballot | undefined, wallMs: number): boolean {
+export function canServeRead(
+  { accepted, committed }: RegisterState,
+  ballot: Ballot | undefined,
+  wallMs: number,
+): boolean {
   if (!accepted) return ballot === undefined;
   if (accepted !== committed) return false;
   if (ballot && compareBallots(accepted.ballot, ballot) < 0) return false;

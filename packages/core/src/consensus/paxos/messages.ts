@@ -134,7 +134,7 @@ export interface StaleMember {
 }
 
 /** The answer of one replica to a question. */
-export interface ReplicaAnswer {
+export interface ReplicaReply {
   readonly member: Member;
   /** `undefined` if the question could not be sent, or no reply will come. The replica may still have acted on the question. */
   readonly reply: PaxosReply | undefined;

@@ -2,7 +2,7 @@ import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
 import { isEditRefusal } from '../../record/edits/edit-refusals.ts';
 import { DELETE, type Mutation } from '../../record/mutation.ts';
 import type { ChangeRequest, Condition } from './change.ts';
-import type { PlainAnswer, PlainCall } from './linearizable.testing.ts';
+import type { PlainCall, PlainReply } from './linearizable.testing.ts';
 import type { OperationResult } from './operation.ts';
 import type { RegisterValue } from './register.ts';
 import type { Verdict } from './verdict.ts';
@@ -28,7 +28,7 @@ export function requestOf(call: Exclude<PlainCall, { op: 'read' }>, idempotencyI
 }
 
 /** The answer to one of the calls that were made together. */
-export function answerOf(result: OperationResult, at = 0): PlainAnswer | undefined {
+export function toReadResult(result: OperationResult, at = 0): PlainReply | undefined {
   if (result.kind === 'unknown' || result.kind === 'reserved' || result.kind === 'declined') return undefined;
   if (result.kind === 'read')
     return { kind: 'read', version: result.value?.version ?? 0, found: tokenOf(result.value) };

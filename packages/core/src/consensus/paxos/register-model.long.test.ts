@@ -8,7 +8,7 @@ import { type RunOptions, runRegister, seedWithFault } from './register-run.test
 import './register-model.property.test.ts';
 
 const ALL = { wipes: true, restarts: true, expiry: true };
-const WRONG_ANSWER = /not linearizable/;
+const WRONG_REPLY = /not linearizable/;
 const FIVE_WIPED = { acceptors: 5, wipes: true };
 const FAR = { removal: true, far: true, wipes: true };
 const WRONG = /not linearizable|two values chosen|gave way/;
@@ -22,13 +22,13 @@ function expectPasses(seed: number | undefined, options: RunOptions): void {
 describe('each rule of those who use the core is needed: without it', () => {
   /** What goes wrong, the rule, the seeds within which it must show (of 4,000 it did in so many), options, the fault. */
   const rules: readonly (readonly [string, Rule, number, RunOptions, RegExp])[] = [
-    ['a ballot kept after a doubtful accept gets a second value', 'cache-dropped-in-doubt', 300, {}, WRONG_ANSWER], // 109
-    ['a promise forgotten at a restart lets an older ballot in', 'promise-kept', 300, { restarts: true }, WRONG_ANSWER], // 49
+    ['a ballot kept after a doubtful accept gets a second value', 'cache-dropped-in-doubt', 300, {}, WRONG_REPLY], // 109
+    ['a promise forgotten at a restart lets an older ballot in', 'promise-kept', 300, { restarts: true }, WRONG_REPLY], // 49
     ['a ballot is used again after a restart', 'ballots-fresh', 1100, { restarts: true }, /two values of/], // 4
-    ['what a lost store had promised counts', 'members-checked', 1500, { wipes: true }, WRONG_ANSWER], // 12
+    ['what a lost store had promised counts', 'members-checked', 1500, { wipes: true }, WRONG_REPLY], // 12
     ['it counts in a quorum that no store asked to accept refuses', 'members-checked-early', 4000, FIVE_WIPED, WRONG], // 1
-    ['a new store lacks what the lost one had accepted', 'recovered-whole', 300, { wipes: true }, WRONG_ANSWER], // 9
-    ['a new store knows what one other knew', 'recovered-from-enough', 50, { wipes: true }, WRONG_ANSWER], // 329
+    ['a new store lacks what the lost one had accepted', 'recovered-whole', 300, { wipes: true }, WRONG_REPLY], // 9
+    ['a new store knows what one other knew', 'recovered-from-enough', 50, { wipes: true }, WRONG_REPLY], // 329
     ['what was taken over counts as accepted, in spite of promises', 'hearsay-told-apart', 4000, FIVE_WIPED, WRONG], // 1
     ['a tombstone is removed that only a majority has', 'removed-by-all', 300, { removal: true }, WRONG], // 42
     ['promises for a removed register are forgotten', 'floor-kept', 300, { removal: true }, WRONG], // 36
@@ -54,7 +54,7 @@ describe('each rule inside the core is needed: without it', () => {
     ['a retry applies its change again', 'retry-applied-again', 50], // 2,152
   ];
   it.each(mutations)('%s', async (_name, mutation, seeds) => {
-    const args = [seeds, WRONG_ANSWER, {}];
+    const args = [seeds, WRONG_REPLY, {}];
     expectPasses(await mutated.call({ mutation, module, name: 'seedWithFault', args }), {});
   });
 });

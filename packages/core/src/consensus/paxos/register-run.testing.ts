@@ -4,12 +4,12 @@ import { randomSource } from '../../replication/stream-run.testing.ts';
 import { commit } from './acceptor.ts';
 import { ballotText, type ProposerId, proposerIdFor, RoundNumbers } from './ballot.ts';
 import type { BallotCacheEntry } from './cache-entry.ts';
-import { type HistoryEntry, isLinearizable, type PlainAnswer, type PlainCall } from './linearizable.testing.ts';
+import { type HistoryEntry, isLinearizable, type PlainCall, type PlainReply } from './linearizable.testing.ts';
 import type { Member, PaxosCommit } from './messages.ts';
 import { type GarbageCollector, incarnationsOf, ModelAcceptor, type Rule } from './model-acceptor.testing.ts';
 import { type Envelope, ModelNetwork } from './model-network.testing.ts';
 import type { Attempt, Transition } from './operation.ts';
-import { answerOf, requestOf, valueText } from './plain-calls.testing.ts';
+import { requestOf, toReadResult, valueText } from './plain-calls.testing.ts';
 import { outcomeIfStopped, retry, settleNow, startChanges, startRead } from './proposer.ts';
 import { onFailure, onReply } from './register.testing.ts';
 import { RegisterOracle } from './register-oracle.testing.ts';
@@ -265,7 +265,7 @@ class Run {
   }
 
   #someVersion(): number {
-    const versions = this.#history.flatMap(({ answer }) => (answer ? [answer.version] : []));
+    const versions = this.#history.flatMap(({ answer: reply }) => (reply ? [reply.version] : []));
     if (versions.length > 0) return Math.max(...versions);
     // With removal, the check knows only the versions that were seen.
     return this.#options.removal ? 0 : 1;
@@ -299,7 +299,7 @@ class Run {
     const { result } = step;
     if (result.kind === 'change' && result.verdicts[0]?.kind === 'changed' && result.rounds === 1) this.#oneRound += 1;
     for (const [at, { entry }] of running.asked.entries())
-      this.#answer(entry, answerOf(result, at), `${slot.id} ${running.number}`);
+      this.#respond(entry, toReadResult(result, at), `${slot.id} ${running.number}`);
     if (step.chosen) {
       const message: PaxosCommit = { kind: 'commit', ballot: step.chosen };
       for (const { name } of this.#acceptors) this.#network.send({ kind: 'commit', to: name, commit: message });
@@ -317,13 +317,13 @@ class Run {
     for (const { name } of send.to) this.#network.send({ kind: 'question', to: name, slot, number, question: message });
   }
 
-  #answer(entry: HistoryEntry, answer: PlainAnswer | undefined, who: string): void {
-    this.#tell(`${who} ends ${JSON.stringify(answer)}`);
-    if (!answer) return;
+  #respond(entry: HistoryEntry, reply: PlainReply | undefined, who: string): void {
+    this.#tell(`${who} ends ${JSON.stringify(reply)}`);
+    if (!reply) return;
     if (!entry.answer) {
-      entry.answer = answer;
+      entry.answer = reply;
       entry.returnedAt = this.#clock;
-    } else if (JSON.stringify(entry.answer) !== JSON.stringify(answer)) {
+    } else if (JSON.stringify(entry.answer) !== JSON.stringify(reply)) {
       this.#faults.add(`a repeated request was answered differently`);
     }
   }
@@ -455,7 +455,7 @@ class Run {
     return {
       faults: [...this.#faults],
       story: [...this.#story, ...this.#acceptors.map(({ text }) => text)],
-      answered: this.#history.filter(({ answer }) => answer).length,
+      answered: this.#history.filter(({ answer: reply }) => reply).length,
       oneRound: this.#oneRound,
       retries: this.#retries,
       settled: this.#settled,
@@ -470,17 +470,17 @@ class Run {
   #isLinearizable(): boolean {
     if (!this.#options.removal) return isLinearizable(this.#history);
     const tokens = new Map(this.#oracle.tokensByVersion());
-    for (const { call, answer } of this.#history) {
-      if (answer?.kind === 'changed') tokens.set(answer.version, 'token' in call ? call.token : null);
-      else if (answer?.kind === 'read') tokens.set(answer.version, answer.found as string | null);
+    for (const { call, answer: reply } of this.#history) {
+      if (reply?.kind === 'changed') tokens.set(reply.version, 'token' in call ? call.token : null);
+      else if (reply?.kind === 'read') tokens.set(reply.version, reply.found as string | null);
     }
     const numbered = (version: number): number => numberOf(tokens.get(version) ?? null);
     const history = this.#history.map((entry): HistoryEntry => {
-      const { call, answer } = entry;
+      const { call, answer: reply } = entry;
       return {
         ...entry,
         call: call.op === 'replace' ? { ...call, version: numbered(call.version) || -1 } : call,
-        answer: answer && { ...answer, version: numbered(answer.version) },
+        answer: reply && { ...reply, version: numbered(reply.version) },
       };
     });
     return isLinearizable(history, (_before, token) => numberOf(token));

@@ -6,7 +6,7 @@ import type { Ballot, ProposerId } from './ballot.ts';
 import type { ChangeRequest } from './change.ts';
 import type { Holding, Members, PaxosReply } from './messages.ts';
 import type { Operation, Transition } from './operation.ts';
-import { onAnswers } from './proposer.ts';
+import { onReplies } from './proposer.ts';
 import type { AppliedRequest, Proposal, RegisterState, RegisterValue } from './register.ts';
 
 export const MEMBERS: Members = ['a', 'b', 'c'].map((name) => ({
@@ -75,10 +75,10 @@ export function request(fields: RequestFields = {}): ChangeRequest {
 
 /** One reply, of the store with this id. */
 export function onReply(operation: Operation, from: StoreId, reply: PaxosReply): Transition {
-  return onAnswers(operation, [{ member: { name: storeNameOf(from), id: from }, reply }]);
+  return onReplies(operation, [{ member: { name: storeNameOf(from), id: from }, reply }]);
 }
 
 /** No reply will come from this store. */
 export function onFailure(operation: Operation, name: StoreName): Transition {
-  return onAnswers(operation, [{ member: { name, id: `${name}.1` as StoreId }, reply: undefined }]);
+  return onReplies(operation, [{ member: { name, id: `${name}.1` as StoreId }, reply: undefined }]);
 }

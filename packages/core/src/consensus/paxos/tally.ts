@@ -28,72 +28,73 @@ export function startTally<Reply>(members: Members, quorum: Quorum): Tally<Reply
 export function addReply<Reply>(tally: Tally<Reply>, from: StoreId, reply: Reply): Tally<Reply> {
   const at = tally.members.findIndex(({ id }) => id === from);
   if (at < 0 || isReply(tally.answers[at])) return tally;
-  return withAnswer(tally, at, reply);
+  return withResponse(tally, at, reply);
 }
 
 /** Notes that a replica failed to answer. It may still have acted on the message: a failure never proves that nothing happened. */
 export function addFailure<Reply>(tally: Tally<Reply>, name: StoreName): Tally<Reply> {
   const at = tally.members.findIndex((member) => member.name === name);
   if (at < 0 || tally.answers[at] !== undefined) return tally;
-  return withAnswer(tally, at, FAILED);
+  return withResponse(tally, at, FAILED);
 }
 
-function withAnswer<Reply>(tally: Tally<Reply>, at: number, answer: Reply | typeof FAILED): Tally<Reply> {
-  const answers = tally.answers.slice();
-  answers[at] = answer;
-  return { members: tally.members, quorum: tally.quorum, answers };
+function withResponse<Reply>(tally: Tally<Reply>, at: number, response: Reply | typeof FAILED): Tally<Reply> {
+  const responses = tally.answers.slice();
+  responses[at] = response;
+  return { members: tally.members, quorum: tally.quorum, answers: responses };
 }
 
-function isReply<Reply>(answer: Reply | typeof FAILED | undefined): answer is Reply {
-  return answer !== undefined && answer !== FAILED;
+function isReply<Reply>(response: Reply | typeof FAILED | undefined): response is Reply {
+  return response !== undefined && response !== FAILED;
 }
 
-export function repliesOf<Reply>({ answers }: Tally<Reply>): readonly Reply[] {
-  return answers.filter(isReply);
+export function repliesOf<Reply>({ answers: responses }: Tally<Reply>): readonly Reply[] {
+  return responses.filter(isReply);
 }
 
 /** The reply of the member at this index. */
-export function replyAt<Reply>({ answers }: Tally<Reply>, at: number): Reply | undefined {
-  const answer = answers[at];
-  return isReply(answer) ? answer : undefined;
+export function replyAt<Reply>({ answers: responses }: Tally<Reply>, at: number): Reply | undefined {
+  const response = responses[at];
+  return isReply(response) ? response : undefined;
 }
 
 /** Whether there is a member at this index, and it has neither replied nor failed. */
-export function isOpen<Reply>({ answers }: Tally<Reply>, at: number): boolean {
-  return at >= 0 && answers[at] === undefined;
+export function isOpen<Reply>({ answers: responses }: Tally<Reply>, at: number): boolean {
+  return at >= 0 && responses[at] === undefined;
 }
 
 /** How many replicas have neither replied nor failed. */
-export function openCount<Reply>({ answers }: Tally<Reply>): number {
+export function openCount<Reply>({ answers: responses }: Tally<Reply>): number {
   let count = 0;
-  for (const answer of answers) if (answer === undefined) count += 1;
+  for (const response of responses) if (response === undefined) count += 1;
   return count;
 }
 
 /** Whether the replicas whose replies pass the test form a quorum. */
 export function isQuorum<Reply>(tally: Tally<Reply>, passes: (reply: Reply) => boolean): boolean {
-  const { quorum, answers } = tally;
-  if (quorum.layouts) return areEnough(tally, (answer) => isReply(answer) && passes(answer));
-  return countOf(answers, passes) >= quorum.required;
+  const { quorum, answers: responses } = tally;
+  if (quorum.layouts) return areEnough(tally, (response) => isReply(response) && passes(response));
+  return countOf(responses, passes) >= quorum.required;
 }
 
 /** Whether a quorum of replies that pass the test is out of reach, even if all outstanding replies pass it. */
 export function isImpossible<Reply>(tally: Tally<Reply>, passes: (reply: Reply) => boolean): boolean {
-  const { quorum, answers } = tally;
-  if (quorum.layouts) return !areEnough(tally, (answer) => answer === undefined || (isReply(answer) && passes(answer)));
-  return countOf(answers, passes) + openCount(tally) < quorum.required;
+  const { quorum, answers: responses } = tally;
+  if (quorum.layouts)
+    return !areEnough(tally, (response) => response === undefined || (isReply(response) && passes(response)));
+  return countOf(responses, passes) + openCount(tally) < quorum.required;
 }
 
-function countOf<Reply>(answers: Tally<Reply>['answers'], passes: (reply: Reply) => boolean): number {
+function countOf<Reply>(responses: Tally<Reply>['answers'], passes: (reply: Reply) => boolean): number {
   let count = 0;
-  for (const answer of answers) if (isReply(answer) && passes(answer)) count += 1;
+  for (const response of responses) if (isReply(response) && passes(response)) count += 1;
   return count;
 }
 
 function areEnough<Reply>(
-  { members, quorum, answers }: Tally<Reply>,
-  counts: (answer: Reply | typeof FAILED | undefined) => boolean,
+  { members, quorum, answers: responses }: Tally<Reply>,
+  counts: (response: Reply | typeof FAILED | undefined) => boolean,
 ): boolean {
-  const counted = members.filter((_member, at) => counts(answers[at]));
+  const counted = members.filter((_member, at) => counts(responses[at]));
   return isEnough(quorum, new Set(counted.map(({ name }) => name)));
 }

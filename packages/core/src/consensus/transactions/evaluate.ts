@@ -83,7 +83,7 @@ function applySteps(
   const changeSetting = { proposer, ownId, wallMs, compression, isExpired: false, agreedMs: null, floor: NO_FLOOR };
   const results: StepResult[] = [];
   let valueBytes = namedKeys(transaction).reduce((sum, key) => sum + plainBytesOf(valueOfKey(key)), 0);
-  let answerBytes = 0;
+  let resultBytes = 0;
   for (const [at, { key, action, condition }] of steps.entries()) {
     const current = valueOfKey(key);
     const existed = !isAbsent(current);
@@ -91,7 +91,7 @@ function applySteps(
     if (typeof action === 'string') {
       const reason = conditionRefusal(current, existed ? current : null, condition);
       if (reason) return { kind: 'failed', at, reason, result: resultOf(current, existed) };
-      if (action === 'get') answerBytes += plainBytesOf(current);
+      if (action === 'get') resultBytes += plainBytesOf(current);
       results.push(resultOf(current, existed, undefined, action === 'get'));
     } else {
       const versionBase = overflowingIds ? versionBaseBesideMark(current, setting.versionBase) : setting.versionBase;
@@ -106,7 +106,7 @@ function applySteps(
       results.push(result);
     }
     if (valueBytes > TRANSACTION_BYTES_MAX) return { kind: 'too-large' };
-    if (answerBytes > TRANSACTION_BYTES_MAX) return { kind: 'reads-too-large' };
+    if (resultBytes > TRANSACTION_BYTES_MAX) return { kind: 'reads-too-large' };
   }
   return { kind: 'applied', results };
 }

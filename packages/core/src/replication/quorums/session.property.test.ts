@@ -91,8 +91,8 @@ describe('a session token', () => {
   it('makes whoever reads an answer also see the question, which is under another key', () => {
     const question = record([sibling(dot('us.1', 3))]);
     const asked = tokenAfterRead(EMPTY_VECTOR, question);
-    const answer = record([sibling(dot('eu.1', 9), 1, { session: asked })]);
-    const reader = tokenAfterRead(EMPTY_VECTOR, answer);
+    const response = record([sibling(dot('eu.1', 9), 1, { session: asked })]);
+    const reader = tokenAfterRead(EMPTY_VECTOR, response);
     expect(coversSession(claimsOf(vector({ 'eu.1': 9 })), reader, all)).toBe(false);
     expect(coversSession(claimsOf(vector({ 'eu.1': 9, 'us.1': 3 })), reader, all)).toBe(true);
   });

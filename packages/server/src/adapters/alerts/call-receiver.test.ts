@@ -10,8 +10,8 @@ let stop = (): void => {};
 afterEach(() => stop());
 
 /** Starts a server, and returns its host and port. */
-async function listen(answer: RequestListener): Promise<string> {
-  const server = createServer(answer).listen(0, '127.0.0.1');
+async function listen(response: RequestListener): Promise<string> {
+  const server = createServer(response).listen(0, '127.0.0.1');
   await once(server, 'listening');
   stop = () => {
     server.close();

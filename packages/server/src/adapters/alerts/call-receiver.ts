@@ -2,10 +2,10 @@ import querystring from 'node:querystring';
 import type { CallReceiver } from '../../ports/alerts.ts';
 import { withTimeout } from '../system/with-timeout.ts';
 
-const ANSWER_MS_MAX = 10_000;
+const RESPONSE_MS_MAX = 10_000;
 
 /** Sends each message with POST, and calls without a message with GET. */
-export function receiverAt(url: string, answerMsMax = ANSWER_MS_MAX): CallReceiver {
+export function receiverAt(url: string, responseMsMax = RESPONSE_MS_MAX): CallReceiver {
   const { href, authorization } = withoutCredentials(url);
   return async (stop, message) => {
     const request: RequestInit = {
@@ -14,7 +14,7 @@ export function receiverAt(url: string, answerMsMax = ANSWER_MS_MAX): CallReceiv
       // After a redirect, `fetch` may send GET without the message, and the answer would look good.
       redirect: 'manual',
     };
-    const status = await withTimeout(answerMsMax, stop, (signal) => statusOf(href, { ...request, signal }));
+    const status = await withTimeout(responseMsMax, stop, (signal) => statusOf(href, { ...request, signal }));
     if (status < 200 || status > 299) throw new Error(`the response has the status ${status}`);
   };
 }

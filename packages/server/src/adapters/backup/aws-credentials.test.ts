@@ -51,7 +51,7 @@ it('reads a profile of a file, again for each request', async () => {
 });
 
 /** The command prints `answer`, and notes its arguments. */
-function command(answer: unknown, ...args: readonly string[]): { readonly credentialsCommand: string } {
+function command(response: unknown, ...args: readonly string[]): { readonly credentialsCommand: string } {
   const script = join(folder, 'script.mjs');
   const log = JSON.stringify(join(folder, 'log'));
   writeFileSync(
@@ -59,18 +59,18 @@ function command(answer: unknown, ...args: readonly string[]): { readonly creden
     `import { appendFileSync } from 'node:fs';
     appendFileSync(${log}, JSON.stringify(process.argv.slice(2)) + '\\n');
     console.error(${JSON.stringify(SECRET)});
-    console.log(${JSON.stringify(typeof answer === 'string' ? answer : JSON.stringify(answer))});
-    if (${JSON.stringify(answer)} === 'fail') process.exit(3);`,
+    console.log(${JSON.stringify(typeof response === 'string' ? response : JSON.stringify(response))});
+    if (${JSON.stringify(response)} === 'fail') process.exit(3);`,
   );
   return { credentialsCommand: [`"${process.execPath}" "${script}"`, ...args].join(' ') };
 }
 
 const runs = (): readonly string[] => readFileSync(join(folder, 'log'), 'utf8').trim().split('\n');
-const answer = { Version: 1, AccessKeyId: 'id', SecretAccessKey: SECRET, SessionToken: 'token' };
+const response = { Version: 1, AccessKeyId: 'id', SecretAccessKey: SECRET, SessionToken: 'token' };
 
 it('runs a command without a shell, and keeps its answer', async () => {
   const proof = join(folder, 'proof');
-  const credentials = awsCredentials(command(answer, '"two words"', '$HOME', ';touch', `"${proof}"`), {});
+  const credentials = awsCredentials(command(response, '"two words"', '$HOME', ';touch', `"${proof}"`), {});
   for (let time = 0; time < 2; time++)
     expect(await credentials()).toEqual({ accessKeyId: 'id', secretAccessKey: SECRET, sessionToken: 'token' });
   expect(runs()).toEqual([JSON.stringify(['two words', '$HOME', ';touch', proof])]);
@@ -83,7 +83,7 @@ it('runs the command again before its credentials expire', { tags: 'ci' }, async
     [60, 1],
     [4, 3],
   ] as const) {
-    const credentials = awsCredentials(command({ ...answer, Expiration: inMinutes(minutes) }), {});
+    const credentials = awsCredentials(command({ ...response, Expiration: inMinutes(minutes) }), {});
     for (let time = 0; time < 2; time++) await credentials();
     expect(runs()).toHaveLength(expected);
   }
@@ -93,8 +93,11 @@ it('never shows what a failed command printed', { tags: 'ci' }, async () => {
   const messages = [
     ['fail', 'The credentials command failed (code 3).'],
     [SECRET, 'The credentials command did not print JSON with "Version": 1.'],
-    [{ ...answer, Version: 2 }, 'The credentials command did not print JSON with "Version": 1.'],
-    [{ ...answer, SecretAccessKey: `${SECRET}\n` }, 'The credentials command has no usable access key and secret key.'],
+    [{ ...response, Version: 2 }, 'The credentials command did not print JSON with "Version": 1.'],
+    [
+      { ...response, SecretAccessKey: `${SECRET}\n` },
+      'The credentials command has no usable access key and secret key.',
+    ],
   ] as const;
   for (const [printed, message] of messages) {
     const error = await awsCredentials(command(printed, SECRET), {})().catch((thrown) => thrown);

@@ -99,10 +99,10 @@ function fromCommand(commandLine: string): () => Promise<AwsCredentials> {
   const run = async (): Promise<AwsCredentials> => {
     let untilMs = 0;
     try {
-      const answer = parsed(await outputOf(program, args));
-      if (answer.Version !== 1)
+      const output = parsed(await outputOf(program, args));
+      if (output.Version !== 1)
         throw new BackupTargetError('INVALID', 'The credentials command did not print JSON with "Version": 1.');
-      const { AccessKeyId, SecretAccessKey, SessionToken, Expiration } = answer;
+      const { AccessKeyId, SecretAccessKey, SessionToken, Expiration } = output;
       const credentials = checked('The credentials command', AccessKeyId, SecretAccessKey, SessionToken);
       const expiresMs = typeof Expiration === 'string' ? Date.parse(Expiration) : Number.POSITIVE_INFINITY;
       untilMs = Math.min(expiresMs - RENEWED_BEFORE_MS, Date.now() + CACHED_MS_MAX);

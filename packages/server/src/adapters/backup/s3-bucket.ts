@@ -19,7 +19,7 @@ export interface S3Place {
   /** How URLs of an `endpoint` name the bucket: in their path, which is the default, or in the host. */
   readonly addressing?: 'path' | 'host' | undefined;
   readonly credentials: () => Promise<AwsCredentials>;
-  readonly answerMsMax?: number;
+  readonly responseMsMax?: number;
 }
 
 export interface S3Request {
@@ -31,7 +31,7 @@ export interface S3Request {
   readonly body?: Uint8Array;
 }
 
-interface Answer {
+interface S3Response {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly bytes: Buffer;
@@ -39,11 +39,11 @@ interface Answer {
 
 const ATTEMPTS_MAX = 5;
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [100, 5_000];
-const ANSWER_MS_MAX = 30_000;
+const RESPONSE_MS_MAX = 30_000;
 /** Large bodies get more time, enough for the slowest useful connection. */
 const BYTES_PER_MS_MIN = 50;
 /** More than any object has, even with a record of `RECORD_BYTES_MAX`. A wrong server must not fill the memory. */
-const ANSWER_BYTES_MAX = 128 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;
 /** Refusals that a later try can get past: damage on the way, a slow upload, or two writers at once. */
 const TRANSIENT_CODES =
   /^(BadDigest|XAmzContentSHA256Mismatch|RequestTimeout|ConditionalRequestConflict|OperationAborted)$/;
@@ -66,9 +66,9 @@ export class S3Bucket {
    * Repeats the request after passing failures. Returns only answers with a status below 300, or with a status or error code in `alsoGood`.
    * @throws BackupTargetError
    */
-  async send(request: S3Request, alsoGood: readonly (number | string)[] = []): Promise<Answer> {
-    const isGood = (answer: Answer): boolean =>
-      answer.status < 300 || alsoGood.includes(answer.status) || alsoGood.includes(errorCode(answer));
+  async send(request: S3Request, alsoGood: readonly (number | string)[] = []): Promise<S3Response> {
+    const isGood = (response: S3Response): boolean =>
+      response.status < 300 || alsoGood.includes(response.status) || alsoGood.includes(errorCode(response));
     for (let tries = 1; ; tries++) {
       const region = this.#region;
       const outcome = await this.#attempt(request, region).catch((error: Error) => error);
@@ -86,8 +86,8 @@ export class S3Bucket {
     return new BackupTargetError('INVALID', `${this.#label} does not respond like S3. Check the endpoint.`);
   }
 
-  async #attempt({ method, name, query = {}, headers = {}, body }: S3Request, region: string): Promise<Answer> {
-    const { prefix, credentials, answerMsMax = ANSWER_MS_MAX } = this.#place;
+  async #attempt({ method, name, query = {}, headers = {}, body }: S3Request, region: string): Promise<S3Response> {
+    const { prefix, credentials, responseMsMax = RESPONSE_MS_MAX } = this.#place;
     const key = name === undefined ? '' : `/${(prefix + name).split('/').map(encoded).join('/')}`;
     const search = Object.entries(query).map((pair) => pair.map(encoded).join('='));
     const url = `${urlOf(this.#place, region)}${key}?${search.join('&')}`;
@@ -105,22 +105,22 @@ export class S3Bucket {
           isLate = true;
           request.destroy();
         },
-        answerMsMax + Math.min(bytes, ANSWER_BYTES_MAX) / BYTES_PER_MS_MIN,
+        responseMsMax + Math.min(bytes, RESPONSE_BYTES_MAX) / BYTES_PER_MS_MIN,
       );
     let timer = stopAfter(body?.length ?? 0);
     try {
       request.end(body);
-      const [answer]: IncomingMessage[] = await once(request, 'response');
+      const [response]: IncomingMessage[] = await once(request, 'response');
       clearTimeout(timer);
-      timer = stopAfter(Number(answer!.headers['content-length'] ?? 0));
+      timer = stopAfter(Number(response!.headers['content-length'] ?? 0));
       const pieces: Buffer[] = [];
       let bytes = 0;
-      for await (const piece of answer!) {
+      for await (const piece of response!) {
         pieces.push(piece);
         bytes += piece.length;
-        if (bytes > ANSWER_BYTES_MAX) throw this.notS3Error();
+        if (bytes > RESPONSE_BYTES_MAX) throw this.notS3Error();
       }
-      return { status: answer!.statusCode!, headers: answer!.headers, bytes: Buffer.concat(pieces) };
+      return { status: response!.statusCode!, headers: response!.headers, bytes: Buffer.concat(pieces) };
     } catch (error) {
       throw isLate ? new Error('no response in time') : error;
     } finally {
@@ -129,7 +129,7 @@ export class S3Bucket {
     }
   }
 
-  #failure({ name }: S3Request, outcome: Answer | Error): BackupTargetError {
+  #failure({ name }: S3Request, outcome: S3Response | Error): BackupTargetError {
     if (outcome instanceof Error) {
       const reason = (outcome as NodeJS.ErrnoException).code ?? outcome.message;
       return new BackupTargetError('UNREACHABLE', `Cannot reach ${this.#label} (${reason}).`, { cause: outcome });
@@ -159,14 +159,14 @@ function encoded(text: string): string {
 export const REGION = /^[\w-]{1,64}$/;
 
 /** The bucket's region, if a refusal names it. */
-function regionIn({ headers, bytes }: Answer): string | undefined {
+function regionIn({ headers, bytes }: S3Response): string | undefined {
   const named = headers['x-amz-bucket-region'] ?? /<Region>([^<]*)</.exec(bytes.toString('latin1', 0, 4_096))?.[1];
   return typeof named === 'string' && REGION.test(named) ? named : undefined;
 }
 
-function meaningOf(answer: Answer, name: string | undefined): readonly [BackupTargetProblem, string] {
-  const { status } = answer;
-  const code = errorCode(answer);
+function meaningOf(response: S3Response, name: string | undefined): readonly [BackupTargetProblem, string] {
+  const { status } = response;
+  const code = errorCode(response);
   if (code === 'NoSuchBucket') return ['INVALID', 'does not exist'];
   // Only with this code: another server would also answer 404.
   if (code === 'NoSuchKey') return ['NOT_FOUND', `has no object ${name}`];
@@ -174,14 +174,14 @@ function meaningOf(answer: Answer, name: string | undefined): readonly [BackupTa
   if (code === 'RequestTimeTooSkewed') return ['DENIED', 'rejects requests because the clock of this machine is wrong'];
   if (status === 401 || status === 403 || /Token/.test(code))
     return ['DENIED', 'rejects the credentials, or they lack permission'];
-  return isTransient(answer) ? ['UNREACHABLE', 'fails'] : ['INVALID', 'rejects the request'];
+  return isTransient(response) ? ['UNREACHABLE', 'fails'] : ['INVALID', 'rejects the request'];
 }
 
-const isTransient = (outcome: Answer | Error): boolean =>
+const isTransient = (outcome: S3Response | Error): boolean =>
   outcome instanceof Error ||
   outcome.status === 429 ||
   (outcome.status >= 500 && outcome.status !== 501 && outcome.status !== 507) ||
   TRANSIENT_CODES.test(errorCode(outcome));
 
-const errorCode = ({ bytes }: Answer): string =>
+const errorCode = ({ bytes }: S3Response): string =>
   /<Code>(\w{1,64})<\/Code>/.exec(bytes.toString('latin1', 0, 4_096))?.[1] ?? '';

@@ -16,13 +16,13 @@ afterEach(() => {
 });
 
 /** A target whose server answers like this. */
-async function answering(answer: (request: IncomingMessage, response: ServerResponse) => void): Promise<S3Target> {
-  server = createServer(answer).listen(0, '127.0.0.1');
+async function answering(respond: (request: IncomingMessage, response: ServerResponse) => void): Promise<S3Target> {
+  server = createServer(respond).listen(0, '127.0.0.1');
   await once(server, 'listening');
   return connect();
 }
 
-function connect(options: { readonly answerMsMax?: number; readonly prefix?: string } = {}): S3Target {
+function connect(options: { readonly responseMsMax?: number; readonly prefix?: string } = {}): S3Target {
   return new S3Target({
     bucket: 'bucket',
     prefix: 'a/',
@@ -45,10 +45,10 @@ const object = (key: string): string => `<Contents><Key>${key}</Key><Size>3</Siz
 
 it('repeats a request after passing failures, with growing pauses', async () => {
   const times: number[] = [];
-  const answers = [503, 429, 500, 200];
+  const responses = [503, 429, 500, 200];
   const target = await answering((_, response) => {
     times.push(performance.now());
-    response.writeHead(answers[times.length - 1]!).end('content');
+    response.writeHead(responses[times.length - 1]!).end('content');
   });
   expect(Buffer.from(await target.read('b')).toString()).toBe('content');
   // The shortest possible pauses.
@@ -68,7 +68,7 @@ it('gives up after five tries, also with a server that is silent or stops in an 
     silent: '(no response in time).',
     stopping: '(no response in time).',
   };
-  const withShortTimeout = connect({ answerMsMax: 100 });
+  const withShortTimeout = connect({ responseMsMax: 100 });
   await Promise.all(
     Object.entries(expected).map(([name, message]) =>
       expect((name === 'slow' ? target : withShortTimeout).read(name)).rejects.toMatchObject({
@@ -167,7 +167,7 @@ it.each([400, 501])('writes to storage that rejects conditional writes with %i',
 });
 
 it('says why the storage refuses, without secrets', async () => {
-  const answers = [
+  const responses = [
     [403, 'AccessDenied', 'DENIED'],
     [400, 'ExpiredToken', 'DENIED'],
     [403, 'RequestTimeTooSkewed', 'DENIED'],
@@ -178,12 +178,12 @@ it('says why the storage refuses, without secrets', async () => {
     [404, '', 'INVALID'],
     [400, 'InvalidRequest', 'INVALID'],
   ] as const;
-  const left = [...answers];
+  const left = [...responses];
   const target = await answering((_, response) => {
     const [status, code] = left.shift()!;
     response.writeHead(status).end(failure(code));
   });
-  for (const [, code, problem] of answers) {
+  for (const [, code, problem] of responses) {
     const error = await target.read('b').catch((thrown) => thrown);
     expect(error, code).toMatchObject({ problem });
     expect(error.message).not.toMatch(/sEcReT|tOkEn/);

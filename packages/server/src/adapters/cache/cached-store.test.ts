@@ -115,11 +115,11 @@ describe('many readers of one key', () => {
       reads.push(...Array.from({ length: 100 }, () => cached.getRecent(A)));
       await time.sleep(5);
       store.release();
-      const answers = await Promise.all(reads);
-      expect(new Set(answers.map(textOf))).toEqual(new Set(['one']));
-      expect(answers.map(({ ageMs }) => ageMs).every((ageMs) => ageMs <= 11)).toBe(true);
-      expect(answers[0]?.ageMs).toBe(0);
-      expect(answers.at(-1)?.ageMs).toBeGreaterThanOrEqual(10);
+      const responses = await Promise.all(reads);
+      expect(new Set(responses.map(textOf))).toEqual(new Set(['one']));
+      expect(responses.map(({ ageMs }) => ageMs).every((ageMs) => ageMs <= 11)).toBe(true);
+      expect(responses[0]?.ageMs).toBe(0);
+      expect(responses.at(-1)?.ageMs).toBeGreaterThanOrEqual(10);
       await time.sleep(1);
       expect([store.reads, cache.calls.look, cache.calls.fill]).toEqual([1, 2, 1]);
       expect(cached.cacheMetrics).toMatchObject({ misses: 200, savedReads: 199, fills: 1 });

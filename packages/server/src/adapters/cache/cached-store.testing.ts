@@ -21,7 +21,7 @@ export class HeldStore extends SimulatedStore {
   #held: (() => void)[] | undefined;
   #onRegressed: (seen: Sequence) => void = () => {};
   readonly shared: Shared & { caughtUpAsOfMs: number; wokeAtMs: number } = {
-    isAnswering: true,
+    isResponding: true,
     timeline: undefined,
     followTimeline: () => undefined,
     forgetRows: () => undefined,

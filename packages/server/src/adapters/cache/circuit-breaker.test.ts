@@ -8,7 +8,7 @@ interface Bed {
   /** When probes were sent. */
   readonly probedAtMs: number[];
   readonly told: string[];
-  isAnswering: boolean;
+  isResponding: boolean;
 }
 
 function bed(): Bed {
@@ -22,12 +22,12 @@ function bed(): Bed {
   };
   const probedAtMs: number[] = [];
   const told: string[] = [];
-  const state = { isAnswering: false };
+  const state = { isResponding: false };
   const breaker = new CircuitBreaker({
     clock: new ProcessClock(time, 0),
     probe: async () => {
       probedAtMs.push(time.nowMs);
-      return state.isAnswering;
+      return state.isResponding;
     },
     onOpen: () => told.push('open'),
     onClosed: () => told.push('closed'),
@@ -84,7 +84,7 @@ describe('a circuit breaker', () => {
     await pass(20_000);
     const waits = probedAtMs.map((at, probe) => at - (probedAtMs[probe - 1] ?? 0));
     expect(waits.slice(0, 5)).toEqual([1, 2, 4, 8, 10].map((times) => times * PROBE_AFTER_MS));
-    state.isAnswering = true;
+    state.isResponding = true;
     await pass(10 * PROBE_AFTER_MS);
     expect([breaker.state, told]).toEqual(['closed', ['open', 'closed']]);
     fail(breaker, FAILURES_TO_OPEN - 1);

@@ -105,16 +105,16 @@ export class CircuitBreaker {
       () => {
         this.#state = 'half-open';
         this.#options.probe().then(
-          (isAnswering) => this.#onProbed(isAnswering),
+          (isResponding) => this.#onProbed(isResponding),
           () => this.#onProbed(false),
         );
       },
     );
   }
 
-  #onProbed(isAnswering: boolean): void {
+  #onProbed(isResponding: boolean): void {
     if (this.#isStopped) return;
-    if (isAnswering) {
+    if (isResponding) {
       this.#state = 'closed';
       this.#failuresInRow = 0;
       this.#startWindow(this.#options.clock.monotonicMs());

@@ -146,42 +146,42 @@ export class GuardedCache {
       if (outcome === 'kept' || outcome === 'dropped') this.#counters.writeThroughs += 1;
   }
 
-  #call<Answer>(timeoutMs: number, ask: () => Promise<Answer>): Promise<Answer | undefined> {
+  #call<Result>(timeoutMs: number, ask: () => Promise<Result>): Promise<Result | undefined> {
     if (!this.breaker.isClosed) return Promise.resolve(undefined);
-    return this.#withTimeout(timeoutMs, ask, (isAnswered) => {
-      if (isAnswered) this.breaker.succeeded();
+    return this.#withTimeout(timeoutMs, ask, (hasResponded) => {
+      if (hasResponded) this.breaker.succeeded();
       else this.breaker.failed();
     });
   }
 
   #probe(): Promise<boolean> {
     const ask = (): Promise<boolean> => this.#cache.probe().then(() => true);
-    return this.#withTimeout(PROBE_TIMEOUT_MS, ask, () => undefined).then((answer) => answer === true);
+    return this.#withTimeout(PROBE_TIMEOUT_MS, ask, () => undefined).then((result) => result === true);
   }
 
-  #withTimeout<Answer>(
+  #withTimeout<Result>(
     timeoutMs: number,
-    ask: () => Promise<Answer>,
-    onSettled: (isAnswered: boolean) => void,
-  ): Promise<Answer | undefined> {
+    ask: () => Promise<Result>,
+    onSettled: (hasResponded: boolean) => void,
+  ): Promise<Result | undefined> {
     return new Promise((resolve) => {
       let isSettled = false;
-      const settle = (answer: Answer | undefined, isTimeout: boolean): void => {
+      const settle = (result: Result | undefined, isTimeout: boolean): void => {
         if (isSettled) return;
         isSettled = true;
         cancel();
-        if (answer === undefined) this.#counters.errors += 1;
+        if (result === undefined) this.#counters.errors += 1;
         if (isTimeout) {
           this.#counters.timeouts += 1;
           this.#lastReason = 'no response in time';
         }
-        onSettled(answer !== undefined);
-        resolve(answer);
+        onSettled(result !== undefined);
+        resolve(result);
       };
       // If this process itself was blocked, the answer may already be in its socket. `soon` fires after it has been read.
       const cancel = this.#clock.timer(timeoutMs, () => this.#clock.soon(() => settle(undefined, true)));
       ask().then(
-        (answer) => settle(answer, false),
+        (result) => settle(result, false),
         (error: unknown) => {
           this.#lastReason = (error as Error).message;
           // Hits on a replica succeed, so its failures alone might never open the breaker.

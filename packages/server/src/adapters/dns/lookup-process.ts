@@ -14,7 +14,7 @@ process.on('message', ({ id, host, ...options }) =>
     process.send({ id, addresses, error: error && { ...error, message: error.message } }, () => {})));
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));`;
 
-interface Answer {
+interface LookupResponse {
   readonly id: number;
   readonly addresses: Addresses;
   readonly error: { readonly message: string; readonly code: string } | null;
@@ -26,22 +26,22 @@ interface Answer {
  */
 export function lookupInChildProcess(fallback: Lookup, lifetimeMs = LIFETIME_MS): Lookup {
   let child: LookupProcess | undefined;
-  const ask = async (query: LookupQuery): Promise<Answer | undefined> => {
+  const ask = async (query: LookupQuery): Promise<LookupResponse | undefined> => {
     if (!child?.takesLookups) child = new LookupProcess(lifetimeMs);
     return child.ask(query);
   };
   return async (query) => {
-    const answer = await ask(query).catch(() => undefined);
-    if (!answer) return fallback(query);
-    if (answer.error) throw Object.assign(new Error(), answer.error);
-    return answer.addresses;
+    const response = await ask(query).catch(() => undefined);
+    if (!response) return fallback(query);
+    if (response.error) throw Object.assign(new Error(), response.error);
+    return response.addresses;
   };
 }
 
 class LookupProcess {
   takesLookups = true;
   readonly #process: ChildProcess;
-  readonly #waiting = new Map<number, (answer: Answer | undefined) => void>();
+  readonly #waiting = new Map<number, (response: LookupResponse | undefined) => void>();
   #nextId = 0;
 
   constructor(lifetimeMs: number) {
@@ -49,7 +49,7 @@ class LookupProcess {
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
       env: { ...process.env, NODE_OPTIONS: '', UV_THREADPOOL_SIZE: String(THREADS) },
     });
-    this.#process.on('message', (answer: Answer) => this.#answer(answer.id, answer));
+    this.#process.on('message', (response: LookupResponse) => this.#settle(response.id, response));
     for (const end of ['error', 'exit']) this.#process.on(end, () => this.#fail());
     this.#process.unref();
     setTimeout(() => {
@@ -59,7 +59,7 @@ class LookupProcess {
   }
 
   /** Gives `undefined` if the process has failed. */
-  ask(query: LookupQuery): Promise<Answer | undefined> {
+  ask(query: LookupQuery): Promise<LookupResponse | undefined> {
     return new Promise((resolve) => {
       const id = this.#nextId++;
       this.#waiting.set(id, resolve);
@@ -69,15 +69,15 @@ class LookupProcess {
     });
   }
 
-  #answer(id: number, answer: Answer | undefined): void {
-    this.#waiting.get(id)?.(answer);
+  #settle(id: number, response: LookupResponse | undefined): void {
+    this.#waiting.get(id)?.(response);
     this.#waiting.delete(id);
     this.#endIfDone();
   }
 
   #fail(): void {
     this.takesLookups = false;
-    for (const id of this.#waiting.keys()) this.#answer(id, undefined);
+    for (const id of this.#waiting.keys()) this.#settle(id, undefined);
   }
 
   #endIfDone(): void {

@@ -19,9 +19,9 @@ function resolving(names: Record<string, string>) {
     clock: { timer: (delayMs, fire) => time.at(delayMs, fire) },
     inThisProcess: (query) => {
       asked.push(`${query.host} here`);
-      const answer = Promise.allSettled([threads.at(-2)]).then(() => system(query));
-      threads.push(answer);
-      return answer;
+      const response = Promise.allSettled([threads.at(-2)]).then(() => system(query));
+      threads.push(response);
+      return response;
     },
     inOtherProcess: (query) => {
       asked.push(`${query.host} there`);

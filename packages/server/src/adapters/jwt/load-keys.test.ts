@@ -4,8 +4,8 @@ import type { AddressInfo } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { loadKeys } from './load-keys.ts';
 
-async function loadFrom(answer: RequestListener, stop = new AbortController()): Promise<string> {
-  const server = createServer(answer).listen(0, '127.0.0.1');
+async function loadFrom(response: RequestListener, stop = new AbortController()): Promise<string> {
+  const server = createServer(response).listen(0, '127.0.0.1');
   onTestFinished(() => server.close().closeAllConnections());
   await once(server, 'listening');
   return loadKeys({ url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/keys` }, stop.signal);

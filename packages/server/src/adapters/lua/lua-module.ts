@@ -189,13 +189,14 @@ export class LuaModule {
     return address;
   }
 
-  #answer(result: number, text: string): void {
+  #writeResult(result: number, text: string): void {
     this.memory.writeUInt32LE(text === '' ? 0 : this.#write(text), result);
     this.memory.writeUInt32LE(text.length, result + 4);
   }
 
   #importsOf(host: LuaHost): object {
-    const call = (result: number, words: number): void => this.#answer(result, host.call(this.#readTexts(words, 0)));
+    const call = (result: number, words: number): void =>
+      this.#writeResult(result, host.call(this.#readTexts(words, 0)));
     const fail = (): never => {
       throw new Error('Lua has aborted.');
     };
@@ -208,11 +209,11 @@ export class LuaModule {
       _abort_js: fail,
       host_redis_call: call,
       host_redis_pcall: call,
-      host_redis_props: (result: number) => this.#answer(result, ''),
+      host_redis_props: (result: number) => this.#writeResult(result, ''),
       host_redis_setresp: (protocol: 2 | 3) => host.setProtocol(protocol),
       host_redis_log: (_level: number, at: number, length: number) => host.log(this.#read(at, length)),
       host_sha1hex: (result: number, at: number, length: number) =>
-        this.#answer(result, host.sha1(this.#read(at, length))),
+        this.#writeResult(result, host.sha1(this.#read(at, length))),
       clock_time_get: (_clock: number, _precision: bigint, result: number) => {
         this.memory.writeBigUInt64LE(BigInt(Math.round(host.clockMs() * 1e6)), result);
         return 0;

@@ -23,8 +23,8 @@ export class ThreadedLua implements ScriptEngine {
       if (calls.length === 0 && !end) break;
       let isGuessed = true;
       for (const [words, protocol, guess] of calls) {
-        const answer = host.call(words, protocol);
-        replies.push(typeof answer === 'string' ? answer : await answer);
+        const reply = host.call(words, protocol);
+        replies.push(typeof reply === 'string' ? reply : await reply);
         isGuessed = replies.at(-1) === guess;
         if (!isGuessed) break;
       }

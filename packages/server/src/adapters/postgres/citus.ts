@@ -3,14 +3,14 @@
 
 import type { Client } from 'pg';
 import { PostgresFailure } from './failures.ts';
-import type { StatementAnswer } from './pipeline.ts';
+import type { StatementResult } from './pipeline.ts';
 import type { PostgresReads } from './reads.ts';
 import { named } from './statement.ts';
 
 const CITUS_VERSION_CELL = 5;
 
 /** `safeguards` is the response to `SAFEGUARDS`. Citus must be loaded when a server starts, so this holds for the whole session. */
-export function isCitus(safeguards: StatementAnswer | undefined): boolean {
+export function isCitus(safeguards: StatementResult | undefined): boolean {
   return Boolean(safeguards?.rows[0]?.[CITUS_VERSION_CELL]);
 }
 

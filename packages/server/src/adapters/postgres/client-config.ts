@@ -4,11 +4,11 @@ import type { ClientConfig } from 'pg';
 import { readTlsFiles, UnreadableFile } from '../system/tls-files.ts';
 import { PostgresFailure } from './failures.ts';
 import {
-  ANSWER_GRACE_MS,
   CONNECT_TIMEOUT_MS,
   KEEP_ALIVE_MS,
   type PostgresSettings,
   type PostgresTls,
+  RESPONSE_GRACE_MS,
 } from './settings.ts';
 
 /** The driver's settings for every connection. @throws PostgresFailure if a certificate cannot be read */
@@ -30,7 +30,7 @@ export function clientConfig(settings: PostgresSettings): ClientConfig {
     keepAliveInitialDelayMillis: KEEP_ALIVE_MS,
     // In a pool, this also limits the wait for a free connection.
     connectionTimeoutMillis: settings.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
-    query_timeout: statementTimeoutMs + ANSWER_GRACE_MS,
+    query_timeout: statementTimeoutMs + RESPONSE_GRACE_MS,
     application_name: settings.applicationName ?? 'meridian',
   };
 }

@@ -1,5 +1,5 @@
 import type { Log } from '../../ports/log.ts';
-import type { StatementAnswer } from './pipeline.ts';
+import type { StatementResult } from './pipeline.ts';
 
 /** In the order in which `SAFEGUARDS` returns the settings, from `FIRST_CELL` on. */
 const DANGERS = [
@@ -22,7 +22,7 @@ export class CrashSafety {
   }
 
   /** `safeguards` is the answer to the statement `SAFEGUARDS`. */
-  check({ rows: [cells = []] }: StatementAnswer): void {
+  check({ rows: [cells = []] }: StatementResult): void {
     for (const [at, [setting, danger]] of DANGERS.entries()) {
       const isOff = cells[FIRST_CELL + at] === 'off';
       if (isOff && !this.#wasOff[at])

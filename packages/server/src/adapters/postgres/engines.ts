@@ -32,10 +32,10 @@ const ENGINES: readonly DistributedEngine[] = [
 
 /** Returns `undefined` for PostgreSQL, and for every engine that is treated like it. @throws PostgresFailure */
 export async function distributedEngineOf(client: ClientBase): Promise<DistributedEngine | undefined> {
-  const answer = await client
+  const result = await client
     .query<{ banner: string }>('SELECT pg_catalog.version() AS banner')
     .catch(ignoreUnsupported);
-  return ENGINES.find(({ banner }) => banner.test(answer?.rows[0]?.banner ?? ''));
+  return ENGINES.find(({ banner }) => banner.test(result?.rows[0]?.banner ?? ''));
 }
 
 /**
@@ -46,8 +46,8 @@ export async function distributedEngineOf(client: ClientBase): Promise<Distribut
 export async function ensureReadCommitted(client: ClientBase): Promise<void> {
   const engine = await distributedEngineOf(client);
   if (!engine) return;
-  const answers: unknown = await client.query(`${BEGIN.text}; SELECT ${engine.isolation} AS found; ROLLBACK`);
-  const found = (answers as QueryResult<{ found: string }>[])[1]?.rows[0]?.found;
+  const results: unknown = await client.query(`${BEGIN.text}; SELECT ${engine.isolation} AS found; ROLLBACK`);
+  const found = (results as QueryResult<{ found: string }>[])[1]?.rows[0]?.found;
   if (found === 'read committed') return;
   throw new PostgresFailure(
     'refused',

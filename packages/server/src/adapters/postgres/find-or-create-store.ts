@@ -6,7 +6,7 @@ import type { Connections } from './connections.ts';
 import type { CrashSafety } from './crash-safety.ts';
 import { failureOf, isPermanent, PostgresFailure } from './failures.ts';
 import { migrate } from './migrations.ts';
-import { bind, type StatementAnswer } from './pipeline.ts';
+import { bind, type StatementResult } from './pipeline.ts';
 import type { Retries } from './retries.ts';
 import { Session } from './session.ts';
 import { type PostgresSettings, placeOf } from './settings.ts';
@@ -82,13 +82,13 @@ async function findOrCreate(
     const owner = (await session.run(bind(statements.readName)))[0]?.rows[0]?.[0] as StoreName | undefined;
     if (owner !== storeName) throw otherStore(connections.settings, owner ?? ('' as StoreName), storeName);
     const row = new StateRow();
-    const read = async () => (await session.run(bind(statements.readState, row.known.tag, 0)))[0] as StatementAnswer;
-    let answer = await read();
-    if (answer.rows.length === 0) {
+    const read = async () => (await session.run(bind(statements.readState, row.known.tag, 0)))[0] as StatementResult;
+    let result = await read();
+    if (result.rows.length === 0) {
       await session.run(bind(statements.createTransaction, id));
-      answer = await read();
+      result = await read();
     }
-    const { state } = row.parse(answer, row.known, { id, version: 0, transaction: '' });
+    const { state } = row.parse(result, row.known, { id, version: 0, transaction: '' });
     return { state, isNew: state.id === id };
   } finally {
     session.end();

@@ -25,7 +25,7 @@ export interface Recalled {
   /** The last parameters of a statement that omits confirmed records. `undefined` if there is no copy to confirm. */
   readonly parameters: readonly Buffer[] | undefined;
   /** Parses the rows that the statement has found in the state `found`, and fills in the omitted records. */
-  readonly complete: (found: TransactionRef, answer: readonly Cells[]) => Map<RecordKey, StoredRow>;
+  readonly complete: (found: TransactionRef, resultRows: readonly Cells[]) => Map<RecordKey, StoredRow>;
   /** Call it if the statement's transaction has committed. */
   readonly onCommit: (after: TransactionRef, changes: CommitChanges) => void;
 }
@@ -47,8 +47,8 @@ export class LargeRows {
     const copies = this.#copies.size === 0 ? [] : keys.flatMap((key) => this.#copies.get(key) ?? []);
     return {
       parameters: copies.length === 0 ? undefined : parametersOf(copies),
-      complete: (found, answer) => {
-        const rows = rowsIn(answer, copies);
+      complete: (found, resultRows) => {
+        const rows = rowsIn(resultRows, copies);
         if (generation !== this.#generation) return rows;
         for (const { row } of copies) if (!rows.has(row.key)) this.#drop(row.key);
         for (const row of rows.values()) this.#keep(row, found);
@@ -106,9 +106,9 @@ function parametersOf(copies: readonly Copy[]): readonly Buffer[] {
   ];
 }
 
-function rowsIn(answer: readonly Cells[], copies: readonly Copy[]): Map<RecordKey, StoredRow> {
+function rowsIn(resultRows: readonly Cells[], copies: readonly Copy[]): Map<RecordKey, StoredRow> {
   const rows = new Map<RecordKey, StoredRow>();
-  for (const cells of answer) {
+  for (const cells of resultRows) {
     const row = cells[2] === null ? confirmed(rowOf(cells).key, cells[1] as Sequence, copies) : rowOf(cells);
     rows.set(row.key, row);
   }

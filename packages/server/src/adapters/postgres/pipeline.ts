@@ -4,7 +4,7 @@ import type { Statement } from './statement.ts';
 
 export type Parameter = Buffer | string | number;
 
-export interface StatementAnswer {
+export interface StatementResult {
   /** The first word of the command tag: COMMIT, ROLLBACK, ... */
   readonly command: string;
   readonly rows: readonly Cells[];
@@ -39,13 +39,13 @@ export function prepareNothingOn(client: ClientBase): void {
  */
 export class StatementPipeline extends Query {
   readonly #statements: readonly BoundStatement[];
-  readonly #answers: StatementAnswer[] = [];
+  readonly #results: StatementResult[] = [];
   #prepared: Set<string> | undefined;
   #rows: Cells[] = [];
   /** The first row that could not be read. The rest is still read, because the next query must not receive it. */
   #fault: unknown;
   /** Set by the caller. */
-  callback: ((error: unknown, answers?: readonly StatementAnswer[]) => void) | undefined;
+  callback: ((error: unknown, results?: readonly StatementResult[]) => void) | undefined;
 
   constructor(...statements: readonly BoundStatement[]) {
     super('');
@@ -67,7 +67,7 @@ export class StatementPipeline extends Query {
   };
 
   handleDataRow({ fields }: { readonly fields: readonly (string | null)[] }): void {
-    const { columns = [] } = (this.#statements[this.#answers.length] as BoundStatement).statement;
+    const { columns = [] } = (this.#statements[this.#results.length] as BoundStatement).statement;
     try {
       this.#rows.push(fields.map((field, at) => (field === null ? null : (columns[at]?.(field) ?? field))));
     } catch (error) {
@@ -76,8 +76,8 @@ export class StatementPipeline extends Query {
   }
 
   handleCommandComplete({ text }: { readonly text: string }): void {
-    this.#prepared?.add((this.#statements[this.#answers.length] as BoundStatement).statement.name);
-    this.#answers.push({ command: text.split(' ', 1)[0] as string, rows: this.#rows });
+    this.#prepared?.add((this.#statements[this.#results.length] as BoundStatement).statement.name);
+    this.#results.push({ command: text.split(' ', 1)[0] as string, rows: this.#rows });
     this.#rows = [];
   }
 
@@ -86,7 +86,7 @@ export class StatementPipeline extends Query {
   }
 
   handleReadyForQuery(): void {
-    this.callback?.(this.#fault, this.#answers);
+    this.callback?.(this.#fault, this.#results);
   }
 }
 

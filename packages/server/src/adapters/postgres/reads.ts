@@ -14,7 +14,7 @@ import type { Connection, Connections } from './connections.ts';
 import { storeError } from './failures.ts';
 import type { LargeRows } from './large-rows.ts';
 import type { PostgresCounters } from './metrics.ts';
-import { type BoundStatement, bind, type Parameter, type StatementAnswer, StatementPipeline } from './pipeline.ts';
+import { type BoundStatement, bind, type Parameter, StatementPipeline, type StatementResult } from './pipeline.ts';
 import type { Retries } from './retries.ts';
 import { type Cells, keyBytes, rowOf } from './rows.ts';
 import { refuseStandby } from './session-settings.ts';
@@ -79,10 +79,10 @@ export class PostgresReads {
     const { statements, largeRows } = this.#options;
     const { parameters, complete } = largeRows.recall(keys);
     const view = parameters ? statements.viewUnlessKept : statements.view;
-    const answer = await this.run(view, byteaArray(keys.map(keyBytes)), seen.version, ...(parameters ?? []));
-    if (answer[0] === undefined) throw new StoreFailedError(NO_STORE);
-    const [id, version, transaction, seenTransaction] = answer[0] as ViewCells;
-    const found = answer.filter((cells) => cells[4] !== null).map((cells) => cells.slice(4));
+    const result = await this.run(view, byteaArray(keys.map(keyBytes)), seen.version, ...(parameters ?? []));
+    if (result[0] === undefined) throw new StoreFailedError(NO_STORE);
+    const [id, version, transaction, seenTransaction] = result[0] as ViewCells;
+    const found = result.filter((cells) => cells[4] !== null).map((cells) => cells.slice(4));
     const rows = complete({ id, version, transaction }, found);
     return {
       id,
@@ -95,24 +95,24 @@ export class PostgresReads {
 
   async scan(from: RecordKey, to: RecordKey, limits: ScanLimits): Promise<RowPage> {
     const { scan, scanBack } = this.#options.statements;
-    const answer = await this.run(
+    const result = await this.run(
       limits.isReverse ? scanBack : scan,
       keyBytes(from),
       ...pageValues(limits),
       keyBytes(to),
     );
-    const rows = answer.map(rowOf);
+    const rows = result.map(rowOf);
     this.#options.largeRows.compareWith(rows);
-    return { rows, isComplete: rows.length === Number(answer[0]?.[3] ?? 0) };
+    return { rows, isComplete: rows.length === Number(result[0]?.[3] ?? 0) };
   }
 
   async changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
-    const answer = await this.run(this.#options.statements.changes, after, ...pageValues(limits));
+    const result = await this.run(this.#options.statements.changes, after, ...pageValues(limits));
     const rows: StoredRow[] = [];
-    for (const cells of answer) if (cells[1] !== null) rows.push(rowOf(cells.slice(1)));
+    for (const cells of result) if (cells[1] !== null) rows.push(rowOf(cells.slice(1)));
     this.#options.largeRows.compareWith(rows);
-    const isComplete = rows.length === Number(answer[0]?.[4] ?? 0);
-    const sequence = (answer[0]?.[0] ?? after) as Sequence;
+    const isComplete = rows.length === Number(result[0]?.[4] ?? 0);
+    const sequence = (result[0]?.[0] ?? after) as Sequence;
     return { rows, isComplete, upTo: isComplete ? sequence : (rows[rows.length - 1]?.sequence ?? after) };
   }
 
@@ -144,14 +144,14 @@ export async function rowsOf(
   { client, local }: Connection,
   ...statements: readonly BoundStatement[]
 ): Promise<readonly Cells[]> {
-  const answers = await new Promise<readonly StatementAnswer[]>((resolve, reject) => {
+  const results = await new Promise<readonly StatementResult[]>((resolve, reject) => {
     // The statements of a pipeline are one transaction, so the settings hold for the read.
     const pipeline = local ? new StatementPipeline(local, ...statements) : new StatementPipeline(...statements);
     pipeline.callback = (error, all) => (error ? reject(error as Error) : resolve(all ?? []));
     client.query(pipeline);
   });
-  if (local) refuseStandby(answers[0] as StatementAnswer);
-  return (answers.at(-1) as StatementAnswer).rows;
+  if (local) refuseStandby(results[0] as StatementResult);
+  return (results.at(-1) as StatementResult).rows;
 }
 
 /** Maximum of rows, maximum of bytes, and one row more, which shows whether there are further rows. */

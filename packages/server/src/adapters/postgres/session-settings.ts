@@ -3,7 +3,7 @@
 
 import type { ClientBase, QueryResult } from 'pg';
 import { failureOf, PostgresFailure, standbyFailure } from './failures.ts';
-import { type BoundStatement, bind, prepareNothingOn, type StatementAnswer } from './pipeline.ts';
+import { type BoundStatement, bind, prepareNothingOn, type StatementResult } from './pipeline.ts';
 import { IDLE_IN_TRANSACTION_MS, LOCK_TIMEOUT_MS, type PostgresSettings, UNSENT_BYTES_MS } from './settings.ts';
 
 type Setting = readonly [name: string, value: string | number];
@@ -27,7 +27,7 @@ export async function setUpSession(
   const wanted = sessionSettings(settings);
   const ask = (text: string) => client.query({ text, rowMode: 'array' }).then(({ rows }) => rows, ignoreUnsupported);
   // Outside a transaction, a local setting ends at once. So behind a pooler this only tests whether the engine has it.
-  const [recovery, lz4, ...answers] = await Promise.all([
+  const [recovery, lz4, ...results] = await Promise.all([
     ask(`SELECT ${IS_STANDBY}`),
     ask(lz4IfAvailable(isPooled)),
     ...wanted.map((one) => ask(isPooled ? `SELECT ${locally(one)}` : `SET ${one[0]} = ${one[1]}`)),
@@ -35,7 +35,7 @@ export async function setUpSession(
   refuseStandby({ rows: recovery ?? [] });
   if (!isPooled) return undefined;
   prepareNothingOn(client);
-  const known = wanted.filter((_setting, at) => answers[at] !== undefined);
+  const known = wanted.filter((_setting, at) => results[at] !== undefined);
   if (lz4?.length) known.push(LZ4);
   return bind({
     name: 'local_settings',
@@ -44,14 +44,14 @@ export async function setUpSession(
 }
 
 /** Checks the answer to the statement of `setUpSession`, because a pooler can change its server at any time. @throws PostgresFailure */
-export function refuseStandby({ rows }: Pick<StatementAnswer, 'rows'>): void {
+export function refuseStandby({ rows }: Pick<StatementResult, 'rows'>): void {
   if (rows[0]?.[0] === 't' || rows[0]?.[0] === true) throw standbyFailure();
 }
 
 /** @throws PostgresFailure if the server is a standby */
 export async function ensurePrimary(client: ClientBase): Promise<void> {
-  const answer = await client.query({ text: `SELECT ${IS_STANDBY}`, rowMode: 'array' }).catch(ignoreUnsupported);
-  if (answer) refuseStandby(answer);
+  const result = await client.query({ text: `SELECT ${IS_STANDBY}`, rowMode: 'array' }).catch(ignoreUnsupported);
+  if (result) refuseStandby(result);
 }
 
 /** The test of libpq's `target_session_attrs=read-write`. @throws PostgresFailure */
@@ -64,8 +64,8 @@ export async function refuseReadOnly(client: ClientBase): Promise<void> {
 async function isBehindPooler(client: ClientBase, { statementTimeoutMs }: PostgresSettings): Promise<boolean> {
   // The timeout of the database role may be too short even for this.
   const text = `SET LOCAL statement_timeout = ${statementTimeoutMs}; SELECT pg_catalog.pg_backend_pid() AS pid`;
-  const answers = (await client.query(text).catch(ignoreUnsupported)) as QueryResult<{ pid: unknown }>[] | undefined;
-  return Number(answers?.[1]?.rows[0]?.pid) !== (client as ClientBase & { processID?: number }).processID;
+  const results = (await client.query(text).catch(ignoreUnsupported)) as QueryResult<{ pid: unknown }>[] | undefined;
+  return Number(results?.[1]?.rows[0]?.pid) !== (client as ClientBase & { processID?: number }).processID;
 }
 
 /** Returns a row if it has applied `LZ4`. An operator's choice is kept, because a standby may be built without lz4, and could not read it. */

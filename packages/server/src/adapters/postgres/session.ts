@@ -2,7 +2,7 @@ import type { Client } from 'pg';
 import type { Connections } from './connections.ts';
 import { ensureReadCommitted } from './engines.ts';
 import { failureOf } from './failures.ts';
-import { type BoundStatement, bind, type StatementAnswer, StatementPipeline } from './pipeline.ts';
+import { type BoundStatement, bind, StatementPipeline, type StatementResult } from './pipeline.ts';
 import { ignoreUnsupported } from './session-settings.ts';
 import type { Statement } from './statement.ts';
 import { BEGIN, COMMIT, SAFEGUARDS, STORES_ELSEWHERE } from './statements.ts';
@@ -18,7 +18,7 @@ export class Session {
   #isWarned = false;
   #begin: readonly BoundStatement[] = [bind(BEGIN)];
   #storesElsewhere = false;
-  #safeguards: StatementAnswer | undefined;
+  #safeguards: StatementResult | undefined;
 
   private constructor(client: Client, connections: Connections) {
     this.#connections = connections;
@@ -65,7 +65,7 @@ export class Session {
   }
 
   /** The answer to `SAFEGUARDS` when the session was opened. `undefined` if the engine lacks what it asks for. */
-  get safeguards(): StatementAnswer | undefined {
+  get safeguards(): StatementResult | undefined {
     return this.#safeguards;
   }
 
@@ -74,20 +74,20 @@ export class Session {
     return this.#storesElsewhere;
   }
 
-  #runIfSupported(statement: Statement): Promise<StatementAnswer | undefined> {
-    return this.run(bind(statement)).then(([answer]) => answer, ignoreUnsupported);
+  #runIfSupported(statement: Statement): Promise<StatementResult | undefined> {
+    return this.run(bind(statement)).then(([result]) => result, ignoreUnsupported);
   }
 
   /**
    * Runs all statements, or those before the first that fails. Long statements must come first: see `StatementPipeline`.
    * @throws PostgresFailure
    */
-  run(...statements: readonly BoundStatement[]): Promise<readonly StatementAnswer[]> {
+  run(...statements: readonly BoundStatement[]): Promise<readonly StatementResult[]> {
     return new Promise((resolve, reject) => {
       const pipeline = new StatementPipeline(...statements);
-      pipeline.callback = (error, answers) => {
+      pipeline.callback = (error, results) => {
         if (error) reject(this.#connections.onFailure(this.#client, error));
-        else resolve(answers ?? []);
+        else resolve(results ?? []);
       };
       try {
         this.#client.query(pipeline);
@@ -106,8 +106,8 @@ export class Session {
    */
   async commit(): Promise<'committed' | 'undone' | 'warned'> {
     this.#isWarned = false;
-    const [answer] = await this.run(bind(COMMIT));
-    if (answer?.command !== 'COMMIT') return 'undone';
+    const [result] = await this.run(bind(COMMIT));
+    if (result?.command !== 'COMMIT') return 'undone';
     return this.#isWarned ? 'warned' : 'committed';
   }
 

@@ -64,7 +64,7 @@ export const CONNECT_TIMEOUT_MS = 3_000;
 /** A distributed engine needs seconds to create even an empty table or index, because all its servers must learn of it. */
 export const DEFINITION_TIMEOUT_MS = 120_000;
 /** How much longer than the server's own statement timeout a client waits before it drops the connection. */
-export const ANSWER_GRACE_MS = 1_000;
+export const RESPONSE_GRACE_MS = 1_000;
 /** How long to wait for the server when a connection is closed. */
 export const CLOSE_TIMEOUT_MS = 2_000;
 export const KEEP_ALIVE_MS = 10_000;

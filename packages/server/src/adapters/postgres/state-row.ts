@@ -3,7 +3,7 @@ import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { TransactionRef } from '../../ports/store.ts';
 import type { FoundState } from '../shared-store/shared-database.ts';
 import { PostgresFailure } from './failures.ts';
-import type { StatementAnswer } from './pipeline.ts';
+import type { StatementResult } from './pipeline.ts';
 
 /** Notes that were read before. */
 export interface KnownNotes {
@@ -37,7 +37,7 @@ export class StateRow {
   }
 
   /** @throws PostgresFailure if the row is gone */
-  parse({ rows }: StatementAnswer, known: KnownNotes, seen: TransactionRef): FoundRow {
+  parse({ rows }: StatementResult, known: KnownNotes, seen: TransactionRef): FoundRow {
     const cells = rows[0] as StateCells | undefined;
     if (cells === undefined) throw new PostgresFailure('refused', NO_STORE);
     const [id, sequence, version, transaction, seenTransaction, positionsText, notesTag, notesText] = cells;

@@ -14,7 +14,7 @@ import { isCitus } from './citus.ts';
 import type { CrashSafety } from './crash-safety.ts';
 import { failureOf, isTimeout, PostgresFailure, storeError } from './failures.ts';
 import type { Recalled } from './large-rows.ts';
-import { bind, type StatementAnswer } from './pipeline.ts';
+import { bind, type StatementResult } from './pipeline.ts';
 import type { ReadsOptions } from './reads.ts';
 import { keyBytes } from './rows.ts';
 import { Session } from './session.ts';
@@ -189,7 +189,7 @@ export class PostgresTransactions {
     const readState = bind(statements.readState, known.tag, seen.version);
     const select = parameters ? statements.rowsUnlessKept : statements.rows;
     const readRows = keys.length > 0 ? [bind(select, byteaArray(keys), ...(parameters ?? []))] : [];
-    const [begun, answers] = await allOf(
+    const [begun, results] = await allOf(
       session.together(() => [
         this.#lock(session),
         // Separate statements, so that they see what was committed while this transaction waited for the lock.
@@ -197,15 +197,15 @@ export class PostgresTransactions {
       ]),
     );
     if (begun && session.safeguards && !session.storesElsewhere)
-      this.#options.crashSafety.check(begun[1] as StatementAnswer);
-    const [last, read] = answers?.toReversed() ?? [];
-    const found = this.#stateRow.parse(last as StatementAnswer, known, seen);
+      this.#options.crashSafety.check(begun[1] as StatementResult);
+    const [last, read] = results?.toReversed() ?? [];
+    const found = this.#stateRow.parse(last as StatementResult, known, seen);
     const rows = complete(found.state, read?.rows ?? []);
     return { state: found.state, found, read: (key) => rows.get(key) };
   }
 
   /** Begins a transaction, and waits for the store's lock. */
-  async #lock(session: Session): Promise<readonly StatementAnswer[]> {
+  async #lock(session: Session): Promise<readonly StatementResult[]> {
     const { pin, lock } = this.#options.statements;
     const isPinned = isCitus(session.safeguards);
     const begun = await session.run(...session.begin, ...(isPinned ? [bind(pin)] : []), bind(lock));
@@ -268,20 +268,20 @@ export class PostgresTransactions {
     const session = await this.#connect();
     try {
       const { known } = this.#stateRow;
-      const [, answers] = await allOf(
+      const [, results] = await allOf(
         session.together(() => [
           this.#lock(session),
           session.run(bind(statements.readState, known.tag, version), bind(statements.findTransaction, version)),
         ]),
       );
-      const [last, found] = answers ?? [];
+      const [last, found] = results ?? [];
       const name = found?.rows[0]?.[0];
       const isCommitted = name === after.transaction;
       // If its session ended while it waited for the standbys, the commit is visible before they have it. This
       // session's own commit waits for them: it comes after all earlier ones.
       if (!isCommitted) await session.run(bind(ROLLBACK));
       else if ((await session.commit()) === 'warned') throw NOT_ON_STANDBYS;
-      const { state } = this.#stateRow.parse(last as StatementAnswer, known, after);
+      const { state } = this.#stateRow.parse(last as StatementResult, known, after);
       if (name !== undefined || state.version < version) return isCommitted;
     } catch (error) {
       await this.#rollBack(session, error);
@@ -324,8 +324,8 @@ function decideOn(transaction: SharedTransaction, decide: TransactionDecision): 
 }
 
 /** Waits for all answers, then throws the first failure: in a transaction, the later ones only follow from it. */
-async function allOf<Result>(answers: readonly Promise<Result>[]): Promise<Result[]> {
-  const settled = await Promise.allSettled(answers);
+async function allOf<Result>(results: readonly Promise<Result>[]): Promise<Result[]> {
+  const settled = await Promise.allSettled(results);
   const failed = settled.find((result) => result.status === 'rejected');
   if (failed) throw failed.reason;
   return settled.map((result) => (result as PromiseFulfilledResult<Result>).value);

@@ -133,10 +133,10 @@ export class RedisCache implements Cache {
     parametersOf: (from: number, to: number) => readonly Argument[],
   ): Promise<readonly unknown[]> {
     if (!this.#isCluster) return await this.#run(script, redisKeys, parametersOf(0, redisKeys.length));
-    const answers = redisKeys.map(
+    const replies = redisKeys.map(
       async (redisKey, at) => (await this.#run(script, [redisKey], parametersOf(at, at + 1)))[0],
     );
-    const settled = await Promise.allSettled(answers);
+    const settled = await Promise.allSettled(replies);
     return settled.map((one) => (one.status === 'fulfilled' ? one.value : one.reason));
   }
 
@@ -146,15 +146,15 @@ export class RedisCache implements Cache {
     parameters: readonly Argument[],
   ): Promise<readonly unknown[]> {
     const rest = [String(redisKeys.length), ...redisKeys, ...parameters];
-    let answer: unknown;
+    let reply: unknown;
     try {
-      answer = await this.#connection.send(redisKeys[0], ['EVALSHA', script.sha, ...rest]);
+      reply = await this.#connection.send(redisKeys[0], ['EVALSHA', script.sha, ...rest]);
     } catch (error) {
       if (!(error instanceof CacheFailedError) || error.message !== 'NOSCRIPT') throw error;
-      answer = await this.#connection.send(redisKeys[0], ['EVAL', script.source, ...rest]);
+      reply = await this.#connection.send(redisKeys[0], ['EVAL', script.source, ...rest]);
     }
-    if (!Array.isArray(answer) || answer.length !== redisKeys.length) throw new CacheFailedError('an unexpected reply');
-    return answer;
+    if (!Array.isArray(reply) || reply.length !== redisKeys.length) throw new CacheFailedError('an unexpected reply');
+    return reply;
   }
 
   #redisKeyOf(store: StoreId, key: RecordKey): string {

@@ -104,10 +104,10 @@ describe('a shared store whose database fails over to a standby that lagged', ()
       const pass = (ms: number) => new Promise<void>((resolve) => time.at(ms, resolve));
       const cutOff = vi.spyOn(one.database, 'readState').mockRejectedValue(new StoreFailedError('cut off'));
       await pass(4_000);
-      expect([one.store.shared.isAnswering, other.store.shared.isAnswering]).toEqual([false, true]);
+      expect([one.store.shared.isResponding, other.store.shared.isResponding]).toEqual([false, true]);
       cutOff.mockRestore();
       await pass(8_000);
-      expect(one.store.shared.isAnswering).toBe(true);
+      expect(one.store.shared.isResponding).toBe(true);
     }));
 
   it('writes nothing until it has a new id, and reports once which sequence it had reached', () =>

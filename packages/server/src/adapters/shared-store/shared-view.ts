@@ -135,7 +135,7 @@ export class SharedView implements Shared {
     return this.#database.otherPrimary;
   }
 
-  get isAnswering(): boolean {
+  get isResponding(): boolean {
     return this.#silentPolls < SILENT_POLLS;
   }
 
@@ -226,8 +226,8 @@ export class SharedView implements Shared {
   async checkWithOthers(): Promise<void> {
     const { epoch, seen } = this.known;
     const beganAtMs = this.#clock.monotonicMs();
-    const answers = await this.#latestOfOthers();
-    const reported = answers.filter((ref): ref is TransactionRef => ref?.id === seen.id);
+    const responses = await this.#latestOfOthers();
+    const reported = responses.filter((ref): ref is TransactionRef => ref?.id === seen.id);
     for (const ref of reported.length > 0 ? [seen, ...reported] : []) {
       try {
         this.known.check(await this.#database.readState(ref), epoch);
@@ -235,7 +235,7 @@ export class SharedView implements Shared {
         if (ref.id === this.known.seen.id) this.known.see(ref);
       }
     }
-    if (answers.includes(undefined)) await this.#awaitLossDetectionByOthers(epoch, beganAtMs + LOSS_DETECTION_MS);
+    if (responses.includes(undefined)) await this.#awaitLossDetectionByOthers(epoch, beganAtMs + LOSS_DETECTION_MS);
   }
 
   /** A node that cannot be asked may still reach the database. If its commits are lost, it gives the store a new id by itself. */

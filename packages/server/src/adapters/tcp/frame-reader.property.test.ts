@@ -52,8 +52,8 @@ describe('the frame reader', () => {
         const header = Buffer.alloc(4);
         header.writeUInt32BE(length);
         const reader = new FrameReader(100, () => true);
-        const answers = cut(header, [step]).map((chunk) => reader.read(chunk));
-        expect(answers.at(-1)).toBe(length);
+        const responses = cut(header, [step]).map((chunk) => reader.read(chunk));
+        expect(responses.at(-1)).toBe(length);
       }),
     );
   });

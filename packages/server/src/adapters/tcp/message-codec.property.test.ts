@@ -1,5 +1,5 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
-import { ANSWER, type Message, UNFOLLOW } from '@meridian/core/protocol/messages';
+import { type Message, RESPONSE, UNFOLLOW } from '@meridian/core/protocol/messages';
 import fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
@@ -20,7 +20,7 @@ const { tree: bodies } = fc.letrec((tie) => ({
     fc.constantFrom(null, true, false),
   ),
 }));
-const messages = fc.tuple(fc.nat(), bodies).map(([id, body]): Message => [ANSWER, id, null, body]);
+const messages = fc.tuple(fc.nat(), bodies).map(([id, body]): Message => [RESPONSE, id, null, body]);
 const free = new Packr({ useRecords: false });
 const typed = new Packr({ useRecords: false, moreTypes: true, structuredClone: true });
 
@@ -67,7 +67,7 @@ describe('messages as bytes', () => {
 
   it('have one buffer of the estimated size if they are large', () => {
     const body = Array.from({ length: 40 }, (_, at) => new Uint8Array(SMALL_BYTES_MAX).fill(at));
-    const message: Message = [ANSWER, 1, null, body];
+    const message: Message = [RESPONSE, 1, null, body];
     const atMost = messageBytesAtMost(message);
     const frame = packLarge(message, atMost);
     expect(frame.buffer.byteLength - atMost).toBeLessThan(8 * 1024);
@@ -156,7 +156,7 @@ describe('the scan before the decoder', () => {
   });
 
   it('quotes no bytes in its errors', () => {
-    const packed = free.pack([ANSWER, 'a secret', 'another secret']);
+    const packed = free.pack([RESPONSE, 'a secret', 'another secret']);
     expect(() => unpackMessage(packed, 0, packed.length, true)).toThrow(MalformedBytes);
     try {
       unpackMessage(packed, 0, packed.length, true);

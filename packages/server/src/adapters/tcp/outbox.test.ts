@@ -1,4 +1,4 @@
-import { ANSWER, ANSWER_FIELD, type Message } from '@meridian/core/protocol/messages';
+import { type Message, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../system/system-clock.ts';
 import { BlockWriter, openBlock } from './blocks.ts';
@@ -30,7 +30,7 @@ class SlowSink {
   }
 }
 
-const message = (id: number, length: number): Message => [ANSWER, id, null, new Uint8Array(length).fill(id)];
+const message = (id: number, length: number): Message => [RESPONSE, id, null, new Uint8Array(length).fill(id)];
 
 function put(outbox: Outbox, sent: Message): void {
   outbox.put(sent, messageBytesAtMost(sent));
@@ -41,7 +41,7 @@ function idsIn(bytes: Uint8Array): unknown[] {
   const ids: unknown[] = [];
   const reader = new FrameReader(
     2 ** 27,
-    (frame, from, to, isOwned) => ids.push(unpackMessage(frame, from, to, isOwned)[ANSWER_FIELD.id]) > 0,
+    (frame, from, to, isOwned) => ids.push(unpackMessage(frame, from, to, isOwned)[RESPONSE_FIELD.id]) > 0,
   );
   reader.takeBlock = (content, block) => ids.push(idsIn(openBlock(content, block))) > 0;
   reader.read(bytes);

@@ -5,14 +5,14 @@ import type { BatchOperation, BatchResult, Entry } from '@meridian/client/types'
 import { sendSplittingIfTooLarge } from '../../bulk/fitting-parts.ts';
 import { isTemporary, withRetries } from '../../bulk/retry-policy.ts';
 import type { RunningCluster, RunningStore } from '../../restore/compare/running-cluster.ts';
-import type { AnsweredValue, LiveKey } from '../../restore/contract/live-key.ts';
+import type { LiveKey, ReturnedValue } from '../../restore/contract/live-key.ts';
 import type { QuickListing } from '../../restore/contract/surroundings.ts';
 import { type ClientFlags, clientAt, clientOf, endpointOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 
 const PAGE_SIZE = 1_000;
 
-const retrying = <Answer>(call: () => Promise<Answer>): Promise<Answer> => withRetries(call, sleep);
+const retrying = <Result>(call: () => Promise<Result>): Promise<Result> => withRetries(call, sleep);
 
 /** Reads the cluster that flags and settings name, over HTTP, to compare it with a backup. */
 export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies): RunningCluster {
@@ -89,7 +89,7 @@ export function readValues(
   namespace: string,
   keys: readonly string[],
 ): ReturnType<RunningStore['read']> {
-  const valuesIn = (result: BatchResult, at: number): readonly AnsweredValue[] => {
+  const valuesIn = (result: BatchResult, at: number): readonly ReturnedValue[] => {
     const { status, code = 'INTERNAL', detail } = result;
     if (status === 200) return valuesOf(result);
     if (status === 404) return [];
@@ -100,7 +100,7 @@ export function readValues(
   return retrying(async () => (await sendSplittingIfTooLarge(reads, read)).map(valuesIn));
 }
 
-function valuesOf(entry: Partial<Entry>): readonly AnsweredValue[] {
+function valuesOf(entry: Partial<Entry>): readonly ReturnedValue[] {
   return (entry.siblings ?? [entry]).map(({ value, contentType, encoding, expiresAt }) => ({
     value,
     ...(contentType !== undefined && { contentType }),
@@ -110,7 +110,7 @@ function valuesOf(entry: Partial<Entry>): readonly AnsweredValue[] {
 }
 
 /** Gives `undefined` if the call is refused with this code. */
-async function undefinedOnError<Answer>(code: string, call: () => Promise<Answer>): Promise<Answer | undefined> {
+async function undefinedOnError<Result>(code: string, call: () => Promise<Result>): Promise<Result | undefined> {
   try {
     return await retrying(call);
   } catch (error) {

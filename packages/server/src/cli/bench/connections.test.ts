@@ -22,7 +22,7 @@ it.each<[string, RequestListener]>([
   ['a redirect', (_request, response) => response.writeHead(302).end()],
   ['a closed connection', (_request, response) => response.destroy()],
   ['half an answer', (_request, response) => response.write('{', () => response.destroy())],
-])('counts %s as a failure', async (_what, answer) => {
-  const connections = new Connections(`http://${await listening(createServer(answer))}`, OPTIONS);
+])('counts %s as a failure', async (_what, response) => {
+  const connections = new Connections(`http://${await listening(createServer(response))}`, OPTIONS);
   expect(await connections.send(READ, {})).toHaveProperty('code');
 });

@@ -74,10 +74,10 @@ export class Connections {
         resolve({ code: 'NO_ANSWER', detail: 'no response arrived in time' });
         request.destroy();
       });
-      request.on('response', (answer) => {
-        if (this.#carriesSession) user.session = (answer.headers['meridian-session'] as string) ?? user.session;
-        answer.on('error', onError);
-        readAnswer(answer, resolve);
+      request.on('response', (response) => {
+        if (this.#carriesSession) user.session = (response.headers['meridian-session'] as string) ?? user.session;
+        response.on('error', onError);
+        readResponse(response, resolve);
       });
       request.end(body, 'latin1');
     });
@@ -89,13 +89,13 @@ export class Connections {
   }
 }
 
-function readAnswer(answer: http.IncomingMessage, done: (failure: BenchFailure | undefined) => void): void {
-  const status = answer.statusCode ?? 0;
+function readResponse(response: http.IncomingMessage, done: (failure: BenchFailure | undefined) => void): void {
+  const status = response.statusCode ?? 0;
   if (status < 300) {
-    answer.on('end', () => done(undefined)).resume();
+    response.on('end', () => done(undefined)).resume();
     return;
   }
   const chunks: Buffer[] = [];
-  answer.on('data', (chunk: Buffer) => chunks.push(chunk));
-  answer.on('end', () => done(problemOf({ status, bytes: Buffer.concat(chunks) })));
+  response.on('data', (chunk: Buffer) => chunks.push(chunk));
+  response.on('end', () => done(problemOf({ status, bytes: Buffer.concat(chunks) })));
 }

@@ -36,8 +36,8 @@ export async function drive(
   stop: AbortSignal,
 ): Promise<void> {
   const users = new Users(load.connections);
-  let firstAnswerMs: number | undefined;
-  let answeringMs = 0;
+  let firstResponseMs: number | undefined;
+  let respondingMs = 0;
   const start = (sinceMs: number): void =>
     users.assign(async (user) => {
       const outcome = await operate(user);
@@ -45,8 +45,8 @@ export async function drive(
       const nowMs = performance.now();
       tally.add(outcome, nowMs - sinceMs);
       if (!outcome.failure) {
-        firstAnswerMs ??= nowMs;
-        answeringMs = nowMs - firstAnswerMs;
+        firstResponseMs ??= nowMs;
+        respondingMs = nowMs - firstResponseMs;
       }
       if (load.rate === undefined && outcome.failure?.code === UNREACHABLE)
         await pause(UNREACHABLE_PAUSE_MS, undefined);
@@ -57,7 +57,7 @@ export async function drive(
   const sendingMs = stop.aborted ? performance.now() - startMs : Math.max(load.durationMs, lastSentMs - startMs);
   await users.allIdle();
   // A node that is too slow for the load answers for longer than operations are sent.
-  tally.measuredMs = Math.max(tally.measuredMs, sendingMs, answeringMs);
+  tally.measuredMs = Math.max(tally.measuredMs, sendingMs, respondingMs);
 }
 
 interface Run extends Load {

@@ -28,9 +28,9 @@ export async function chooseNode(command: Command, dependencies: Dependencies): 
   const first = await probe(usual, flags, dependencies);
   if (first.unreachableReason === undefined) return;
   const probed = await Promise.all(others.map((node) => probe(node, flags, dependencies)));
-  const answering = probed.filter(({ unreachableReason }) => unreachableReason === undefined);
-  const areReady = await Promise.all(answering.map(({ client }) => client.isReady(READY_MS_MAX)));
-  const chosen = answering[areReady.indexOf(true)] ?? answering[0];
+  const responding = probed.filter(({ unreachableReason }) => unreachableReason === undefined);
+  const areReady = await Promise.all(responding.map(({ client }) => client.isReady(READY_MS_MAX)));
+  const chosen = responding[areReady.indexOf(true)] ?? responding[0];
   if (chosen) {
     command.setOptionValue('endpoint', chosen.client.endpoint);
     const note = `${usual.name} does not respond, so this command goes to ${chosen.name}.`;

@@ -36,11 +36,11 @@ it.each(['if-match', 'meridian-context'])(
   'a transaction refuses the header %s instead of writing without a condition',
   async (name) => {
     await node.putNamespace('exact', { mode: 'strong' });
-    const answer = await fetch(`${node.endpoint}/namespaces/exact/transaction`, {
+    const response = await fetch(`${node.endpoint}/namespaces/exact/transaction`, {
       method: 'POST',
       headers: { 'content-type': 'application/json', [name]: '*' },
       body: JSON.stringify({ operations: [{ op: 'put', key: 'a', value: 1 }] }),
     });
-    expect([answer.status, await answer.text()]).toEqual([400, expect.stringContaining('not in headers')]);
+    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining('not in headers')]);
   },
 );

@@ -13,7 +13,7 @@ interface NodeClient {
  */
 export function clientsOfNodes(
   nodes: readonly { readonly name: string; readonly http: string }[],
-  answering: string,
+  respondingNode: string,
   flags: ClientFlags,
   dependencies: Dependencies,
 ): Promise<readonly NodeClient[]> {
@@ -21,7 +21,7 @@ export function clientsOfNodes(
   const { protocol } = new URL(named.endpoint);
   const clientFor = async (name: string, http: string): Promise<MeridianClient> => {
     const own = clientAt(`${protocol}//${http}`, flags, dependencies);
-    if (name !== answering || own.endpoint === named.endpoint) return own;
+    if (name !== respondingNode || own.endpoint === named.endpoint) return own;
     const health = nodes.length === 1 ? undefined : await own.health().catch(() => undefined);
     return health?.node === name ? own : named;
   };

@@ -45,8 +45,8 @@ export async function confirm(
   await print(stderr, json ? `${JSON.stringify({ question, ...fields })}\n` : `${question} [y/N] `);
   const lines = createInterface({ input: stdin });
   try {
-    const answer = await lines[Symbol.asyncIterator]().next();
-    if (answer.done !== true && /^y(?:es)?$/i.test(answer.value.trim())) return;
+    const reply = await lines[Symbol.asyncIterator]().next();
+    if (reply.done !== true && /^y(?:es)?$/i.test(reply.value.trim())) return;
   } finally {
     lines.close();
   }

@@ -6,7 +6,7 @@ const node = ServedNode.forEachTest();
 
 const transaction = (stdin: CommandOptions['stdin'] & {}, ...args: readonly string[]) =>
   runCommand(['transaction', ...args], { stdin, env: { MERIDIAN_ENDPOINT: node.endpoint } });
-const answerWith = (status: number, body: object | string): void => {
+const resultWith = (status: number, body: object | string): void => {
   node.intercept = () => ({ status, raw: Buffer.from(typeof body === 'string' ? body : JSON.stringify(body)) });
 };
 
@@ -21,7 +21,7 @@ describe('the input of meridian transaction', () => {
     ['a file of Windows', `\ufeff${PUT}\r\n\r\n${GET}\r\n`],
     ['UTF-16', Buffer.from(`\ufeff[${PUT},${GET}]`, 'utf16le')],
   ])('may be %s, and is sent with its exact text', async (_form, input) => {
-    answerWith(200, { results: [{ status: 201 }, { status: 404 }] });
+    resultWith(200, { results: [{ status: 201 }, { status: 404 }] });
     expect(await transaction(input, '--idempotency-key', 'order 8')).toMatchObject({ code: 0, err: '' });
     expect(node.requests).toMatchObject([
       { path: '/transaction', body: `{"operations":[${PUT},${GET}]}`, headers: { 'idempotency-key': 'order 8' } },
@@ -53,7 +53,7 @@ describe('the output of meridian transaction', () => {
   const reads = `${GET}{"op":"get","key":"b\\u001b"}`;
 
   it('has the digits of numbers, and no control characters', async () => {
-    answerWith(200, `{"results":${results}}`);
+    resultWith(200, `{"results":${results}}`);
     expect((await transaction(reads)).out.split('\n')).toEqual([
       'OPERATION  KEY        TAG   RESULT',
       'get        a          v1.1  [1.0,"\\u009b"]',
@@ -70,7 +70,7 @@ describe('the output of meridian transaction', () => {
     ['wrong-type', 1, 'the value is of another type'],
   ])('names the operation that failed with %s', async (reason, code, why) => {
     const failed = { index: 1, key: 'a', reason };
-    answerWith(412, { code: 'CONDITION_FAILED', failed });
+    resultWith(412, { code: 'CONDITION_FAILED', failed });
     expect(await transaction(`${GET}\n\n${PUT}`)).toEqual({
       code,
       out: '',
@@ -80,7 +80,7 @@ describe('the output of meridian transaction', () => {
   });
 
   it('names the idempotency key if the outcome is unknown', async () => {
-    answerWith(504, { code: 'OUTCOME_UNKNOWN', detail: 'The time ran out.' });
+    resultWith(504, { code: 'OUTCOME_UNKNOWN', detail: 'The time ran out.' });
     const { code, err } = await transaction(PUT);
     expect(code).toBe(1);
     expect(err).toContain(`--idempotency-key ${String(node.requests[0]?.headers['idempotency-key'])}\n`);
@@ -102,7 +102,7 @@ it('a transaction passes on forUpdate', async () => {
 
 it('a transaction shows checks, bytes and values that were not kept', async () => {
   const bytes = { status: 200, value: 'AA==', encoding: 'base64', contentType: 'image/png' };
-  answerWith(200, { results: [{ status: 200 }, bytes, { status: 410 }] });
+  resultWith(200, { results: [{ status: 200 }, bytes, { status: 410 }] });
   expect((await transaction(`{"op":"check","key":"a"}${GET}${GET}`)).out).toMatch(
     /holds\n.*<1 B of image\/png>\n.*too large/,
   );
@@ -113,7 +113,7 @@ it.each([
   [PUT, 403, 'FORBIDDEN'],
   [PUT, 409, 'UPGRADE_NOT_READY'],
 ])('the transaction %s is neither in doubt nor a conflict after %i %s', async (input, status, code) => {
-  answerWith(status, { code, detail: 'No.' });
+  resultWith(status, { code, detail: 'No.' });
   expect(await transaction(input, '--idempotency-key', 'a')).toMatchObject({
     code: 1,
     err: `meridian: No. (${code})\n`,

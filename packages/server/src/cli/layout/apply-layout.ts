@@ -97,7 +97,7 @@ async function follow(
         flags,
       ),
   );
-  let answeredMs = performance.now();
+  let lastResponseMs = performance.now();
   let change = started;
   try {
     while (change.phase !== 'stable') {
@@ -105,9 +105,9 @@ async function follow(
       await sleep(POLL_MS);
       try {
         change = await client.layoutChange();
-        answeredMs = performance.now();
+        lastResponseMs = performance.now();
       } catch (error) {
-        if (performance.now() - answeredMs < SILENCE_MS_MAX) continue;
+        if (performance.now() - lastResponseMs < SILENCE_MS_MAX) continue;
         throw new CommandFailure(
           EXIT.failed,
           `The node does not respond, but the change continues. See "meridian status" at another node. ${(error as Error).message}`,

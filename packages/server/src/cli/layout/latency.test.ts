@@ -15,7 +15,7 @@ sa    205 ms       410 ms           205 ms                  205 ms`;
 const node = ServedNode.forEachTest({ regions: Object.fromEntries(REGIONS.map((region) => [region, 1])) });
 
 /** All nodes have one address, so they answer in turn. `change` is about the links of sa. */
-function answerHealth(change: object = {}, answering = REGIONS): void {
+function respondToHealth(change: object = {}, answering = REGIONS): void {
   let count = 0;
   node.intercept = (_method, { pathname }) => {
     if (!/^\/health\/?$/.test(pathname)) return undefined;
@@ -33,7 +33,7 @@ function answerHealth(change: object = {}, answering = REGIONS): void {
   };
 }
 
-beforeEach(() => answerHealth());
+beforeEach(() => respondToHealth());
 
 describe('a strong namespace in four regions', () => {
   it('is created with its costs, and with a command that ends the advice', async () => {
@@ -61,7 +61,7 @@ describe('a strong namespace in four regions', () => {
   it.each([{ rttMs: null }, { rttMs: undefined }, { reachable: false }, { link: { via: 'eu-1' } }])(
     'gets only bounds where they depend on a link with %o',
     async (change) => {
-      answerHealth(change);
+      respondToHealth(change);
       const { err } = await node.run('namespace create shop --mode strong');
       expect(err).toMatch(/^eu +at least 90 ms +at least 180 ms +90 ms +90 ms$/m);
       expect(err).toMatch(/^sa +unknown +unknown +at least 90 ms +at least 90 ms$/m);
@@ -70,7 +70,7 @@ describe('a strong namespace in four regions', () => {
   );
 
   it('is created without a command if the nodes hide their round trips', async () => {
-    answerHealth({}, []);
+    respondToHealth({}, []);
     const { code, err } = await node.run('namespace create shop --mode strong');
     expect([code, err]).toEqual([0, expect.stringContaining('Some round trips are unknown')]);
     expect(err).not.toMatch(/\d ms|--placement/);

@@ -82,9 +82,9 @@ regions:
     writeFileSync(join(folder, 'changed.yaml'), FILE);
   });
   afterEach(() => rmSync(folder, { recursive: true }));
-  const plan = (answer: LayoutPlan, ...more: readonly string[]) => {
+  const plan = (response: LayoutPlan, ...more: readonly string[]) => {
     node.intercept = (_method, url) =>
-      url.pathname === '/admin/rebalance' ? { status: 200, body: answer } : undefined;
+      url.pathname === '/admin/rebalance' ? { status: 200, body: response } : undefined;
     return meridian(['layout', 'plan', join(folder, 'changed.yaml'), ...more]);
   };
 
@@ -174,8 +174,8 @@ describe('layout retire', () => {
   beforeEach(loseSecondStore);
 
   it('asks first', async () => {
-    for (const answer of ['', 'n\n', 'yesterday\n']) {
-      const { code, err } = await meridian(['layout', 'retire', 'us-east-2'], answer);
+    for (const response of ['', 'n\n', 'yesterday\n']) {
+      const { code, err } = await meridian(['layout', 'retire', 'us-east-2'], response);
       expect([code, changes()]).toEqual([1, []]);
       expect(err).toContain('Retire the store us-east-2?');
       expect(err).toContain('Nothing was changed.');

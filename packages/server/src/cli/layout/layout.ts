@@ -58,8 +58,8 @@ function storeRows({ regions, retired }: LayoutInfo): string[][] {
 /** The new layout is the one of a changed cluster file. Without one, it evens out the stores of each region. */
 export async function plan(file: string | undefined, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const regions = file === undefined ? undefined : regionsIn(file, dependencies);
-  const answer = await showPlan(clientOf(flags, dependencies), regions, flags, dependencies);
-  if (flags.json) await printLine(dependencies.stdout, JSON.stringify(answer));
+  const result = await showPlan(clientOf(flags, dependencies), regions, flags, dependencies);
+  if (flags.json) await printLine(dependencies.stdout, JSON.stringify(result));
 }
 
 const ACTION_MESSAGES: Readonly<Record<LayoutAction, string>> = {

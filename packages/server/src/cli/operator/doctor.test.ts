@@ -10,7 +10,7 @@ import { type Reply, ServedNode } from '../served-node.testing.ts';
 const node = ServedNode.forEachTest();
 const SECRET = 'sixteen bytes of secret';
 
-function answerAt(path: string, reply: Reply): void {
+function responseAt(path: string, reply: Reply): void {
   node.intercept = (_method, { pathname }) => (pathname === path ? reply : undefined);
 }
 
@@ -31,13 +31,13 @@ describe('meridian doctor', () => {
     ['/admin/machine', 403, 1, 'us-east-1 was not checked'],
     ['/admin/layout', 403, 1, 'the layout cannot be read'],
   ])('goes on if %s answers %i', async (path, status, code, text) => {
-    answerAt(path, { status, body: { code: 'REFUSED' } });
+    responseAt(path, { status, body: { code: 'REFUSED' } });
     expect(await node.run('doctor')).toMatchObject({ code, out: expect.stringContaining(text) });
   });
 
   it('suggests more nodes for a machine with a saturated node and idle cores', async () => {
     const cpu = { cores: 16, idleCores: 14.5, busyShare: 0.97 };
-    answerAt('/admin/machine', { status: 200, body: { clockMs: Date.now(), cpu } });
+    responseAt('/admin/machine', { status: 200, body: { clockMs: Date.now(), cpu } });
     expect(await node.run('doctor')).toMatchObject({
       code: 0,
       out: expect.stringMatching(/cpu +us-east-1 is saturated.*add-node us-east\/\S+ --nodes-per-host 9\n/s),
@@ -49,7 +49,7 @@ describe('meridian doctor', () => {
       code: 1,
       out: expect.stringContaining('not delivered'),
     });
-    answerAt('/admin/test-alert', { status: 200, body: { problem: null } });
+    responseAt('/admin/test-alert', { status: 200, body: { problem: null } });
     expect(await node.run('doctor --test-alert')).toMatchObject({
       code: 0,
       out: expect.not.stringContaining('no webhook'),
@@ -59,7 +59,7 @@ describe('meridian doctor', () => {
   it('compares the nodes with the files in the folder of their own cluster', async () => {
     const text = clusterFileOf(node.address);
     const files = { ...parseClusterFile('cluster.yaml', text).digests, secret: digestOfSecrets([Buffer.from(SECRET)]) };
-    answerAt('/admin/machine', { status: 200, body: { clockMs: Date.now(), files } });
+    responseAt('/admin/machine', { status: 200, body: { clockMs: Date.now(), files } });
     const said = async (cluster: string, secret = SECRET) =>
       (await node.run('doctor', { folder: folderWith({ 'cluster.yaml': cluster, 'cluster.secret': secret }) })).out;
     expect(await said(text)).toContain('all nodes agree with this directory');

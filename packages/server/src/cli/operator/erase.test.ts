@@ -18,7 +18,7 @@ const REFUSED: Reply = { status: 403, body: { code: 'FORBIDDEN', detail: 'No.' }
 const ended = (more: Partial<ErasureStatus> = {}): Reply => ({ status: 200, body: { ...ENDED, ...more } });
 
 /** Makes a cluster of two nodes, of which the second answers the steps like this. Returns the steps that begin, in their order. */
-function secondNodeAnswers(remove = ended(), erase = ended()): readonly string[] {
+function secondNodeResponses(remove = ended(), erase = ended()): readonly string[] {
   const steps: string[] = [];
   const nodes = [
     { name: 'us-east-1', http: node.address },
@@ -39,13 +39,13 @@ function secondNodeAnswers(remove = ended(), erase = ended()): readonly string[]
 
 describe('meridian erase', () => {
   it('begins nothing without a yes, also in a script', async () => {
-    const steps = secondNodeAnswers();
+    const steps = secondNodeResponses();
     expect(await node.run('erase')).toMatchObject({ code: 1, err: expect.stringContaining('Erase all deleted') });
     expect(steps).toEqual([]);
   });
 
   it('lets every node remove its keys before any rewrites its store', async () => {
-    const steps = secondNodeAnswers();
+    const steps = secondNodeResponses();
     const { code, out, err } = await node.run('erase', { stdin: ' YES \n' });
     expect([code, steps]).toEqual([0, ['remove', 'remove', 'erase', 'erase']]);
     expect(out).toMatch(/us-east-1 +erased\nsecond +erased\n$/);
@@ -75,21 +75,21 @@ describe('meridian erase', () => {
     ['has a problem', ended(), ended({ problem: 'its disk is full' }), 'its disk is full'],
     ['keeps a key', ended(), ended({ keysLeft: 1, waitingFor: ['eu-1'] }), 'it keeps 1 key, waiting for eu-1'],
   ])('fails if one node %s', async (_what, remove, erase, why) => {
-    secondNodeAnswers(remove, erase);
+    secondNodeResponses(remove, erase);
     const { code, out } = await node.run('erase --yes');
     expect([code, out]).toEqual([1, expect.stringContaining(`not erased: ${why}\n`)]);
   });
 
   it('names the keys and the restores in which values stay', async () => {
     const keys = [{ namespace: 'shop', key: 'cart' }];
-    secondNodeAnswers(ended(), ended({ unerased: { keyCount: 2, keys, restores: ['bank'] } }));
+    secondNodeResponses(ended(), ended({ unerased: { keyCount: 2, keys, restores: ['bank'] } }));
     const { out, err } = await node.run('erase --yes');
     expect(out).toMatch(/second +erased; old values may stay in 2 keys/);
     expect(err).toMatch(/"cart" in shop\nThere are more.*from a backup: bank/s);
   });
 
   it('promises less for a node of the previous release', async () => {
-    secondNodeAnswers(ended(), { status: 200, body: { ...ENDED, unerased: undefined } });
+    secondNodeResponses(ended(), { status: 200, body: { ...ENDED, unerased: undefined } });
     expect((await node.run('erase --yes')).out).toMatch(/second +erased; its release does not check/);
   });
 
@@ -97,7 +97,7 @@ describe('meridian erase', () => {
     await node.putNamespace('old');
     await node.run('namespace drop old');
     const inDatabase = ended({ hasOwnFiles: false, answersUntilMs: Date.UTC(2030, 0) });
-    secondNodeAnswers(inDatabase, inDatabase);
+    secondNodeResponses(inDatabase, inDatabase);
     const { out, err } = await node.run('erase --yes');
     expect(out).toContain('but not from its files');
     expect(err).toMatch(/backups and exports.*again after 2030-01-01.*VACUUM FULL.*can be restored: old\./s);

@@ -61,14 +61,14 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
 async function run(client: MeridianClient, step: 'remove' | 'erase', notify: Notify): Promise<ErasureStatus | string> {
   try {
     let status = await client.beginErasure(step);
-    let [answeredMs, lastPrintedMs] = [performance.now(), performance.now()];
+    let [lastResponseMs, lastPrintedMs] = [performance.now(), performance.now()];
     while (status.phase === 'removing' || status.phase === 'rewriting') {
       await sleep(POLL_MS);
       try {
         status = await client.erasure();
-        answeredMs = performance.now();
+        lastResponseMs = performance.now();
       } catch (error) {
-        if (performance.now() - answeredMs > SILENCE_MS_MAX) throw error;
+        if (performance.now() - lastResponseMs > SILENCE_MS_MAX) throw error;
       }
       if (performance.now() - lastPrintedMs < PROGRESS_MS) continue;
       lastPrintedMs = performance.now();

@@ -99,9 +99,9 @@ function nodeFindings(examination: Examination): readonly CheckResult[] {
 }
 
 function linkFindings({ nodes }: Examination): readonly CheckResult[] {
-  const answering = new Set(nodes.filter(({ health }) => health).map(({ name }) => name));
+  const responding = new Set(nodes.filter(({ health }) => health).map(({ name }) => name));
   const broken = nodes.flatMap(({ name, health }) => {
-    const missed = health?.peers.filter(({ node, reachable }) => !reachable && answering.has(node)) ?? [];
+    const missed = health?.peers.filter(({ node, reachable }) => !reachable && responding.has(node)) ?? [];
     const names = namesText(
       missed.map(({ node }) => node),
       NAMES_MAX,
@@ -122,7 +122,7 @@ function linkFindings({ nodes }: Examination): readonly CheckResult[] {
   const well =
     nodes.length === 1
       ? 'there are none'
-      : `${answering.size === nodes.length ? 'all' : 'those between the nodes that respond'} are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
+      : `${responding.size === nodes.length ? 'all' : 'those between the nodes that respond'} are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
   return orElse([...broken, ...(plain.length > 0 ? [unencrypted] : [])], well);
 }
 

@@ -82,7 +82,7 @@ const wanChanges = (node: ServedNode) =>
   node.requests.filter(({ path }) => path === '/admin/wan').map(({ body }) => JSON.parse(body) as unknown);
 
 /** Waits until the node got so many requests that two answers were printed. */
-const twoAnswersPrinted = () =>
+const twoResponsesPrinted = () =>
   expect.poll(() => us.requests.filter(({ path }) => path.startsWith('/admin/regions')).length).toBeGreaterThan(2);
 
 const OPEN = {
@@ -216,7 +216,7 @@ describe('status', () => {
       signals,
       env: { MERIDIAN_ENDPOINT: us.endpoint },
     });
-    await twoAnswersPrinted();
+    await twoResponsesPrinted();
     signals.emit('SIGINT');
     const { code, out } = await running;
     expect(code).toBe(0);
@@ -230,7 +230,7 @@ describe('status', () => {
       isTerminal: true,
       env: { MERIDIAN_ENDPOINT: us.endpoint },
     });
-    await twoAnswersPrinted();
+    await twoResponsesPrinted();
     signals.emit('SIGINT');
     for (const line of (await running).out.trimEnd().split('\n')) expect(JSON.parse(line)).toHaveProperty('regions');
   });

@@ -177,8 +177,8 @@ function lagText(lagMs: number | null, isHere: boolean, style: Style): string {
 }
 
 /** The replicas of a key, nearest first. */
-export function ringLines(answer: RingAnswer, style: Style): string[] {
-  const rows = answer.preferenceList.flatMap((replica, at) => {
+export function ringLines(ring: RingAnswer, style: Style): string[] {
+  const rows = ring.preferenceList.flatMap((replica, at) => {
     // The whole reason is wider than many terminals.
     const [first = '', ...more] = replica.why.split(/[;,] /);
     const mark = replica.reachable ? style('green', '●') : style('red', '○');
@@ -189,7 +189,7 @@ export function ringLines(answer: RingAnswer, style: Style): string[] {
   });
   const columns = [{ title: '#' }, { title: '  REGION' }, { title: 'STORE' }, { title: 'WHY' }];
   return [
-    `${style('bold', answer.key)} ${style('dim', `in namespace ${answer.namespace} · partition ${answer.partition}`)}`,
+    `${style('bold', ring.key)} ${style('dim', `in namespace ${ring.namespace} · partition ${ring.partition}`)}`,
     '',
     ...table(columns, rows, style),
   ];

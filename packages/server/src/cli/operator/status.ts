@@ -50,8 +50,8 @@ async function showRing(
   flags: StatusFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const answer = await client.ring(key);
-  const text = flags.json ? JSON.stringify(answer) : ringLines(answer, styles(dependencies).out).join('\n');
+  const ring = await client.ring(key);
+  const text = flags.json ? JSON.stringify(ring) : ringLines(ring, styles(dependencies).out).join('\n');
   await printLine(dependencies.stdout, text);
 }
 

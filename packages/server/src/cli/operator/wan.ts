@@ -95,9 +95,9 @@ export async function wanStatus(flags: WanFlags, dependencies: Dependencies): Pr
 }
 
 async function printLinks(replies: readonly NodeReply[], dependencies: Dependencies): Promise<void> {
-  const answered = replies.flatMap(({ node, answer }) => (answer ? [{ node: node.name, links: answer }] : []));
+  const reports = replies.flatMap(({ node, answer }) => (answer ? [{ node: node.name, links: answer }] : []));
   const { out } = styles(dependencies);
-  if (answered.length > 0) await printLine(dependencies.stdout, wanLines(answered, replies.length, out).join('\n'));
+  if (reports.length > 0) await printLine(dependencies.stdout, wanLines(reports, replies.length, out).join('\n'));
   await printReplies(
     replies.filter(({ error }) => error !== undefined),
     '',

@@ -2,7 +2,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { printLine, styles } from './print.ts';
 import { type Column, table } from './table.ts';
 
-interface AnswerFlags {
+interface OutputFlags {
   readonly json?: boolean;
 }
 
@@ -11,7 +11,7 @@ export async function printAll(
   items: readonly object[],
   columns: readonly Column[],
   rows: readonly (readonly string[])[],
-  flags: AnswerFlags,
+  flags: OutputFlags,
   dependencies: Dependencies,
 ): Promise<void> {
   const { out } = styles(dependencies);
@@ -23,7 +23,7 @@ export async function printAll(
 export function printOutcome(
   line: string,
   outcome: object,
-  flags: AnswerFlags,
+  flags: OutputFlags,
   { stdout }: Dependencies,
 ): Promise<void> {
   return printLine(stdout, flags.json ? JSON.stringify(outcome) : line);

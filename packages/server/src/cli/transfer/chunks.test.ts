@@ -10,8 +10,8 @@ const rowsOf = (sizes: readonly number[]) =>
   sizes.map((size, line) => ({ line, key: `k${line}`, operation: 'x'.repeat(size) }));
 
 /** Sends two rows to a node that gives these answers, and the last one from then on. */
-async function sent(...answers: (readonly BatchResult[])[]) {
-  const client = { batchTexts: async () => (answers.length > 1 ? answers.shift() : answers[0]) };
+async function sent(...responses: (readonly BatchResult[])[]) {
+  const client = { batchTexts: async () => (responses.length > 1 ? responses.shift() : responses[0]) };
   const sending = { written: 0, replaced: 0, expired: 0, inFlightMax: 1, pause: async () => {}, onLimit: () => {} };
   const failed = await sendChunk(client as unknown as MeridianClient, rowsOf([1, 1]), sending);
   return { ...sending, failed };

@@ -34,7 +34,7 @@ export type ReadRow = (InputPosition & ImportRow) | BadRow;
 
 const FIELDS = new Set(['key', 'value', 'ttl', 'expiresAt', 'encoding', 'contentType']);
 /** Fields that `list --json` and `get --json` add. */
-const FIELDS_OF_ANSWERS = new Set([
+const RESPONSE_FIELDS = new Set([
   'context',
   'time',
   'region',
@@ -74,7 +74,7 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
     return rowOfFields(text, prefix, flags);
   if (!Object.hasOwn(row, 'value')) return { problem: NO_VALUE };
   const others = Object.keys(row).filter((field) => !FIELDS.has(field));
-  const unknown = others.find((field) => !FIELDS_OF_ANSWERS.has(field));
+  const unknown = others.find((field) => !RESPONSE_FIELDS.has(field));
   if (unknown !== undefined) return { problem: `The row has an unknown field ${JSON.stringify(unknown)}.` };
   const { ttl, expiresAt } = row as RowTtl;
   const ttlFields = rowTtl(ttl, expiresAt);

@@ -22,31 +22,31 @@ afterEach(async () => {
 function sendUnfinished(key: string, from = '10.0.0.1'): { readonly socket: Socket; readonly answer: () => string } {
   const socket = connect(port, '127.0.0.1');
   sockets.push(socket);
-  let answer = '';
+  let response = '';
   socket.setEncoding('latin1').on('data', (text: string) => {
-    answer += text.slice(0, 12);
+    response += text.slice(0, 12);
   });
   socket.on('error', () => undefined);
   const headers = `Host: a\r\nX-Forwarded-For: ${from}\r\nContent-Type: a/b\r\nContent-Length: ${VALUE_BYTES}\r\n`;
   socket.write(`PUT /kv/${key} HTTP/1.1\r\n${headers}\r\n`);
   socket.write(Buffer.alloc(VALUE_BYTES - 1));
-  return { socket, answer: () => answer };
+  return { socket, answer: () => response };
 }
 
 it('incomplete bodies beyond the limit are refused, but small requests still work', async () => {
   const unfinished = ['a', 'b', 'c'].map((key) => sendUnfinished(key));
-  const refused = () => unfinished.filter(({ answer }) => answer() === 'HTTP/1.1 429');
+  const refused = () => unfinished.filter(({ answer: response }) => response() === 'HTTP/1.1 429');
   await expect.poll(() => refused().length).toBe(1);
   expect((await opened.put('/kv/small', { value: 1 })).statusCode).toBe(201);
   for (const one of unfinished) if (!refused().includes(one)) one.socket.write('x');
   await expect
-    .poll(() => unfinished.map(({ answer }) => answer()).toSorted())
+    .poll(() => unfinished.map(({ answer: response }) => response()).toSorted())
     .toEqual(['HTTP/1.1 201', 'HTTP/1.1 201', 'HTTP/1.1 429']);
 });
 
 it('incomplete bodies of one client leave room for others', async () => {
   const unfinished = ['a', 'b', 'c', 'd'].map((key) => sendUnfinished(key));
-  await expect.poll(() => unfinished.filter(({ answer }) => answer() === 'HTTP/1.1 429').length).toBe(2);
+  await expect.poll(() => unfinished.filter(({ answer: response }) => response() === 'HTTP/1.1 429').length).toBe(2);
   const other = sendUnfinished('e', '10.0.0.2');
   other.socket.write('x');
   await expect.poll(other.answer).toBe('HTTP/1.1 201');
@@ -54,13 +54,13 @@ it('incomplete bodies of one client leave room for others', async () => {
 
 it('incomplete bodies do not count after their connections are closed', async () => {
   const unfinished = ['a', 'b', 'c'].map((key) => sendUnfinished(key));
-  await expect.poll(() => unfinished.some(({ answer }) => answer() === 'HTTP/1.1 429')).toBe(true);
+  await expect.poll(() => unfinished.some(({ answer: response }) => response() === 'HTTP/1.1 429')).toBe(true);
   for (const { socket } of unfinished) socket.destroy();
-  const answers = async () => {
+  const responses = async () => {
     const next = sendUnfinished('d');
     next.socket.write('x');
     await expect.poll(next.answer).not.toBe('');
     return next.answer();
   };
-  await expect.poll(answers).toBe('HTTP/1.1 201');
+  await expect.poll(responses).toBe('HTTP/1.1 201');
 });

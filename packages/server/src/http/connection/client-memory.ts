@@ -107,7 +107,7 @@ export class ArrivingBodies {
  * with reads whose answers it never receives. Beyond the limit, reads are refused. Answers to writes are always sent, because they say
  * what was done.
  */
-export class UnsentAnswers {
+export class UnsentResponses {
   readonly #budget: SharedBudget;
   readonly #clientOf: ClientOf;
   /** When a connection closes, an answer that waits behind others gets no event of its own. */

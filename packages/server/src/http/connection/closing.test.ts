@@ -1,13 +1,13 @@
 import { Socket } from 'node:net';
 import { expect, it } from 'vitest';
-import { closeUnlessAnswered } from './closing.ts';
+import { closeUnlessResponding } from './closing.ts';
 import { setCurrentResponse } from './node-internals.ts';
 
 it('checks a connection repeatedly without adding up listeners', async () => {
   const socket = new Socket();
   setCurrentResponse(socket, { headersSent: true, req: { complete: true } });
   const before = socket.listenerCount('close');
-  closeUnlessAnswered(socket, 1);
+  closeUnlessResponding(socket, 1);
   await new Promise((resolve) => setTimeout(resolve, 50));
   expect(socket.listenerCount('close')).toBe(before + 1);
   socket.destroy();

@@ -41,7 +41,7 @@ export function hasClientClosed(socket: Socket): boolean {
  * close their side after the request and wait for the answer, but most have given up, and their connections must not use up
  * the limit while a slow operation goes on.
  */
-export function closeUnlessAnswered(socket: Socket, forMs: number): void {
+export function closeUnlessResponding(socket: Socket, forMs: number): void {
   closedByClient.add(socket);
   const response = currentResponse(socket);
   if (!response) return;
@@ -55,7 +55,7 @@ export function closeUnlessAnswered(socket: Socket, forMs: number): void {
   const timer = setTimeout(() => {
     socket.off('close', cancel);
     if (currentResponse(socket) === response && !response.headersSent) socket.destroy();
-    else closeUnlessAnswered(socket, forMs);
+    else closeUnlessResponding(socket, forMs);
   }, forMs);
   socket.once('close', cancel);
 }

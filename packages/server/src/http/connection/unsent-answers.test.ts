@@ -44,9 +44,9 @@ async function statusesOn(socket: Socket, count: number): Promise<readonly numbe
 }
 
 const status = async (path = '/kv/large?raw') => {
-  const answer = await fetch(`http://127.0.0.1:${port}${path}`);
-  await answer.arrayBuffer();
-  return answer.status;
+  const response = await fetch(`http://127.0.0.1:${port}${path}`);
+  await response.arrayBuffer();
+  return response.status;
 };
 const asked = (count: number) => expect.poll(() => opened.node.calls.length).toBe(count + 1);
 

@@ -39,9 +39,9 @@ describe('an envelope without the header for JSON', () => {
       form(['name="note"', 'x'], ['name="file"; filename="a.json"\r\nContent-Type: application/json', '{"value":1}']),
     ],
   ])('is refused with the name of the header: %s %s', async (type, body) => {
-    const answer = await put(type, body);
-    expect([answer.statusCode, answer.json().code]).toEqual([415, 'UNSUPPORTED_MEDIA_TYPE']);
-    expect(answer.json().detail).toContain('"Content-Type: application/json"');
+    const response = await put(type, body);
+    expect([response.statusCode, response.json().code]).toEqual([415, 'UNSUPPORTED_MEDIA_TYPE']);
+    expect(response.json().detail).toContain('"Content-Type: application/json"');
     expect(opened.node.calls).toEqual([]);
   });
 
@@ -74,8 +74,11 @@ describe('JSON without an envelope', () => {
   it.each(['{"items":3}', '5', '"hello"', '[1]', 'null'])(
     'is refused, and the envelope is shown: %s',
     async (payload) => {
-      const answer = await opened.call('PUT', '/kv/a', { headers: JSON_HEADERS, payload });
-      expect(answer.json()).toMatchObject({ code: 'INVALID_BODY', detail: expect.stringContaining('{"value": ...}') });
+      const response = await opened.call('PUT', '/kv/a', { headers: JSON_HEADERS, payload });
+      expect(response.json()).toMatchObject({
+        code: 'INVALID_BODY',
+        detail: expect.stringContaining('{"value": ...}'),
+      });
     },
   );
 

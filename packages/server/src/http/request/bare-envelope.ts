@@ -15,7 +15,7 @@ const TYPES_OF_STRINGS = ['text/plain;charset=UTF-8', 'text/plain; charset=utf-8
 
 const NAMES: ReadonlySet<string> = new Set(ENVELOPE_FIELDS);
 /** Fields of answers that are common in other data too. Only with `context` beside them is the body taken for an envelope. */
-const NAMES_OF_ANSWERS = [
+const RESPONSE_FIELDS = [
   'time',
   'region',
   'conflict',
@@ -97,7 +97,7 @@ function* isEnvelope(body: Buffer): Generator<void, boolean> {
 }
 
 function areEnvelopeFields(names: ReadonlySet<string>): boolean {
-  return names.has('value') && (names.has('context') || !NAMES_OF_ANSWERS.some((name) => names.has(name)));
+  return names.has('value') && (names.has('context') || !RESPONSE_FIELDS.some((name) => names.has(name)));
 }
 
 /** The names in a form of the type `application/x-www-form-urlencoded`, as they were sent. */

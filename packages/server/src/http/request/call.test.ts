@@ -42,8 +42,8 @@ describe('keys in paths', () => {
     'refuses %s',
     async (path) => {
       for (const base of ['/kv/', '/namespaces/default/kv/']) {
-        const answer = await call('GET', base + path);
-        expect([answer.statusCode, answer.json().code]).toEqual([400, 'INVALID_KEY']);
+        const response = await call('GET', base + path);
+        expect([response.statusCode, response.json().code]).toEqual([400, 'INVALID_KEY']);
       }
     },
   );

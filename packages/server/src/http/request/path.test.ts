@@ -19,8 +19,8 @@ const sentPath = (url: string) => new URL(url, BASE).pathname;
 const codeOf = (method: string, path: string, headers: Record<string, string> = {}) =>
   new Promise<unknown[]>((resolve, reject) => {
     const sent = { host: '127.0.0.1', port, method, path, headers: { 'content-type': 'application/json', ...headers } };
-    request(sent, (answer) => {
-      json(answer).then((body) => resolve([answer.statusCode, (body as { code: string }).code]), reject);
+    request(sent, (response) => {
+      json(response).then((body) => resolve([response.statusCode, (body as { code: string }).code]), reject);
     })
       .on('error', reject)
       .end(method === 'PUT' ? '{}' : undefined);

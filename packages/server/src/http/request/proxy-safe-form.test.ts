@@ -17,9 +17,9 @@ describe.each([{}, { 'meridian-unknown': '1' }])('with the headers %j', (more) =
   async function statusOf(line: string, body?: object, headers: object = {}): Promise<number> {
     const [method = '', path] = line.split(' ');
     const sent = { method, headers: { 'content-type': 'application/json', ...more, ...headers } };
-    const answer = await fetch(`http://127.0.0.1:${port}${path}`, { ...sent, body: JSON.stringify(body) ?? null });
-    await answer.arrayBuffer();
-    return answer.status;
+    const response = await fetch(`http://127.0.0.1:${port}${path}`, { ...sent, body: JSON.stringify(body) ?? null });
+    await response.arrayBuffer();
+    return response.status;
   }
 
   it('takes the method of a POST from its query', async () => {

@@ -48,8 +48,8 @@ async function invited(token: string): Promise<readonly string[]> {
     new Promise<string>((resolve, reject) => {
       const socket = connect(port, '127.0.0.1').on('error', reject);
       socket.write(`${call} HTTP/1.1\r\n${headers}\r\n\r\n`);
-      socket.once('data', (answer: Buffer) => {
-        resolve(answer.toString('latin1', 9, 12));
+      socket.once('data', (response: Buffer) => {
+        resolve(response.toString('latin1', 9, 12));
         socket.destroy();
       });
     });
@@ -73,27 +73,30 @@ describe('the body of a request', () => {
     const value = { body: Buffer.from('1'), contentType: 'application/json' };
     const { head } = await opened.service.keyValues.put('default', 'a', value, undefined, optionsOf());
     const headers = { ...JSON_HEADERS, authorization: 'Bearer cleaner' };
-    const answer = await opened.call('DELETE', '/kv/a', {
+    const response = await opened.call('DELETE', '/kv/a', {
       headers,
       payload: JSON.stringify({ context: head.context }),
     });
-    expect([answer.statusCode, answer.payload]).toEqual([204, '']);
+    expect([response.statusCode, response.payload]).toEqual([204, '']);
   });
 
   it('does not make a dry run need the right to write', async () => {
     await opened.service.namespaces.put('shop', {}, optionsOf());
     const headers = { ...JSON_HEADERS, authorization: 'Bearer reader' };
-    const answer = await opened.call('DELETE', '/namespaces/shop/kv/?prefix=a&dryRun=true', { headers, payload: '{}' });
-    expect(answer.json()).toEqual({ deleted: 0, more: false });
+    const response = await opened.call('DELETE', '/namespaces/shop/kv/?prefix=a&dryRun=true', {
+      headers,
+      payload: '{}',
+    });
+    expect(response.json()).toEqual({ deleted: 0, more: false });
   });
 
   it('is not decompressed for a client without the right', async () => {
     const headers = { authorization: 'Bearer reader', 'content-type': 'text/plain', 'content-encoding': 'gzip' };
-    const answer = await fetch(`http://127.0.0.1:${port}/namespaces/shop/kv/a`, {
+    const response = await fetch(`http://127.0.0.1:${port}/namespaces/shop/kv/a`, {
       method: 'PUT',
       headers,
       body: 'damaged',
     });
-    expect(await answer.json()).toMatchObject({ code: 'FORBIDDEN' });
+    expect(await response.json()).toMatchObject({ code: 'FORBIDDEN' });
   });
 });

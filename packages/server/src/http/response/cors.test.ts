@@ -19,9 +19,9 @@ const ask = (method: string, path: string, headers: Record<string, string>) =>
   new Promise<{ status: number | undefined; headers: Record<string, string | string[] | undefined> }>(
     (resolve, reject) => {
       const sent = { host: '127.0.0.1', port, method, path, headers };
-      request(sent, (answer) => {
-        answer.resume();
-        answer.on('end', () => resolve({ status: answer.statusCode, headers: answer.headers }));
+      request(sent, (response) => {
+        response.resume();
+        response.on('end', () => resolve({ status: response.statusCode, headers: response.headers }));
       })
         .on('error', reject)
         .end();
@@ -58,17 +58,17 @@ describe('pages of other origins', () => {
       ['GET', {}],
       ['OPTIONS', asked],
     ] as const) {
-      const answer = await ask(method, '/kv/a', { origin: OTHER, ...headers });
-      expect(Object.keys(answer.headers).filter((name) => name.startsWith('access-control'))).toEqual([]);
-      expect(answer.headers.vary).toBe('Origin');
+      const response = await ask(method, '/kv/a', { origin: OTHER, ...headers });
+      expect(Object.keys(response.headers).filter((name) => name.startsWith('access-control'))).toEqual([]);
+      expect(response.headers.vary).toBe('Origin');
     }
   });
 });
 
 it('no page is allowed if no origin is set', async () => {
   const closed = await openHttp();
-  const answer = await closed.call('GET', '/health/live', { headers: { origin: PAGE } });
-  expect([answer.statusCode, answer.headers['access-control-allow-origin']]).toEqual([200, undefined]);
+  const response = await closed.call('GET', '/health/live', { headers: { origin: PAGE } });
+  expect([response.statusCode, response.headers['access-control-allow-origin']]).toEqual([200, undefined]);
   const asked = { origin: PAGE, 'access-control-request-method': 'PUT' };
   const refused = await closed.call('OPTIONS', '/kv/a', { headers: asked });
   expect([refused.statusCode, refused.json().detail]).toEqual([405, expect.stringContaining('--cors-origins')]);

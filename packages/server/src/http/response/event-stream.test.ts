@@ -20,8 +20,8 @@ it('keeps an EventSource trying while the node stops, and gives other clients th
   const leaving = opened.http.drainClients(1_000_000, hurry.signal);
   hurry.abort();
   await leaving;
-  const answer = await fetch(`${url}/namespaces/default/watch?prefix=a`, { headers: { accept } });
-  expect([answer.status, answer.headers.get('content-type')]).toEqual([200, accept]);
-  expect(await answer.text()).toMatch(/^retry: \d+\nevent: error\ndata: .*"SHUTTING_DOWN".*\n\n$/);
+  const response = await fetch(`${url}/namespaces/default/watch?prefix=a`, { headers: { accept } });
+  expect([response.status, response.headers.get('content-type')]).toEqual([200, accept]);
+  expect(await response.text()).toMatch(/^retry: \d+\nevent: error\ndata: .*"SHUTTING_DOWN".*\n\n$/);
   expect((await fetch(`${url}/watch`, { headers: { accept, 'meridian-timeout': '1000' } })).status).toBe(503);
 });

@@ -9,9 +9,9 @@ beforeAll(async () => {
 describe('unknown paths', () => {
   it.each(['/nope', '/namespaces/a/b', '/health/x', '/admin', '/KV/a'])('answer 404: %s', async (url) => {
     for (const method of ['GET', 'POST', 'PUT']) {
-      const answer = await opened.call(method, url, { payload: 'x' });
-      expect([answer.statusCode, answer.json().code]).toEqual([404, 'NO_SUCH_PATH']);
-      expect(answer.headers['content-type']).toBe('application/problem+json');
+      const response = await opened.call(method, url, { payload: 'x' });
+      expect([response.statusCode, response.json().code]).toEqual([404, 'NO_SUCH_PATH']);
+      expect(response.headers['content-type']).toBe('application/problem+json');
     }
   });
 
@@ -36,9 +36,13 @@ describe('methods that a path does not support', () => {
     ['PROPFIND', '/kv/a', 'DELETE, GET, HEAD, PATCH, PUT'],
     ['QUERY', '/kv/a', 'DELETE, GET, HEAD, PATCH, PUT'],
   ])('answer 405: %s %s', async (method, url, allow) => {
-    const answer = await opened.call(method, url);
-    expect([answer.statusCode, answer.json().code, answer.headers.allow]).toEqual([405, 'METHOD_NOT_ALLOWED', allow]);
-    expect(answer.json().allow).toEqual(allow.split(', '));
+    const response = await opened.call(method, url);
+    expect([response.statusCode, response.json().code, response.headers.allow]).toEqual([
+      405,
+      'METHOD_NOT_ALLOWED',
+      allow,
+    ]);
+    expect(response.json().allow).toEqual(allow.split(', '));
   });
 
   it('include those of the batch route', async () => {

@@ -12,10 +12,10 @@ it('logs a slow request with the status of its answer', async () => {
   const statusOf = async (method: string, url: string, payload?: string) => {
     opened.logged.length = 0;
     const more = payload === undefined ? {} : { headers: JSON_HEADERS, payload };
-    const answer = await opened.call(method, url, more);
+    const response = await opened.call(method, url, more);
     await expect.poll(() => opened.logged.map((line) => line.event)).toEqual(['http.slow_request']);
-    expect(opened.logged[0]?.fields.status).toBe(answer.statusCode);
-    return answer.statusCode;
+    expect(opened.logged[0]?.fields.status).toBe(response.statusCode);
+    return response.statusCode;
   };
   expect(await statusOf('GET', '/kv/a')).toBe(404);
   expect(await statusOf('PUT', '/kv/a', '{"value":1}')).toBe(201);
@@ -23,9 +23,9 @@ it('logs a slow request with the status of its answer', async () => {
   expect(await statusOf('DELETE', '/kv/a')).toBe(204);
   opened.node.failure = new Error('secret');
   const before = opened.logged;
-  const answer = await opened.call('GET', '/kv/a');
+  const response = await opened.call('GET', '/kv/a');
   await expect.poll(() => before.at(-1)?.event).toBe('http.slow_request');
-  expect([answer.statusCode, before.at(-1)?.fields.status]).toEqual([500, 500]);
+  expect([response.statusCode, before.at(-1)?.fields.status]).toEqual([500, 500]);
 });
 
 it.each([

@@ -18,14 +18,14 @@ describe('errors', () => {
       reached: 1,
       missingRegions: ['eu-central'],
     });
-    const answer = await call('GET', '/kv/a', { 'x-request-id': 'r-1' });
-    expect(answer.statusCode).toBe(503);
-    expect(answer.headers).toMatchObject({
+    const response = await call('GET', '/kv/a', { 'x-request-id': 'r-1' });
+    expect(response.statusCode).toBe(503);
+    expect(response.headers).toMatchObject({
       'retry-after': '1',
       'content-type': 'application/problem+json',
       'x-request-id': 'r-1',
     });
-    expect(answer.json()).toEqual({
+    expect(response.json()).toEqual({
       type: 'urn:meridian:error:QUORUM_UNAVAILABLE',
       title: 'Too few replicas can be reached; nothing was done',
       status: 503,
@@ -40,11 +40,11 @@ describe('errors', () => {
 
   it('that are unexpected have their message only in the log', async () => {
     opened.node.failure = new Error('secret at /var/lib');
-    const answer = await call('GET', '/kv/a');
-    expect([answer.statusCode, answer.json().code]).toEqual([500, 'INTERNAL']);
-    expect(answer.payload).not.toContain('secret');
+    const response = await call('GET', '/kv/a');
+    expect([response.statusCode, response.json().code]).toEqual([500, 'INTERNAL']);
+    expect(response.payload).not.toContain('secret');
     const line = opened.logged.find((entry) => entry.level === 'error');
-    expect(line?.fields.requestId).toBe(answer.json().requestId);
+    expect(line?.fields.requestId).toBe(response.json().requestId);
     expect(line?.fields.err).toEqual(new Error('secret at /var/lib'));
   });
 

@@ -14,7 +14,7 @@ it('a failure while an answer is written ends only its connection', async () => 
   });
   const status = () =>
     fetch(`http://127.0.0.1:${port}/health/live`).then(
-      (answer) => answer.status,
+      (response) => response.status,
       () => 'closed',
     );
   expect([await status(), await status()]).toEqual(['closed', 200]);

@@ -25,7 +25,7 @@ const JSON_HEADERS = `Content-Type: ${JSON_TYPE}\r\n${BODY_HEADERS}`;
 /** Characters that a header value must not have (RFC 9110, 5.5). A line break would start another header. */
 const FORBIDDEN = /[^\t\x20-\x7e\x80-\xff]/;
 
-interface Answer {
+interface QueuedResponse {
   readonly http: HttpContext;
   readonly raw: ServerResponse;
   readonly status: number;
@@ -34,7 +34,7 @@ interface Answer {
   readonly body: string;
 }
 
-let queue: Answer[] = [];
+let queue: QueuedResponse[] = [];
 
 /**
  * One header of an answer. All headers are kept as the text that is sent, because Node would parse and check each again, which takes a
@@ -62,30 +62,30 @@ export function commonHeaders(requestId: string, type: string): string {
  * connections this saves a fifth of the processor time of reads.
  */
 export function send(http: HttpContext, raw: ServerResponse, status: number, headers: string, body?: string): void {
-  if (http.closesConnections || (status === 503 && http.isCutOff?.())) closeAfterAnswer(http, raw);
+  if (http.closesConnections || (status === 503 && http.isCutOff?.())) closeAfterResponse(http, raw);
   http.arriving.release(raw.req);
-  const answer =
+  const response =
     body === undefined
       ? { http, raw, status, headers, body: '' }
       : { http, raw, status, headers: `${headers}Content-Length: ${body.length}\r\n`, body };
-  enqueue(answer);
+  enqueue(response);
 }
 
-function enqueue(answer: Answer): void {
-  if (queue.push(answer) === 1) setImmediate(writeAnswers);
+function enqueue(response: QueuedResponse): void {
+  if (queue.push(response) === 1) setImmediate(writeResponses);
 }
 
 /** Writes the answers that are ready before the end of the turn. */
-export function writeAnswers(): void {
+export function writeResponses(): void {
   if (queue.length === 0) return;
-  const answers = queue;
+  const responses = queue;
   queue = [];
   const date = dateText(Date.now());
   let bytes = 0;
-  for (const answer of answers) {
-    const { http, raw, status, headers, body } = answer;
+  for (const response of responses) {
+    const { http, raw, status, headers, body } = response;
     if (bytes >= TURN_WRITTEN_BYTES) {
-      enqueue(answer);
+      enqueue(response);
       continue;
     }
     bytes += body.length;
@@ -127,7 +127,7 @@ export function pairsOf(headers: string): string[] {
  * For a node that stops or is cut off: closes the connection after this answer. A connection with further requests stays open until they
  * are answered, unless the node refuses new requests already.
  */
-function closeAfterAnswer({ isStopping }: HttpContext, raw: ServerResponse): void {
+function closeAfterResponse({ isStopping }: HttpContext, raw: ServerResponse): void {
   if (isStopping || !isFollowed(raw)) raw.shouldKeepAlive = false;
 }
 
@@ -200,7 +200,7 @@ export function sendBody(http: HttpContext, raw: ServerResponse, headers: string
     send(http, raw, 200, headers, only);
     return;
   }
-  if (http.closesConnections) closeAfterAnswer(http, raw);
+  if (http.closesConnections) closeAfterResponse(http, raw);
   http.arriving.release(raw.req);
   raw.writeHead(200, pairsOf(`${headers}Content-Length: ${body.byteLength}\r\n`));
   raw.cork();

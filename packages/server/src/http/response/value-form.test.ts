@@ -105,16 +105,20 @@ describe('the value in an envelope', () => {
     [{ value: 'AAAA', contentType: 'image/png' }, 'must be sent as base64'],
     [{ value: 'x', contentType: 'text' }, 'type/subtype'],
   ])('is refused if it does not match the type: %j', async (envelope, reason) => {
-    const answer = await opened.put('/kv/a', envelope);
-    expect(answer.json()).toMatchObject({ status: 400, code: 'INVALID_BODY', detail: expect.stringContaining(reason) });
+    const response = await opened.put('/kv/a', envelope);
+    expect(response.json()).toMatchObject({
+      status: 400,
+      code: 'INVALID_BODY',
+      detail: expect.stringContaining(reason),
+    });
   });
 
   it('can be large, even if all of it needs escapes', { tags: 'ci' }, async () => {
     const text = '"\n'.repeat(4 * 1024 * 1024);
     await keep('text/plain', text);
-    const answer = await opened.call('GET', '/kv/a');
-    expect(answer.json().value === text).toBe(true);
-    const back = await opened.call('PUT', '/kv/a', { headers: JSON_HEADERS, payload: answer.payload });
+    const response = await opened.call('GET', '/kv/a');
+    expect(response.json().value === text).toBe(true);
+    const back = await opened.call('PUT', '/kv/a', { headers: JSON_HEADERS, payload: response.payload });
     expect(back.statusCode).toBe(200);
   });
 });

@@ -8,7 +8,7 @@ import type { App, HttpContext } from '../http-context.ts';
 import { checkBound } from '../request/call.ts';
 import { timeText } from '../response/envelope.ts';
 import { type JsonOf, jsonRoute } from '../response/typed-route.ts';
-import { emptyAnswer, jsonAnswer, responses, WRITE_ERRORS } from './responses.ts';
+import { emptyResponse, jsonResponse, responses, WRITE_ERRORS } from './responses.ts';
 import { model, NoQuery, nullable, OptionsHeaders, oneOf, strictModel, strictObject, Time, Ttl } from './schemas.ts';
 
 const ROLES_OF_TOKEN_MAX = 50;
@@ -70,7 +70,7 @@ export function accessRoutes(app: App, http: HttpContext): void {
       summary: "Read the caller's permissions",
       querystring: NoQuery,
       response: responses({
-        200: jsonAnswer(
+        200: jsonResponse(
           "The combined permissions of the caller's roles.",
           model('GrantList', { grants: Type.Array(GrantJson) }),
         ),
@@ -98,7 +98,7 @@ function restoreRoute(app: App, http: HttpContext): void {
       body: RestoredAccess,
       response: responses(
         {
-          200: jsonAnswer(
+          200: jsonResponse(
             'The number of roles and tokens added.',
             model('RestoredAccessCounts', { roles: Type.Integer(), tokens: Type.Integer() }),
           ),
@@ -133,7 +133,7 @@ function tokenRoutes(app: App, http: HttpContext): void {
       summary: 'List tokens',
       querystring: NoQuery,
       response: responses({
-        200: jsonAnswer('All tokens that have not expired.', model('TokenList', { tokens: Type.Array(Token) })),
+        200: jsonResponse('All tokens that have not expired.', model('TokenList', { tokens: Type.Array(Token) })),
       }),
     },
     respond: (service, options) => ({
@@ -151,7 +151,7 @@ function tokenRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: TokenBody,
-      response: responses({ 201: jsonAnswer('Created.', NewToken) }, ChangeErrors),
+      response: responses({ 201: jsonResponse('Created.', NewToken) }, ChangeErrors),
     },
     respond: async (service, options, request) => {
       const { name, roles, ttl = null } = request.body;
@@ -171,7 +171,7 @@ function tokenRoutes(app: App, http: HttpContext): void {
       params: strictObject({ id: Type.String() }),
       querystring: NoQuery,
       headers: OptionsHeaders,
-      response: responses({ 204: emptyAnswer('Revoked.', false) }, ['TOKEN_NOT_FOUND', ...ChangeErrors]),
+      response: responses({ 204: emptyResponse('Revoked.', false) }, ['TOKEN_NOT_FOUND', ...ChangeErrors]),
     },
     respond: async (service, options, request) => {
       await service.access.revokeToken(request.params.id, options);
@@ -189,7 +189,7 @@ function roleRoutes(app: App, http: HttpContext): void {
       operationId: 'listRoles',
       summary: 'List roles',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('All roles.', model('RoleList', { roles: Type.Array(Role) })) }),
+      response: responses({ 200: jsonResponse('All roles.', model('RoleList', { roles: Type.Array(Role) })) }),
     },
     respond: (service, options) => ({
       body: { roles: service.access.roles(options).map(renderRole) },
@@ -204,7 +204,7 @@ function roleRoutes(app: App, http: HttpContext): void {
       summary: 'Read a role',
       params: RoleParams,
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The role.', Role) }, ['ROLE_NOT_FOUND']),
+      response: responses({ 200: jsonResponse('The role.', Role) }, ['ROLE_NOT_FOUND']),
     },
     respond: (service, options, request) => {
       const { name } = request.params;
@@ -226,7 +226,7 @@ function roleRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('RoleSettings', { grants: Type.Array(GrantJson, { maxItems: GRANTS_MAX }) }),
-      response: responses({ 200: jsonAnswer('Replaced.', Role), 201: jsonAnswer('Created.', Role) }, ChangeErrors),
+      response: responses({ 200: jsonResponse('Replaced.', Role), 201: jsonResponse('Created.', Role) }, ChangeErrors),
     },
     respond: async (service, options, request) => {
       const { name } = request.params;
@@ -246,7 +246,7 @@ function roleRoutes(app: App, http: HttpContext): void {
       params: RoleParams,
       querystring: NoQuery,
       headers: OptionsHeaders,
-      response: responses({ 204: emptyAnswer('Deleted.', false) }, ['ROLE_NOT_FOUND', ...ChangeErrors]),
+      response: responses({ 204: emptyResponse('Deleted.', false) }, ['ROLE_NOT_FOUND', ...ChangeErrors]),
     },
     respond: async (service, options, request) => {
       await service.access.deleteRole(request.params.name, options);

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
-import { jsonAnswer, responses } from './responses.ts';
+import { jsonResponse, responses } from './responses.ts';
 import { Figure, model, NoQuery, nullable } from './schemas.ts';
 
 const NonAtomic = model('NonAtomicCount', { namespace: Type.String(), command: Type.String(), count: Type.Integer() });
@@ -49,7 +49,7 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
       operationId: 'getMachine',
       summary: "Measure this node's clock, CPU, disk and open files",
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('Measurements that do not apply are null.', MachineFigures) }),
+      response: responses({ 200: jsonResponse('Measurements that do not apply are null.', MachineFigures) }),
     },
     respond: async (service, options) => {
       service.permit('monitor', options);
@@ -67,7 +67,10 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
       description: 'Estimated from samples of the last minute. Includes only keys that the caller may list.',
       querystring: NoQuery,
       response: responses({
-        200: jsonAnswer('Sorted by request rate, highest first.', model('BusyKeyList', { keys: Type.Array(BusyKey) })),
+        200: jsonResponse(
+          'Sorted by request rate, highest first.',
+          model('BusyKeyList', { keys: Type.Array(BusyKey) }),
+        ),
       }),
     },
     respond: (service, options) => ({ body: { keys: service.demand.hottestKeys(options) } }),
@@ -81,7 +84,7 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
       operationId: 'sendTestAlert',
       summary: 'Send a test alert and its resolution to the configured webhook',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('Whether the webhook accepted both notifications.', TestAlert) }),
+      response: responses({ 200: jsonResponse('Whether the webhook accepted both notifications.', TestAlert) }),
     },
     respond: async (service, options) => {
       service.permit('admin', options, 'send test alert');

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
-import { jsonAnswer, responses } from './responses.ts';
+import { jsonResponse, responses } from './responses.ts';
 import { model, NoQuery, nullable, oneOf, strictModel } from './schemas.ts';
 
 const Unerased = model('Unerased', {
@@ -37,7 +37,7 @@ export function erasureRoutes(app: App, http: HttpContext): void {
       operationId: 'getErasure',
       summary: 'Read the progress of erasure on this node',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The latest erasure since the node started.', ErasureStatus) }),
+      response: responses({ 200: jsonResponse('The latest erasure since the node started.', ErasureStatus) }),
     },
     respond: (service, options) => ({ body: service.erasure.status(options) }),
   });
@@ -52,7 +52,7 @@ export function erasureRoutes(app: App, http: HttpContext): void {
       description: 'Request `remove` on every node. When all nodes have finished, request `erase` on every node.',
       querystring: NoQuery,
       body: strictModel('ErasureRequest', { step: oneOf(['remove', 'erase']) }),
-      response: responses({ 200: jsonAnswer('The erasure has started.', ErasureStatus) }),
+      response: responses({ 200: jsonResponse('The erasure has started.', ErasureStatus) }),
     },
     respond: async (service, options, request) => ({
       status: 200,

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
-import { jsonAnswer, responses } from './responses.ts';
+import { jsonResponse, responses } from './responses.ts';
 import { mapOf, model, NoQuery, nullable, oneOf } from './schemas.ts';
 
 const HistoryPeriod = model('HistoryPeriod', {
@@ -40,7 +40,7 @@ export function historyRoute(app: App, http: HttpContext): void {
       operationId: 'getHistory',
       summary: "Read this node's statistics for the last hour and its recent events",
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The history retained since the node started.', NodeHistory) }),
+      response: responses({ 200: jsonResponse('The history retained since the node started.', NodeHistory) }),
     },
     respond: (service, options) => {
       service.permit('monitor', options);

@@ -6,7 +6,7 @@ import { checkKey } from '../../admission/check-key.ts';
 import { type InspectedValue, PREVIEW_BYTES_MAX } from '../../node/service/inspection.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
-import { jsonAnswer, responses } from './responses.ts';
+import { jsonResponse, responses } from './responses.ts';
 import { mapOf, model, nullable, oneOf, strictObject, Time } from './schemas.ts';
 
 const Value = model('InspectedValue', {
@@ -62,7 +62,7 @@ export function inspectRoute(app: App, http: HttpContext): void {
         key: Type.String(),
         namespace: Type.Optional(Type.String({ default: DEFAULT_NAMESPACE })),
       }),
-      response: responses({ 200: jsonAnswer("The key's partition, and each replica's copy.", Inspection) }, [
+      response: responses({ 200: jsonResponse("The key's partition, and each replica's copy.", Inspection) }, [
         'INVALID_KEY',
         'NAMESPACE_NOT_FOUND',
       ]),

@@ -1,13 +1,13 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
 import { Type } from 'typebox';
-import type { LayoutAnswer } from '../../node/service/layout.ts';
+import type { LayoutResult } from '../../node/service/layout.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { timeText } from '../response/envelope.ts';
 import { headerLine } from '../response/send.ts';
 import { type JsonOf, type JsonResponse, jsonRoute } from '../response/typed-route.ts';
 import { Phase, regionsOf, WantedLayout } from './layout-schemas.ts';
-import { jsonAnswer, responses, WRITE_ERRORS } from './responses.ts';
+import { jsonResponse, responses, WRITE_ERRORS } from './responses.ts';
 import { model, NoQuery, nullable, OptionsHeaders, oneOf, strictModel, Time } from './schemas.ts';
 
 const Store = model('LayoutStore', {
@@ -82,7 +82,7 @@ export function layoutRoutes(app: App, http: HttpContext): void {
       summary: 'Read the agreed cluster layout',
       querystring: NoQuery,
       headers: OptionsHeaders,
-      response: responses({ 200: jsonAnswer('The layout.', Layout, HEADERS) }, LayoutErrors),
+      response: responses({ 200: jsonResponse('The layout.', Layout, HEADERS) }, LayoutErrors),
     },
     respond: async (service, options) => layoutResponse(await service.layout.agreed(options)),
   });
@@ -100,7 +100,7 @@ export function layoutRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('Retirement', { action: oneOf(['retire']), store: Type.String() }),
-      response: responses({ 200: jsonAnswer('The store is retired.', Layout, HEADERS) }, [
+      response: responses({ 200: jsonResponse('The store is retired.', Layout, HEADERS) }, [
         ...LayoutErrors,
         ...WRITE_ERRORS,
       ]),
@@ -126,7 +126,10 @@ function loneStartRoute(app: App, http: HttpContext): void {
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('LoneStartRequest', { action: oneOf(['alone']) }),
-      response: responses({ 200: jsonAnswer('The node is serving.', LoneStart) }, ['LAYOUT_CONFLICT', ...WRITE_ERRORS]),
+      response: responses({ 200: jsonResponse('The node is serving.', LoneStart) }, [
+        'LAYOUT_CONFLICT',
+        ...WRITE_ERRORS,
+      ]),
     },
     respond: async (service, options) => ({
       status: 200,
@@ -151,7 +154,7 @@ function refillRoute(app: App, http: HttpContext): void {
       headers: OptionsHeaders,
       body: strictModel('RefillRequest', { store: Type.String() }),
       response: responses(
-        { 202: jsonAnswer('The refill is running.', model('StartedRefill', { store: Type.String() })) },
+        { 202: jsonResponse('The refill is running.', model('StartedRefill', { store: Type.String() })) },
         ['LAYOUT_CONFLICT', ...WRITE_ERRORS],
       ),
     },
@@ -178,7 +181,10 @@ function lossRoute(app: App, http: HttpContext): void {
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('LossAcceptance', { action: oneOf(['accept']) }),
-      response: responses({ 200: jsonAnswer('The accepted loss.', AcceptedLoss) }, [...LayoutErrors, ...WRITE_ERRORS]),
+      response: responses({ 200: jsonResponse('The accepted loss.', AcceptedLoss) }, [
+        ...LayoutErrors,
+        ...WRITE_ERRORS,
+      ]),
     },
     respond: async (service, options) => ({
       status: 200,
@@ -206,7 +212,7 @@ function changeRoute(app: App, http: HttpContext): void {
         ),
       }),
       body: WantedLayout,
-      response: responses({ 202: jsonAnswer('The layout change has started.', Layout, HEADERS) }, [
+      response: responses({ 202: jsonResponse('The layout change has started.', Layout, HEADERS) }, [
         ...LayoutErrors,
         'CONDITION_FAILED',
         ...WRITE_ERRORS,
@@ -236,7 +242,7 @@ function versionIn(tag: string | undefined): number {
   );
 }
 
-function layoutResponse(layout: LayoutAnswer): JsonResponse<JsonOf<typeof Layout>> {
+function layoutResponse(layout: LayoutResult): JsonResponse<JsonOf<typeof Layout>> {
   const { version, phase, regions, retired, differingNodes } = layout;
   const body = {
     version,

@@ -1,11 +1,11 @@
 import { invalidBody } from '@meridian/core/base/errors';
 import { type Static, Type } from 'typebox';
-import type { LayoutPlanAnswer } from '../../node/service/layout.ts';
+import type { LayoutPlanResult } from '../../node/service/layout.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { allowNoBody } from '../request/body-parser.ts';
 import { type JsonOf, jsonRoute } from '../response/typed-route.ts';
 import { ChangeFields, LayoutVersion, regionsOf, Size, WantedLayout } from './layout-schemas.ts';
-import { jsonAnswer, responses, WRITE_ERRORS } from './responses.ts';
+import { jsonResponse, responses, WRITE_ERRORS } from './responses.ts';
 import { model, NoQuery, nullable, OptionsHeaders, oneOf, strictModel } from './schemas.ts';
 
 const Replica = model('Replica', { store: Type.String(), region: Type.String() });
@@ -108,11 +108,11 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
       body: RebalanceBody,
       response: responses(
         {
-          200: jsonAnswer(
+          200: jsonResponse(
             'The plan, or the progress of the change.',
             Type.Union([Plan, Change], { title: 'RebalanceResult' }),
           ),
-          202: jsonAnswer('The layout change has started.', Change),
+          202: jsonResponse('The layout change has started.', Change),
         },
         ['LAYOUT_CONFLICT', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABLE', ...WRITE_ERRORS],
       ),
@@ -144,7 +144,7 @@ function progressRoute(app: App, http: HttpContext): void {
       operationId: 'getRebalance',
       summary: 'Read the progress of a layout change and what it is waiting for',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The layout change in progress.', Change) }),
+      response: responses({ 200: jsonResponse('The layout change in progress.', Change) }),
     },
     respond: (service, options) => ({ body: service.layout.status(options) }),
   });
@@ -155,7 +155,7 @@ function versionOf({ version }: Static<typeof RebalanceBody>): number {
   throw invalidBody('To change the layout, send the "version" from the plan. "dryRun": true makes the plan.');
 }
 
-function summaryOf({ moves, version }: LayoutPlanAnswer, hasLayout: boolean): string {
+function summaryOf({ moves, version }: LayoutPlanResult, hasLayout: boolean): string {
   const fields = `"dryRun":false,"version":${version}`;
   const begin = `send {${fields}}${hasLayout ? ' with the same "layout"' : ''}.`;
   if (moves.length === 0)
@@ -168,7 +168,7 @@ function summaryOf({ moves, version }: LayoutPlanAnswer, hasLayout: boolean): st
   return `Data would move: ${amount}. This is only a plan: to begin, ${begin}`;
 }
 
-function planBody({ regions, ...plan }: LayoutPlanAnswer): JsonOf<typeof Plan> {
+function planBody({ regions, ...plan }: LayoutPlanResult): JsonOf<typeof Plan> {
   return {
     ...plan,
     regions: regions.map(({ name, before = null, after = null }) => ({ name, before, after })),

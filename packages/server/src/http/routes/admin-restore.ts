@@ -21,7 +21,7 @@ import { decodeBase64 } from '../request/envelope.ts';
 import { jsonRoute } from '../response/typed-route.ts';
 import { NamespaceBody } from './namespaces/namespaces.ts';
 import { decodeValue, Vector } from './portable-records.ts';
-import { jsonAnswer, operationResponses, WRITE_ERRORS } from './responses.ts';
+import { jsonResponse, operationResponses, WRITE_ERRORS } from './responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, OptionsQuery, strictModel } from './schemas.ts';
 
 /** More than any namespace was dropped, and far from where numbers are inexact. */
@@ -126,7 +126,7 @@ export function restoreRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: PrepareBody,
-      response: operationResponses({ 201: jsonAnswer('Prepared.', Prepared) }, [
+      response: operationResponses({ 201: jsonResponse('Prepared.', Prepared) }, [
         ...(['INVALID_NAMESPACE', 'NAMESPACE_CONFLICT', 'UPGRADE_NOT_READY'] as const),
         ...WRITE_ERRORS,
       ]),
@@ -154,7 +154,7 @@ export function restoreRoutes(app: App, http: HttpContext): void {
       querystring: OptionsQuery,
       headers: OptionsHeaders,
       body: RestoreBody,
-      response: operationResponses({ 200: jsonAnswer('The number of keys for each outcome.', Counts) }, [
+      response: operationResponses({ 200: jsonResponse('The number of keys for each outcome.', Counts) }, [
         'INVALID_KEY',
         ...WRITE_ERRORS,
       ]),

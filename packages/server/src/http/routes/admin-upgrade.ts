@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
-import { jsonAnswer, responses } from './responses.ts';
+import { jsonResponse, responses } from './responses.ts';
 import { model, NoQuery, OptionsHeaders, oneOf, strictModel } from './schemas.ts';
 
 export const UpgradeFields = {
@@ -25,7 +25,7 @@ export function upgradeRoutes(app: App, http: HttpContext): void {
       operationId: 'getUpgrade',
       summary: 'Read whether an upgrade is pending, and which nodes it is waiting for',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The upgrade status, as seen by this node.', Upgrade) }),
+      response: responses({ 200: jsonResponse('The upgrade status, as seen by this node.', Upgrade) }),
     },
     respond: (service, options) => ({ body: service.upgrade.status(options) }),
   });
@@ -43,7 +43,7 @@ export function upgradeRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('UpgradeCommand', { action: oneOf(['finish']) }),
-      response: responses({ 200: jsonAnswer('All nodes have confirmed the upgrade.', Upgrade) }, [
+      response: responses({ 200: jsonResponse('All nodes have confirmed the upgrade.', Upgrade) }, [
         'INVALID_BODY',
         'UPGRADE_NOT_READY',
         'OUTCOME_UNKNOWN',

@@ -5,7 +5,7 @@ import type { Service } from '../../node/service/service.ts';
 import type { App, HttpContext, WanChange, WanLab } from '../http-context.ts';
 import { checkRegion } from '../request/call.ts';
 import { jsonRoute } from '../response/typed-route.ts';
-import { jsonAnswer, responses, WRITE_ERRORS } from './responses.ts';
+import { jsonResponse, responses, WRITE_ERRORS } from './responses.ts';
 import { mapOf, NoQuery, strictModel } from './schemas.ts';
 
 const Pair = Type.Unsafe<[string, string]>(Type.Array(Type.String(), { minItems: 2, maxItems: 2 }));
@@ -64,7 +64,7 @@ export function wanRoutes(app: App, http: HttpContext): void {
       summary: 'Read the emulated links',
       description,
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The links.', Type.Unknown()) }, ['NO_SUCH_PATH']),
+      response: responses({ 200: jsonResponse('The links.', Type.Unknown()) }, ['NO_SUCH_PATH']),
     },
     respond: (service, options) => ({ body: wanFor(http, service, options).status() }),
   });
@@ -79,7 +79,7 @@ export function wanRoutes(app: App, http: HttpContext): void {
       description,
       querystring: NoQuery,
       body: WanBody,
-      response: responses({ 200: jsonAnswer('The links after the change.', Type.Unknown()) }, [
+      response: responses({ 200: jsonResponse('The links after the change.', Type.Unknown()) }, [
         'NO_SUCH_PATH',
         ...WRITE_ERRORS,
       ]),

@@ -13,9 +13,9 @@ const get = (url: string) => opened.call('GET', url);
 
 describe('/health', () => {
   it('describes the node', async () => {
-    const answer = await get('/health/');
-    expect(answer.statusCode).toBe(200);
-    expect(answer.json()).toMatchObject({
+    const response = await get('/health/');
+    expect(response.statusCode).toBe(200);
+    expect(response.json()).toMatchObject({
       status: 'ok',
       node: 'us-east-1',
       region: 'us-east',
@@ -113,17 +113,17 @@ describe('/admin/wan', () => {
     '{"loss":1}',
     '{"join":true}',
   ])('refuses %s', async (body) => {
-    const answer = await post(body);
-    expect([answer.statusCode, answer.json().code]).toEqual([400, 'INVALID_BODY']);
+    const response = await post(body);
+    expect([response.statusCode, response.json().code]).toEqual([400, 'INVALID_BODY']);
     expect(opened.wanChanges).toEqual([]);
   });
 
   it('does not exist without --wan-lab', async () => {
     const without = await openHttp();
     const posted = without.call('POST', '/admin/wan', { headers: JSON_HEADERS, payload: '{"heal":true}' });
-    for (const answer of [await without.call('GET', '/admin/wan'), await posted]) {
-      expect([answer.statusCode, answer.json().code]).toEqual([404, 'NO_SUCH_PATH']);
-      expect(answer.json().detail).toContain('--wan-lab');
+    for (const response of [await without.call('GET', '/admin/wan'), await posted]) {
+      expect([response.statusCode, response.json().code]).toEqual([404, 'NO_SUCH_PATH']);
+      expect(response.json().detail).toContain('--wan-lab');
     }
   });
 });
@@ -175,9 +175,9 @@ describe('the plan of a layout', () => {
       ],
     };
     const planned = () => opened.node.argumentsOf('layout.plan').map(([regions]) => regions);
-    const answer = await plan(JSON.stringify({ dryRun: true, layout }));
-    expect(answer.json()).toMatchObject({ version: 1, measuredAt: 'us-east-1' });
-    expect(answer.json().regions).toContainEqual(expect.objectContaining({ name: 'af', before: null }));
+    const response = await plan(JSON.stringify({ dryRun: true, layout }));
+    expect(response.json()).toMatchObject({ version: 1, measuredAt: 'us-east-1' });
+    expect(response.json().regions).toContainEqual(expect.objectContaining({ name: 'af', before: null }));
     expect(planned()[0]).toMatchObject([
       {
         stores: [

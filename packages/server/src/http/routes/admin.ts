@@ -3,7 +3,7 @@ import { Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
-import { jsonAnswer, responses } from './responses.ts';
+import { jsonResponse, responses } from './responses.ts';
 import {
   CacheUse,
   Consistency,
@@ -127,7 +127,7 @@ export function adminRoutes(app: App, http: HttpContext): void {
       summary: 'List regions with their nodes, latency, lag and size',
       querystring: NoQuery,
       response: responses({
-        200: jsonAnswer('All regions, as seen by this node.', model('RegionList', { regions: Type.Array(Region) })),
+        200: jsonResponse('All regions, as seen by this node.', model('RegionList', { regions: Type.Array(Region) })),
       }),
     },
     respond: async (service, options) => ({
@@ -142,7 +142,7 @@ export function adminRoutes(app: App, http: HttpContext): void {
       operationId: 'getRings',
       summary: 'List the partitions of each store, by region',
       querystring: strictObject({ namespace: Type.Optional(Type.String({ default: DEFAULT_NAMESPACE })) }),
-      response: responses({ 200: jsonAnswer('The ring of each region.', RegionRings) }, ['NAMESPACE_NOT_FOUND']),
+      response: responses({ 200: jsonResponse('The ring of each region.', RegionRings) }, ['NAMESPACE_NOT_FOUND']),
     },
     respond: async (service, options, request) => {
       const { namespace = DEFAULT_NAMESPACE } = request.query;
@@ -158,7 +158,7 @@ export function adminRoutes(app: App, http: HttpContext): void {
       summary: 'List the slowest key operations on this node',
       querystring: NoQuery,
       response: responses({
-        200: jsonAnswer(
+        200: jsonResponse(
           'Operations of the last 15 minutes, slowest first.',
           model('SlowRequestList', { requests: Type.Array(SlowRequest) }),
         ),
@@ -177,7 +177,7 @@ export function adminRoutes(app: App, http: HttpContext): void {
         key: Type.String(),
         namespace: Type.Optional(Type.String({ default: DEFAULT_NAMESPACE })),
       }),
-      response: responses({ 200: jsonAnswer("The key's partition and its replicas, nearest first.", Ring) }, [
+      response: responses({ 200: jsonResponse("The key's partition and its replicas, nearest first.", Ring) }, [
         'INVALID_KEY',
         'NAMESPACE_NOT_FOUND',
       ]),

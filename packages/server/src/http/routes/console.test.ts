@@ -13,11 +13,11 @@ beforeAll(async () => {
 
 describe('/console/', () => {
   it('is a small page that may run its own script only, and be framed by nobody', async () => {
-    const answer = await opened.call('GET', '/console/', { headers: BROWSER });
-    expect(answer.rawPayload.length).toBeLessThan(GZIPPED_BYTES_MAX);
-    const html = gunzipSync(answer.rawPayload).toString('utf8');
+    const response = await opened.call('GET', '/console/', { headers: BROWSER });
+    expect(response.rawPayload.length).toBeLessThan(GZIPPED_BYTES_MAX);
+    const html = gunzipSync(response.rawPayload).toString('utf8');
     const [, script = ''] = /<script type="module">(.*?)<\/script>/s.exec(html) ?? [];
-    const policy = String(answer.headers['content-security-policy']);
+    const policy = String(response.headers['content-security-policy']);
     expect(policy).toMatch(/^default-src 'none'; /);
     expect(policy).toContain(`script-src 'sha256-${createHash('sha256').update(script).digest('base64')}';`);
     expect(policy).toContain("frame-ancestors 'none'");
@@ -43,14 +43,14 @@ describe('/console/', () => {
 
 describe('/', () => {
   it('leads browsers to the console', async () => {
-    const answer = await opened.call('GET', '/', { headers: BROWSER });
-    expect([answer.statusCode, answer.headers.location]).toEqual([302, '/console/']);
+    const response = await opened.call('GET', '/', { headers: BROWSER });
+    expect([response.statusCode, response.headers.location]).toEqual([302, '/console/']);
   });
 
   it('gives other clients the paths of the console and the documentation', async () => {
-    const answer = await opened.call('GET', '/');
+    const response = await opened.call('GET', '/');
     const paths = { console: '/console/', docs: '/docs/', openapi: '/openapi.json' };
-    expect([answer.statusCode, answer.headers.vary, answer.json()]).toEqual([200, 'Accept', paths]);
+    expect([response.statusCode, response.headers.vary, response.json()]).toEqual([200, 'Accept', paths]);
   });
 
   it('leads to the description of the API if the console is off', async () => {

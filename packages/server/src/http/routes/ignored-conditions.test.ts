@@ -48,9 +48,9 @@ const WRITES = Object.entries(paths).flatMap(([path, methods]) =>
     }),
 );
 
-async function answerTo(method: string, url: string, headers: Record<string, string>, payload = '{}') {
-  const answer = await opened.call(method, url, { headers: { ...JSON_HEADERS, ...headers }, payload });
-  return { ...(answer.body === '' ? {} : answer.json()), status: answer.statusCode };
+async function respondTo(method: string, url: string, headers: Record<string, string>, payload = '{}') {
+  const response = await opened.call(method, url, { headers: { ...JSON_HEADERS, ...headers }, payload });
+  return { ...(response.body === '' ? {} : response.json()), status: response.statusCode };
 }
 
 describe.each(WRITES)('$id', ({ id, method, url, payload }) => {
@@ -58,7 +58,12 @@ describe.each(WRITES)('$id', ({ id, method, url, payload }) => {
     const taken: string[] = [];
     for (const [name, value] of Object.entries(CONDITIONS)) {
       // The dry run is checked last, and keeps the call from running.
-      const { status, parameter } = await answerTo(method, url, { [name]: value, 'Meridian-Dry-Run': 'true' }, payload);
+      const { status, parameter } = await respondTo(
+        method,
+        url,
+        { [name]: value, 'Meridian-Dry-Run': 'true' },
+        payload,
+      );
       expect([status, parameter]).toEqual([400, expect.toBeOneOf([name, 'dryRun'])]);
       if (parameter !== name) taken.push(name);
     }
@@ -66,7 +71,7 @@ describe.each(WRITES)('$id', ({ id, method, url, payload }) => {
   });
 
   it('does not succeed with an `If-Match` that cannot hold, or with a dry run in the query or body', async () => {
-    const codeOf = async (...request: Parameters<typeof answerTo>) => (await answerTo(...request)).code;
+    const codeOf = async (...request: Parameters<typeof respondTo>) => (await respondTo(...request)).code;
     expect(await codeOf(method, url, { 'If-Match': id === 'putLayout' ? '"9"' : '"v9.1"' }, payload)).toMatch(
       /^(INVALID_PARAMETER|INVALID_REQUEST|CONDITION_|LAYOUT_CONFLICT)/,
     );
@@ -84,7 +89,7 @@ it('finds the calls that write', () => {
 
 it('creates a namespace with `If-None-Match: *` only once', async () => {
   const create = (name: string, tags: string, defaultTtl: number) =>
-    answerTo('PUT', `/namespaces/${name}`, { 'If-None-Match': tags }, JSON.stringify({ defaultTtl }));
+    respondTo('PUT', `/namespaces/${name}`, { 'If-None-Match': tags }, JSON.stringify({ defaultTtl }));
   expect(await create('acme', '"v1.1"', 1)).toMatchObject({ status: 400, parameter: 'If-None-Match' });
   expect(await create('acme', '*', 2)).toMatchObject({ status: 201 });
   for (const name of ['acme', 'default'])
@@ -106,8 +111,8 @@ it.each([
 
 it('lets headers pass that ask for nothing', async () => {
   const headers = { 'Meridian-Overlap': 'keep', 'Meridian-Dry-Run': 'false', 'Idempotency-Key': 'once' };
-  expect((await answerTo('PUT', '/namespaces/acme', headers, '{"mode":"strong"}')).status).toBe(201);
+  expect((await respondTo('PUT', '/namespaces/acme', headers, '{"mode":"strong"}')).status).toBe(201);
   await opened.put('/namespaces/acme/kv/a', { value: 1 });
   const both = { 'If-Match': '*', 'If-Unmodified-Since': CONDITIONS['If-Unmodified-Since'] };
-  expect((await answerTo('DELETE', '/namespaces/acme/kv/a', both)).status).toBe(204);
+  expect((await respondTo('DELETE', '/namespaces/acme/kv/a', both)).status).toBe(204);
 });

@@ -4,7 +4,7 @@ import { binaryText } from '../json/writer.ts';
 import { optionsOf, serviceOf } from '../request/call.ts';
 import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
 import { rawRoute } from '../response/typed-route.ts';
-import { jsonAnswer, responses } from './responses.ts';
+import { jsonResponse, responses } from './responses.ts';
 import { CacheUse, Figure, mapOf, model, NoQuery, nullable, oneOf, strictObject } from './schemas.ts';
 
 const tags = ['Administration'];
@@ -83,7 +83,7 @@ export function metricsRoutes(app: App, http: HttpContext): void {
       querystring: MetricsQuery,
       // A union would change the return type of this call in generated clients.
       response: responses({
-        200: jsonAnswer('All metrics, or a `MetricsSummary` with `format=summary`.', Type.Unknown()),
+        200: jsonResponse('All metrics, or a `MetricsSummary` with `format=summary`.', Type.Unknown()),
       }),
     },
     respond: async (_, request, reply) => {

@@ -244,8 +244,10 @@ describe('for generators of clients', () => {
   });
 
   it('no name has two models', () => {
-    const answer = (type: string) => ({ content: { 'application/json': { schema: { title: 'Count', type } } } });
-    expect(() => extractModels([{ responses: { 200: answer('integer'), 201: answer('string') } }])).toThrow('"Count"');
+    const respond = (type: string) => ({ content: { 'application/json': { schema: { title: 'Count', type } } } });
+    expect(() => extractModels([{ responses: { 200: respond('integer'), 201: respond('string') } }])).toThrow(
+      '"Count"',
+    );
   });
 
   it('parameters have their types, and numbers have 64 bits', () => {
@@ -348,11 +350,11 @@ describe('answers', () => {
         cluster.crash('us-east-2');
         await cluster.settle();
       });
-    const answer = await opened.call(method, url, payload === undefined ? {} : { headers: JSON_HEADERS, payload });
-    expect(answer.statusCode).toBe(status);
+    const response = await opened.call(method, url, payload === undefined ? {} : { headers: JSON_HEADERS, payload });
+    expect(response.statusCode).toBe(status);
     const type = status < 400 ? 'application/json' : 'application/problem+json';
     const check = checkOf(path, method.toLowerCase(), status, type);
-    expect(check(answer.json()), JSON.stringify(check.errors)).toBe(true);
+    expect(check(response.json()), JSON.stringify(check.errors)).toBe(true);
   });
 });
 

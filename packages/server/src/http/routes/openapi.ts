@@ -55,8 +55,8 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
       // The plugin takes every body for required.
       for (const { operationId, requestBody } of operations)
         if (requestBody && withoutBody.has(operationId)) requestBody.required = false;
-      for (const answer of operations.flatMap(({ responses }) => Object.values(responses)))
-        answer.headers = { ...answer.headers, 'Meridian-Warning': { $ref: '#/components/headers/Warning' } };
+      for (const response of operations.flatMap(({ responses }) => Object.values(responses)))
+        response.headers = { ...response.headers, 'Meridian-Warning': { $ref: '#/components/headers/Warning' } };
       for (const operation of operations) addExample(operation);
       const components = { ...document.openapiObject.components, schemas: extractModels(operations, [MetricsSummary]) };
       return { ...document.openapiObject, components } as typeof document.openapiObject;

@@ -32,8 +32,8 @@ const withSibling = (change: object) => ({ ...record, siblings: [{ ...sibling, .
 describe('POST /replicate/', () => {
   it('passes records to the service', async () => {
     const tombstone = { ...withSibling({ body: null, contentType: '' }), key: 'b' };
-    const answer = await post('/replicate', { records: [record, tombstone] });
-    expect([answer.statusCode, answer.json()]).toEqual([200, { applied: 2, ignored: 0, concurrent: 0 }]);
+    const response = await post('/replicate', { records: [record, tombstone] });
+    expect([response.statusCode, response.json()]).toEqual([200, { applied: 2, ignored: 0, concurrent: 0 }]);
     const [received] = opened.node.argumentsOf('recordImport.importRecords')[0] ?? [];
     expect(JSON.parse(JSON.stringify(received))).toEqual([record, tombstone]);
   });
@@ -136,8 +136,8 @@ describe('POST /replicate/', () => {
 describe('POST /replicate/sync', () => {
   it('accepts a region, a namespace, both or neither', async () => {
     for (const body of [undefined, {}, { region: 'eu-central' }, { namespace: 'default' }]) {
-      const answer = await post('/replicate/sync/', body);
-      expect([answer.statusCode, answer.json().partitionsCompared]).toEqual([200, 1024]);
+      const response = await post('/replicate/sync/', body);
+      expect([response.statusCode, response.json().partitionsCompared]).toEqual([200, 1024]);
     }
     expect(opened.node.argumentsOf('storeComparison.compareRegions').map((sent) => sent.slice(0, 2))).toEqual([
       [undefined, undefined],

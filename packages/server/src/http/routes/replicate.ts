@@ -7,7 +7,7 @@ import { RECORDS_ADVICE } from '../request/body-shapes.ts';
 import { checkRegion } from '../request/call.ts';
 import { jsonRoute } from '../response/typed-route.ts';
 import { checkRecords, compileExceptRecords, Portable, PortableRecords } from './portable-records.ts';
-import { jsonAnswer, operationResponses, responses, WRITE_ERRORS } from './responses.ts';
+import { jsonResponse, operationResponses, responses, WRITE_ERRORS } from './responses.ts';
 import { model, OptionsHeaders, OptionsQuery, strictModel, strictObject } from './schemas.ts';
 
 const CHANGES_LIMIT_DEFAULT = 100;
@@ -59,7 +59,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
       querystring: OptionsQuery,
       headers: OptionsHeaders,
       body: PortableRecords,
-      response: operationResponses({ 200: jsonAnswer('The result of the merge.', Merged) }, [
+      response: operationResponses({ 200: jsonResponse('The result of the merge.', Merged) }, [
         'INVALID_KEY',
         'NAMESPACE_CONFLICT',
         'UPGRADE_NOT_READY',
@@ -86,7 +86,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
       headers: OptionsHeaders,
       body: strictModel('SyncScope', { region: Type.Optional(Type.String()), namespace: Type.Optional(Type.String()) }),
       response: operationResponses(
-        { 200: jsonAnswer('The differences that were found and repaired.', Synced) },
+        { 200: jsonResponse('The differences that were found and repaired.', Synced) },
         WRITE_ERRORS,
       ),
     },
@@ -109,7 +109,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
         namespace: Type.Optional(Type.String()),
       }),
       response: responses(
-        { 200: jsonAnswer('Changes in order. Each key appears once, at its latest change.', Changes) },
+        { 200: jsonResponse('Changes in order. Each key appears once, at its latest change.', Changes) },
         ['NAMESPACE_NOT_FOUND', 'CHANGES_FORGOTTEN', 'STORE_UNAVAILABLE'],
       ),
     },

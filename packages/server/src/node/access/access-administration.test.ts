@@ -16,7 +16,7 @@ import { sha256 } from '../../adapters/system/sha256.ts';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { ROLES_MAX, TOKENS_MAX } from '../runtime/limits.ts';
 import type { Identity, Service } from '../service/service.ts';
-import { isAccept, isAnswer } from '../strong/registers/register-messages.testing.ts';
+import { isAccept, isReadResult } from '../strong/registers/register-messages.testing.ts';
 import { AccessAdministration } from './access-administration.ts';
 
 const RULES: AccessRules = {
@@ -73,7 +73,7 @@ describe('a token that was created while the cluster runs', () => {
       let isProposed = false;
       cluster.passes = (from, to, message) => {
         if (from === 'us-1' && isAccept(message)) isProposed = true;
-        return !(isProposed && to === 'us-1' && isAnswer(message));
+        return !(isProposed && to === 'us-1' && isReadResult(message));
       };
       const lost = admin(cluster).access.createToken('shop', ['writer'], null, optionsOf({ timeoutMs: 300 }));
       const failure = await lost.catch((error: MeridianError) => error);
@@ -196,8 +196,8 @@ describe('a token that a node does not know', () => {
         if (from === 'us-1' && message[KIND] === REQUEST) questions++;
         return true;
       };
-      const answers = Array.from({ length: 500 }, () => identify(cluster, 'us-1', UNKNOWN));
-      expect(new Set(await Promise.all(answers))).toEqual(new Set(['UNAUTHENTICATED']));
+      const responses = Array.from({ length: 500 }, () => identify(cluster, 'us-1', UNKNOWN));
+      expect(new Set(await Promise.all(responses))).toEqual(new Set(['UNAUTHENTICATED']));
       expect(questions).toBeLessThan(10);
     }));
 });

@@ -115,16 +115,16 @@ class ClientGuard implements Guard {
     return (...args) => {
       const caller = args.at(-1) as Caller;
       check?.(this, caller, ...(args as never[]));
-      const answering = service[part] as unknown as Readonly<Record<string, ServiceMethod>>;
-      if (checkEach) return this.#permittedOnly(checkEach, (answering[call] as ServiceMethod).bind(answering), args);
+      const subService = service[part] as unknown as Readonly<Record<string, ServiceMethod>>;
+      if (checkEach) return this.#permittedOnly(checkEach, (subService[call] as ServiceMethod).bind(subService), args);
       const passed = guardArguments?.(this, caller, ...(args as never[])) ?? args;
-      const answer: unknown = Reflect.apply(answering[call] as ServiceMethod, answering, passed);
-      if (show) return show(this, answer as never);
-      if (act === undefined) return answer;
+      const result: unknown = Reflect.apply(subService[call] as ServiceMethod, subService, passed);
+      if (show) return show(this, result as never);
+      if (act === undefined) return result;
       const what = typeof act === 'string' ? act : act(...(args as never[]));
-      if (what === undefined) return answer;
+      if (what === undefined) return result;
       const of = target === undefined ? undefined : (args[target] as string | undefined);
-      return this.#logged(what, of, caller, answer as Promise<unknown>);
+      return this.#logged(what, of, caller, result as Promise<unknown>);
     };
   }
 

@@ -6,7 +6,7 @@ import { decodeStored, isReadable } from '@meridian/core/replication/stored-reco
 import type { StoredRow } from '../../ports/store.ts';
 import type { Gc } from '../gc/gc.ts';
 import { defaultUnknown, namespaceNotFound } from '../namespaces/namespace-errors.ts';
-import type { ChangeService, ChangesAnswer } from '../service/replication.ts';
+import type { ChangeService, ChangesResult } from '../service/replication.ts';
 import type { NodeContext } from '../store/context.ts';
 import { asMeridianError, damagedRecord } from '../store/store-errors.ts';
 import { toPortable } from './portable-record.ts';
@@ -45,7 +45,7 @@ export class ChangeFeed implements ChangeService {
    * values. At most `limit` rows are read. The catalog's rows are left out, and so are other namespaces if `namespaceName` is given.
    * @throws NAMESPACE_NOT_FOUND, STORE_UNAVAILABLE; CHANGES_FORGOTTEN if keys were removed that are not listed any more
    */
-  async after(since: number, limit: number, namespaceName: string | undefined): Promise<ChangesAnswer> {
+  async after(since: number, limit: number, namespaceName: string | undefined): Promise<ChangesResult> {
     const { store, catalog } = this.#context;
     if (catalog.isDefaultWithheld) throw defaultUnknown();
     if (namespaceName !== undefined && !catalog.get(namespaceName))
@@ -129,7 +129,7 @@ export class ChangeFeed implements ChangeService {
   }
 }
 
-type Change = ChangesAnswer['changes'][number];
+type Change = ChangesResult['changes'][number];
 
 /**
  * Merges a page of rows with the removed keys, in the order of their sequences. A key that was removed after the page was read is in both

@@ -3,7 +3,7 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { MERGE, STATUS } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH, RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -26,10 +26,10 @@ describe('an import of records', () => {
   it('counts the keys that have concurrent values afterwards', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('us-1', 'key-1', 'own');
-      const answer = await cluster
+      const response = await cluster
         .node('us-1')
         .service.recordImport.importRecords([record('key-1', GONE, 1), record('key-2', GONE, 2)], optionsOf());
-      expect(answer).toEqual({ applied: 2, ignored: 0, concurrent: 1 });
+      expect(response).toEqual({ applied: 2, ignored: 0, concurrent: 1 });
     }));
 
   it('counts records of all stores in the region', () =>
@@ -198,14 +198,14 @@ describe('an import of records', () => {
     onCluster({ us: 1, eu: { sharing: 2 }, ap: 1 }, async (cluster) => {
       // Other nodes do not hear of what eu-2 writes, even if eu-1 finds some of it in the database.
       cluster.passes = (from, _to, message) =>
-        from === 'eu-2' ? message[KIND] === ANSWER : message[KIND] !== REPLICATION_BATCH;
+        from === 'eu-2' ? message[KIND] === RESPONSE : message[KIND] !== REPLICATION_BATCH;
       for (const key of keys) await cluster.put('eu-2', key, 'x');
       const { changes } = await cluster.node('eu-2').service.changeFeed.after(0, 100, 'default');
-      const answer = await cluster.node(at).service.recordImport.importRecords(
+      const response = await cluster.node(at).service.recordImport.importRecords(
         changes.map((change) => change.record),
         optionsOf(),
       );
-      expect(answer.applied).toBe(at === 'eu-1' ? 0 : keys.length);
+      expect(response.applied).toBe(at === 'eu-1' ? 0 : keys.length);
     }),
   );
 });

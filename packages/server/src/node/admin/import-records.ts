@@ -18,7 +18,7 @@ import { holdsValue } from '@meridian/core/record/view/key-parts';
 import type { Peer } from '../cluster/peer.ts';
 import type { PlannedWrite, QuotaCheck } from '../kv/quota-check.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
-import type { ImportService, PortableRecord, ReplicateAnswer } from '../service/replication.ts';
+import type { ImportService, PortableRecord, ReplicateResult } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { scheduleComparisons } from '../store/notes/owed-comparisons.ts';
@@ -67,7 +67,7 @@ export class RecordImport implements ImportService {
    * @throws REPLICA_UNAVAILABLE if nothing was written; OUTCOME_UNKNOWN if no replica confirmed some of the records; QUOTA_EXCEEDED;
    * INVALID_BODY for a record with a write that its store has not made, or has made for another key
    */
-  async importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateAnswer> {
+  async importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateResult> {
     const rows: RowToMerge[] = [];
     const taken: { readonly key: RecordKey; readonly record: VersionedRecord }[] = [];
     const named = new Map<StoreId, Sequence>();
@@ -175,7 +175,7 @@ export class RecordImport implements ImportService {
       nodes.map(({ node }) => calls.call(node, options.requestId, options.timeoutMs, [STATUS], statusResult)),
     );
     const sequences = responses
-      .filter((answer) => answer.status === 'fulfilled')
+      .filter((response) => response.status === 'fulfilled')
       .map(({ value }) => value[statusResult.field.sequence]);
     if (sequences.length === 0) throw cannotBeAsked;
     return Math.max(...sequences) as Sequence;

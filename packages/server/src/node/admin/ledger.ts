@@ -16,8 +16,8 @@ import { seenValue, type ValueReader, viewOptionsOf } from '../kv/seen-values.ts
 import type { Tokens } from '../kv/tokens.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { begin } from '../runtime/deadline.ts';
-import type { SeenValue, WriteAnswer } from '../service/key-values.ts';
-import type { LedgerAnswer, LedgerService } from '../service/namespaces.ts';
+import type { KeyWriteResult, SeenValue } from '../service/key-values.ts';
+import type { LedgerResult, LedgerService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
@@ -56,7 +56,7 @@ export class Ledger implements LedgerService {
     this.#tokens = tokens;
   }
 
-  async list(namespaceName: string, key: string, options: RequestOptions): Promise<LedgerAnswer> {
+  async list(namespaceName: string, key: string, options: RequestOptions): Promise<LedgerResult> {
     const { entries: all, token } = await this.#find(namespaceName, key, options);
     // Stores that have moved the same version of an object at once have each given it a dot.
     const entries = all.filter((entry) => entry === all.find((other) => isSameValue(entry.sibling, other.sibling)));
@@ -68,7 +68,7 @@ export class Ledger implements LedgerService {
     return { items, session: token.size === 0 ? '' : this.#tokens.session(token) };
   }
 
-  async restore(namespaceName: string, key: string, id: string, options: RequestOptions): Promise<WriteAnswer> {
+  async restore(namespaceName: string, key: string, id: string, options: RequestOptions): Promise<KeyWriteResult> {
     const { entries, token, vector } = await this.#find(namespaceName, key, options);
     const entry = entries.find((one) => one.id === id) ?? movedEntry(id, entries, vector);
     if (!entry)

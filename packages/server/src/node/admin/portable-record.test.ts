@@ -102,8 +102,8 @@ describe('a portable record', () => {
       );
     });
     await onCluster({ other: 1 }, async (cluster) => {
-      const answer = await cluster.node('other-1').service.recordImport.importRecords(changes, optionsOf());
-      expect(answer).toEqual({ applied: 2, ignored: 0, concurrent: 1 });
+      const response = await cluster.node('other-1').service.recordImport.importRecords(changes, optionsOf());
+      expect(response).toEqual({ applied: 2, ignored: 0, concurrent: 1 });
       expect([...(await cluster.get('other-1', 'both'))].sort()).toEqual(['left', 'right']);
       expect(await cluster.get('other-1', 'gone')).toEqual([]);
     });

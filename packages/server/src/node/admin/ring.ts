@@ -3,13 +3,13 @@ import { preferenceList } from '@meridian/core/cluster/placement/by-distance';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { roundMs } from '../runtime/timing.ts';
-import type { RingAnswer } from '../service/status.ts';
+import type { RingResult } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'placement' | 'self'>;
 
 /** The replicas of a key, in the order in which this node asks them, with the reason for each. */
-export function ringOf(context: Dependencies, namespace: Namespace, plainKey: string): RingAnswer {
+export function ringOf(context: Dependencies, namespace: Namespace, plainKey: string): RingResult {
   const { catalog, hashes, peers, placement, self } = context;
   const key: RecordKey = recordKey(namespace.id, plainKey);
   const partition = partitionOf(hashes.text, key, namespace.partitionBy);

@@ -243,13 +243,13 @@ describe('regions', () => {
 describe('the ring', () => {
   it('lists the replicas of a key nearest first, with reasons', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      const answer = await cluster.node('ap-1').service.status.ring('default', 'cart');
+      const response = await cluster.node('ap-1').service.status.ring('default', 'cart');
       const [usMs, euMs] = cluster
         .node('ap-1')
         .metrics()
         .peers.map(({ rttMs }) => rttMs);
       expect(usMs).toBeLessThan(euMs ?? 0);
-      expect(answer).toEqual({
+      expect(response).toEqual({
         key: 'cart',
         namespace: 'default',
         partition: partitionOf(xxh3Hashes.text, recordKey(namespaceIdFor('default', 1), 'cart'), 'key'),

@@ -34,7 +34,7 @@ import type {
   QuotaUsage,
   RegionRings,
   RegionStatus,
-  RingAnswer,
+  RingResult,
   StatusService,
   StoreUsage,
 } from '../service/status.ts';
@@ -387,7 +387,7 @@ export class Status implements StatusService {
     return regionRingsOf(this.#context, await this.#sources.namespaces.find(namespace, options));
   }
 
-  async ring(namespaceName: string, key: string): Promise<RingAnswer> {
+  async ring(namespaceName: string, key: string): Promise<RingResult> {
     const options = { requestId: 'ring', level: 'eventual', timeoutMs: RING_TIMEOUT_MS } as const;
     return ringOf(this.#context, await this.#sources.namespaces.find(namespaceName, options), key);
   }

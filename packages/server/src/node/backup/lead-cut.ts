@@ -31,8 +31,8 @@ export async function leadCut(
   areEnough: (nodes: readonly NodeName[]) => boolean,
 ): Promise<readonly NodeName[]> {
   const doneBy = async (asked: readonly NodeName[], step: CutStep, timeoutMs: number) => {
-    const answers = await Promise.all(asked.map((node) => call(node, step, timeoutMs)));
-    return asked.filter((_node, at) => isDone(answers[at]));
+    const responses = await Promise.all(asked.map((node) => call(node, step, timeoutMs)));
+    return asked.filter((_node, at) => isDone(responses[at]));
   };
   const { ready, lastCuts } = await prepare(nodes, call, nowMs, areEnough, REPEATS_MAX);
   // All ready stores were in the same earlier cut, and none has changed since, so that cut is still valid.
@@ -57,17 +57,17 @@ async function prepare(
   repeatsLeft: number,
 ): Promise<{ readonly ready: readonly NodeName[]; readonly lastCuts: ReadonlySet<string | null> }> {
   const beganAtMs = nowMs();
-  const answers = await Promise.all(nodes.map((node) => call(node, 'prepare', PREPARE_MS + HOLD_CALL_MS)));
-  const ready = nodes.filter((_node, at) => isDone(answers[at]));
+  const responses = await Promise.all(nodes.map((node) => call(node, 'prepare', PREPARE_MS + HOLD_CALL_MS)));
+  const ready = nodes.filter((_node, at) => isDone(responses[at]));
   const again = (asked: readonly NodeName[]) => prepare(asked, call, nowMs, areEnough, repeatsLeft - 1);
-  const busy = nodes.filter((_node, at) => answers[at]?.[cutResult.field.remark] === BUSY);
+  const busy = nodes.filter((_node, at) => responses[at]?.[cutResult.field.remark] === BUSY);
   // A cut of too few stores would keep these busy while the others get ready, and so they could miss each other for ever.
   if (busy.length > 0 && !areEnough(ready))
     return repeatsLeft > 0 ? again([...ready, ...busy]) : { ready: [], lastCuts: new Set() };
   if (repeatsLeft > 0 && nowMs() - beganAtMs > PREPARED_MS) return again(ready);
-  return { ready, lastCuts: new Set(answers.filter(isDone).map((answer) => answer[cutResult.field.remark])) };
+  return { ready, lastCuts: new Set(responses.filter(isDone).map((response) => response[cutResult.field.remark])) };
 }
 
-function isDone(answer: CutResult | undefined): answer is CutResult {
-  return answer?.[cutResult.field.isDone] === true;
+function isDone(response: CutResult | undefined): response is CutResult {
+  return response?.[cutResult.field.isDone] === true;
 }

@@ -101,8 +101,8 @@ export class BackupSnapshots {
     const lead = async (): Promise<void> => {
       for (let left = isRequested ? ATTEMPTS_MAX : 1; left > 0; left--) {
         const [leader = this.#context.self.node] = this.#liveNodes();
-        const answer = await this.#call(leader, [CUT, isRequested ? 'lead-now' : 'lead', target, ''], LEAD_CALL_MS);
-        if (answer?.[cutResult.field.isDone]) return;
+        const response = await this.#call(leader, [CUT, isRequested ? 'lead-now' : 'lead', target, ''], LEAD_CALL_MS);
+        if (response?.[cutResult.field.isDone]) return;
       }
     };
     const asking = lead().then(() => {

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { type Call, CHANGE, FETCH, MERGE, STATUS, statusResult, WRITE } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, type Message, REQUEST, REQUEST_FIELD, type Request } from '@meridian/core/protocol/messages';
+import { type Message, REQUEST, REQUEST_FIELD, RESPONSE, type Request } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { CALLS_PENDING_MAX } from '../runtime/limits.ts';
@@ -42,10 +42,10 @@ describe('a call', () => {
     const { calls, call, sent } = setUp();
     const answered = outcome(call());
     expect(sent[0]?.[REQUEST_FIELD.id]).toBe(101);
-    calls.onAnswer(OTHER, [ANSWER, 101, null, [9, 9, 9]]);
-    calls.onAnswer(PEER, [ANSWER, 100, null, [8, 8, 8]]);
-    calls.onAnswer(PEER, [ANSWER, 101, null, [1, 2, 3]]);
-    calls.onAnswer(PEER, [ANSWER, 101, null, [7, 7, 7]]);
+    calls.onResponse(OTHER, [RESPONSE, 101, null, [9, 9, 9]]);
+    calls.onResponse(PEER, [RESPONSE, 100, null, [8, 8, 8]]);
+    calls.onResponse(PEER, [RESPONSE, 101, null, [1, 2, 3]]);
+    calls.onResponse(PEER, [RESPONSE, 101, null, [7, 7, 7]]);
     expect(await answered).toEqual([1, 2, 3]);
     expect(calls.pendingCount).toBe(0);
   });
@@ -71,13 +71,13 @@ describe('a call', () => {
   it('fails with the error and figures that the peer names, if the error is known', async () => {
     const { calls, call } = setUp();
     const refused = call();
-    calls.onAnswer(PEER, [ANSWER, 101, ['STORE_FULL', 'full', '{"free":1}'], null]);
+    calls.onResponse(PEER, [RESPONSE, 101, ['STORE_FULL', 'full', '{"free":1}'], null]);
     await expect(refused).rejects.toMatchObject({ code: 'STORE_FULL', figures: { free: 1 } });
     const strange = outcome(call());
-    calls.onAnswer(PEER, [ANSWER, 102, ['toString', 'x', 'no json'], null]);
+    calls.onResponse(PEER, [RESPONSE, 102, ['toString', 'x', 'no json'], null]);
     expect(await strange).toBe('INTERNAL');
     const malformed = call();
-    calls.onAnswer(PEER, [ANSWER, 103, null, ['no', 'numbers']]);
+    calls.onResponse(PEER, [RESPONSE, 103, null, ['no', 'numbers']]);
     await expect(malformed).rejects.toThrow();
   });
 
@@ -94,10 +94,10 @@ describe('a call', () => {
     const { calls, call, sent } = setUp();
     const waiting = Array.from({ length: CALLS_PENDING_MAX }, () => outcome(call()));
     const answered = outcome(calls.call(OTHER, 'r', 1_000, [STATUS], statusResult));
-    calls.onAnswer(OTHER, [ANSWER, (sent.at(-1) as Request)[REQUEST_FIELD.id], null, [1, 2, 3]]);
+    calls.onResponse(OTHER, [RESPONSE, (sent.at(-1) as Request)[REQUEST_FIELD.id], null, [1, 2, 3]]);
     expect(await answered).toEqual([1, 2, 3]);
     // One that is over makes room for another, however it ended.
-    calls.onAnswer(PEER, [ANSWER, 101, null, [1, 2, 3]]);
+    calls.onResponse(PEER, [RESPONSE, 101, null, [1, 2, 3]]);
     waiting.push(outcome(call()));
     expect(calls.pendingCount).toBe(CALLS_PENDING_MAX);
     calls.onDown(PEER);
@@ -118,7 +118,7 @@ describe('a call', () => {
       const { calls, sent } = setUp(() => Promise.reject(error));
       calls.onRequest(PEER, [6, 5, 'r', 100, [STATUS]]);
       await new Promise(setImmediate);
-      expect(sent[0]?.[KIND]).toBe(ANSWER);
+      expect(sent[0]?.[KIND]).toBe(RESPONSE);
       expect(JSON.stringify(sent[0])).toContain(code);
       expect(JSON.stringify(sent[0])).not.toContain('secret');
     }
@@ -126,11 +126,11 @@ describe('a call', () => {
 
   it('fails at once if its answer with values has no room, and gets the answer to a change later', async () => {
     const { calls, sent, state, time } = setUp();
-    state.takes = ([kind, , failure]) => kind === ANSWER && failure !== null;
+    state.takes = ([kind, , failure]) => kind === RESPONSE && failure !== null;
     const fetch: Call = [FETCH, []];
     calls.onRequest(PEER, [REQUEST, 1, 'r', 1_000, fetch]);
     await new Promise(setImmediate);
-    expect(sent).toMatchObject([[ANSWER, 1, ['REPLICA_UNAVAILABLE', expect.any(String), '{}'], null]]);
+    expect(sent).toMatchObject([[RESPONSE, 1, ['REPLICA_UNAVAILABLE', expect.any(String), '{}'], null]]);
     const merge: Call = [MERGE, []];
     state.takes = () => false;
     for (const [id, call] of [merge, fetch].entries()) calls.onRequest(PEER, [REQUEST, 2 + id, 'r', 1_000, call]);
@@ -139,8 +139,8 @@ describe('a call', () => {
     });
     await time.run(() => sent.length === 3);
     expect(sent.slice(1)).toMatchObject([
-      [ANSWER, 2, null, [1, 2, 3]],
-      [ANSWER, 3, ['REPLICA_UNAVAILABLE', expect.any(String), '{}'], null],
+      [RESPONSE, 2, null, [1, 2, 3]],
+      [RESPONSE, 3, ['REPLICA_UNAVAILABLE', expect.any(String), '{}'], null],
     ]);
     state.takes = () => false;
     calls.onRequest(PEER, [REQUEST, 4, 'r', 1_000, merge]);

@@ -17,12 +17,12 @@ import {
 import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import {
-  ANSWER,
-  ANSWER_FIELD,
-  type Answer,
   CANCEL,
+  type CallResponse,
   type Failure,
   REQUEST,
+  RESPONSE,
+  RESPONSE_FIELD,
   type Request,
 } from '@meridian/core/protocol/messages';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
@@ -89,7 +89,7 @@ const RESEND_MS = 50;
  * The calls whose answers are sent again if the link's queue is full. Their answers are small, and a caller must not believe
  * that a completed write was lost. Any other call gets the error `NO_ROOM` instead of its answer.
  */
-const ANSWERS_RESENT: ReadonlySet<CallKind> = new Set([
+const RESPONSES_RESENT: ReadonlySet<CallKind> = new Set([
   MERGE,
   WRITE,
   WRITE_MANY,
@@ -121,9 +121,9 @@ export type RequestHandler = (from: NodeName, request: Request, permit?: WritePe
  * - A forwarded write that may have arrived fails only after its permit has ended (`WritePermits`).
  */
 export class Calls {
-  readonly messages: MessageHandlers<typeof REQUEST | typeof ANSWER | typeof CANCEL> = {
+  readonly messages: MessageHandlers<typeof REQUEST | typeof RESPONSE | typeof CANCEL> = {
     [REQUEST]: (request, peer) => this.onRequest(peer.node, request),
-    [ANSWER]: (answer, peer) => this.onAnswer(peer.node, answer),
+    [RESPONSE]: (response, peer) => this.onResponse(peer.node, response),
     [CANCEL]: ([, id], peer) => this.onCancel(peer.node, id),
   };
   readonly #links: Links;
@@ -137,7 +137,7 @@ export class Calls {
   /** For each peer, the ids of its calls that must not be executed twice. */
   readonly #executed = new Map<NodeName, { readonly recent: Set<number>; readonly earlier: Set<number> | undefined }>();
   /** The large answers that are on their way, by peer and id of the call, oldest first. */
-  readonly #answers = new Map<string, Transfer>();
+  readonly #responses = new Map<string, Transfer>();
   /** One for each open connection. */
   readonly #permits = new Map<NodeName, WritePermits>();
   #lastId: number;
@@ -307,7 +307,7 @@ export class Calls {
     return false;
   }
 
-  onAnswer(from: NodeName, [, id, failure, result]: Answer): void {
+  onResponse(from: NodeName, [, id, failure, result]: CallResponse): void {
     if (this.#pending.get(id)?.to !== from) return;
     const pending = this.#settle(id);
     if (failure) pending?.reject(errorOf(failure));
@@ -326,39 +326,39 @@ export class Calls {
     this.#handler(from, request, permit).then(
       (result) => {
         this.#executing--;
-        const answer: Answer = [ANSWER, id, null, result];
-        if (ANSWERS_RESENT.has(call[KIND])) this.#sendAnswer(from, answer, traffic, untilMs);
-        else if (!this.#trySend(from, answer, traffic))
-          this.#sendAnswer(from, [ANSWER, id, NO_ROOM, null], traffic, untilMs);
+        const response: CallResponse = [RESPONSE, id, null, result];
+        if (RESPONSES_RESENT.has(call[KIND])) this.#sendResponse(from, response, traffic, untilMs);
+        else if (!this.#trySend(from, response, traffic))
+          this.#sendResponse(from, [RESPONSE, id, NO_ROOM, null], traffic, untilMs);
       },
       (error: unknown) => {
         this.#executing--;
         // The write may still wait for the disk.
         permit?.end();
-        this.#sendAnswer(from, [ANSWER, id, failureOf(error), null], traffic, untilMs);
+        this.#sendResponse(from, [RESPONSE, id, failureOf(error), null], traffic, untilMs);
       },
     );
   }
 
   /** The caller has given up. */
   onCancel(from: NodeName, id: number): void {
-    this.#answers.get(`${from} ${id}`)?.cancel();
+    this.#responses.get(`${from} ${id}`)?.cancel();
   }
 
-  #trySend(to: NodeName, answer: Answer, traffic: Traffic): boolean {
-    const transfer = this.#links.transfer(to, answer, traffic);
-    if (transfer?.isMoving) this.#answers.set(`${to} ${answer[ANSWER_FIELD.id]}`, transfer);
+  #trySend(to: NodeName, response: CallResponse, traffic: Traffic): boolean {
+    const transfer = this.#links.transfer(to, response, traffic);
+    if (transfer?.isMoving) this.#responses.set(`${to} ${response[RESPONSE_FIELD.id]}`, transfer);
     return transfer !== undefined;
   }
 
   onTick(): void {
-    for (const [name, { isMoving }] of this.#answers) if (!isMoving) this.#answers.delete(name);
+    for (const [name, { isMoving }] of this.#responses) if (!isMoving) this.#responses.delete(name);
   }
 
   /** Sends an answer, and retries until the link takes it, the peer disconnects, or the call has timed out. */
-  #sendAnswer(to: NodeName, answer: Answer, traffic: Traffic, untilMs: number): void {
-    if (this.#trySend(to, answer, traffic) || !this.#links.isUp(to) || this.#clock.monotonicMs() >= untilMs) return;
-    this.#clock.timer(RESEND_MS, () => this.#sendAnswer(to, answer, traffic, untilMs));
+  #sendResponse(to: NodeName, response: CallResponse, traffic: Traffic, untilMs: number): void {
+    if (this.#trySend(to, response, traffic) || !this.#links.isUp(to) || this.#clock.monotonicMs() >= untilMs) return;
+    this.#clock.timer(RESEND_MS, () => this.#sendResponse(to, response, traffic, untilMs));
   }
 }
 

@@ -19,7 +19,7 @@ function clockOf(regions: Record<string, number>, ownOffsetMs: number) {
   /** A ping of this node comes, which was sent so long ago; the peer has answered one just now. */
   const ping = (node: string, offsetMs: number, agoMs = 0, answeredAgoMs = 0): void => {
     const peer = peers.get(node as NodeName) as Peer;
-    peer.answeredAtMs = clock.monotonicMs() - answeredAgoMs;
+    peer.ackedPingSentAtMs = clock.monotonicMs() - answeredAgoMs;
     clusterClock.onPing(peer, NOON_MS + passed.ms - agoMs + offsetMs);
   };
   return { passed, peers, ping, offMs: () => clusterClock.wallMs() - NOON_MS - passed.ms };

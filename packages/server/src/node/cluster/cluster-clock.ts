@@ -73,7 +73,7 @@ export class ClusterClock implements WallClock {
     const { nearestRttMs = 0 } = peer;
     // The ping may have been delayed, in this process or on a blocked link. So trust its time only if the peer has recently answered a ping
     // of this node.
-    const isFresh = nowMs - peer.answeredAtMs <= ERROR_MS_MAX + nearestRttMs;
+    const isFresh = nowMs - peer.ackedPingSentAtMs <= ERROR_MS_MAX + nearestRttMs;
     const clockAheadMs = wallMs + nearestRttMs / 2 - nowMs;
     // Use a possibly delayed ping only if there is no better measurement. A delay makes a clock look slow, so keep the highest estimate.
     if (!isFresh && peer.clockAheadMs !== undefined) {

@@ -79,7 +79,7 @@ export class Peer {
    * The monotonic time at which this node sent the latest ping that the peer has answered. Any message that arrives after that answer was
    * sent after this time.
    */
-  answeredAtMs = Number.NEGATIVE_INFINITY;
+  ackedPingSentAtMs = Number.NEGATIVE_INFINITY;
   /**
    * How recent the peer's last report is: the peer read its `sequence` no earlier than this, on this node's monotonic clock. The time of
    * the report's arrival would be too optimistic, because messages may be delayed.

@@ -6,12 +6,12 @@ import * as asked from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import {
-  ANSWER,
-  ANSWER_FIELD,
   type Message,
   REPLICATION_BATCH,
   REQUEST,
   REQUEST_FIELD,
+  RESPONSE,
+  RESPONSE_FIELD,
   type Request,
 } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
@@ -40,9 +40,9 @@ function outcomeOf(cluster: TestCluster, call: readonly unknown[], extras: Extra
   return new Promise((resolve) => {
     const { passes } = cluster;
     cluster.passes = (from, to, message) => {
-      if (message[KIND] !== ANSWER || message[ANSWER_FIELD.id] !== id)
+      if (message[KIND] !== RESPONSE || message[RESPONSE_FIELD.id] !== id)
         return message === request || passes(from, to, message);
-      const [code] = message[ANSWER_FIELD.failure] ?? [ANSWERED];
+      const [code] = message[RESPONSE_FIELD.failure] ?? [ANSWERED];
       resolve(code);
       return false;
     };

@@ -99,7 +99,7 @@ export class PeerCalls {
     const { clock, peers, sleeps } = this.#context;
     const [peer, ms] = [peers.get(from), Math.min(request[REQUEST_FIELD.timeoutMs], SUSPECT_MS)];
     if (!peer) return false;
-    const lastContactMs = Math.max(peer.answeredAtMs, peer.upAtMs);
+    const lastContactMs = Math.max(peer.ackedPingSentAtMs, peer.upAtMs);
     return peers.mayBeOld(peer, ms) || sleeps.sleptSinceMs(lastContactMs, clock.monotonicMs()) >= ms;
   }
 
@@ -126,8 +126,8 @@ export class PeerCalls {
     const [, _id, requestId, timeoutMs, call] = request;
     const unknown = this.#unknownKeysOf(call);
     const deadline = new Deadline(this.#context.clock, timeoutMs, permit);
-    const answer = (this.#handlers[call[KIND]] as CallHandler | undefined) ?? this.#refuseUnknown;
-    if (unknown.length === 0) return answer(call, from, request, deadline);
+    const handler = (this.#handlers[call[KIND]] as CallHandler | undefined) ?? this.#refuseUnknown;
+    if (unknown.length === 0) return handler(call, from, request, deadline);
     // The namespace may be so new that only the caller knows it. Look it up first, or this store would wrongly answer that it has
     // nothing.
     const isMany = call[KIND] === asked.REGISTER;
@@ -136,7 +136,7 @@ export class PeerCalls {
       // In a batch of Paxos messages, a failed lookup of one namespace must not fail the keys of the others.
       return isMany ? learning.catch(() => undefined) : learning;
     });
-    return Promise.all(learned).then(() => answer(call, from, request, deadline));
+    return Promise.all(learned).then(() => handler(call, from, request, deadline));
   }
 
   /** The keys of a call whose namespace this node does not know. */

@@ -121,7 +121,7 @@ export class PeerMessages implements TransportHandler {
     if (!peer) {
       // From a node outside the layout, accept only answers to calls. A node that was removed from the layout sends such an answer to
       // confirm that it knows of its removal.
-      if (message[KIND] === wire.ANSWER) calls.onAnswer(from, message);
+      if (message[KIND] === wire.RESPONSE) calls.onResponse(from, message);
       return;
     }
     if (peer.isShutOut && !isHeartbeat(message[KIND])) return;
@@ -142,5 +142,5 @@ function isHeartbeat(kind: wire.MessageKind): boolean {
 
 /** Whether a peer sends this kind of message only as a reply, which proves that it receives this node's messages. */
 function isReply(kind: wire.MessageKind): boolean {
-  return kind === wire.PONG || kind === wire.ANSWER || kind === wire.APPLIED;
+  return kind === wire.PONG || kind === wire.RESPONSE || kind === wire.APPLIED;
 }

@@ -139,13 +139,13 @@ export class Handover {
     await untilNeighboursAreMet(this.#context, keys, request);
     const neighbours = this.#neighboursOf(keys);
     const rivals = withoutLate(this.#context, neighbours, keys);
-    const answers = neighbours.flatMap((peer) => {
+    const responses = neighbours.flatMap((peer) => {
       const { isServing, isLeaving, upAtMs } = peer;
       if (rivals.includes(peer)) return ask(peer, isServing || isLeaving);
       // It may have decided alone while it was cut off. But a bad link is connected anew all the time, so that is no reason to wait long.
       return clock.monotonicMs() - upAtMs <= SUSPECT_MS ? ask(peer, false) : [];
     });
-    await mergeFetched(this.#context, await Promise.all(answers), request);
+    await mergeFetched(this.#context, await Promise.all(responses), request);
     return haveAllResponded;
   }
 

@@ -107,7 +107,7 @@ export async function catchUpWithNeighbours(
 /** Merges what each of some neighbours has answered. */
 export async function mergeFetched(
   context: Pick<NodeContext, 'clock' | 'localStore' | 'store'>,
-  answers: readonly RowEntries[],
+  responses: readonly RowEntries[],
   request: Pick<RunningRequest, 'deadline'>,
 ): Promise<void> {
   const { localStore } = context;
@@ -117,7 +117,7 @@ export async function mergeFetched(
     if (other.length > 0) await localStore.merge(other.map(([key, bytes]) => ({ key, bytes })));
   };
   // The rows of one neighbour are merged together, because they may be those of one step.
-  await storeWithin(context, request.deadline.leftMs, Promise.all(answers.map(merge)));
+  await storeWithin(context, request.deadline.leftMs, Promise.all(responses.map(merge)));
 }
 
 /** Resolves with the first `needed` answers, or with fewer once all have answered or failed. */
@@ -130,12 +130,12 @@ export function fetchFrom(
 ): Promise<readonly RowEntries[]> {
   const asked = neighbours.filter((peer) => peer.isBootstrapped && peers.gradeOf(peer) !== AWAY);
   const timeoutMs = Math.ceil(Math.min(FETCH_MS, deadline.leftMs / 4));
-  const answers: RowEntries[] = [];
+  const responses: RowEntries[] = [];
   return new Promise((resolve) => {
     const asking = asked.map(async ({ node }) => {
       const rows = await calls.call(node, requestId, timeoutMs, [FETCH, keys], fetchResult);
-      if (answers.push(rows) === needed) resolve([...answers]);
+      if (responses.push(rows) === needed) resolve([...responses]);
     });
-    void Promise.allSettled(asking).then(() => resolve(answers));
+    void Promise.allSettled(asking).then(() => resolve(responses));
   });
 }

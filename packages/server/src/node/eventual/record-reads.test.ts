@@ -2,7 +2,7 @@
 
 import { MERGE, READ } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH, RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../../../../../test/simulation/cluster/member.ts';
@@ -28,7 +28,7 @@ describe('a quorum read', () => {
       cluster.passes = (from, to, message) =>
         message[KIND] === REPLICATION_BATCH
           ? to === 'ap-1' && mayFill
-          : !(from === 'us-1' && to === 'eu-1' && message[KIND] === ANSWER);
+          : !(from === 'us-1' && to === 'eu-1' && message[KIND] === RESPONSE);
       cluster.heal();
       await cluster.start('ap-1');
       const { node, store } = cluster.member('ap-1').process as NonNullable<Process>;
@@ -121,7 +121,7 @@ describe('a quorum read', () => {
 
   it('fails if too few replicas answer, and ignores late answers', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (_from, to, message) => !(to === 'us-1' && message[KIND] === ANSWER);
+      cluster.passes = (_from, to, message) => !(to === 'us-1' && message[KIND] === RESPONSE);
       expect(await codeOf(cluster.get('us-1', 'key', { level: 'quorum', timeoutMs: 300 }))).toBe('QUORUM_UNAVAILABLE');
       cluster.passes = () => true;
       await cluster.settle();

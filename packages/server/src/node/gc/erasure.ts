@@ -56,7 +56,7 @@ export class Erasure implements ErasureService {
   };
   /** The steps that were asked for and have not ended. They run one after the other. */
   #pendingSteps = 0;
-  #answersUntilMs: number | null = null;
+  #responsesUntilMs: number | null = null;
   #last: Promise<void> = Promise.resolve();
 
   constructor(context: Dependencies, collaborators: Collaborators) {
@@ -76,7 +76,7 @@ export class Erasure implements ErasureService {
     return {
       ...this.#state,
       hasOwnFiles,
-      answersUntilMs: this.#answersUntilMs,
+      answersUntilMs: this.#responsesUntilMs,
       waitingFor: waitingFor.map(({ store }) => store),
     };
   }
@@ -160,7 +160,7 @@ export class Erasure implements ErasureService {
           answersUntilMs = Math.max(answersUntilMs, deadFromMs(record) ?? 0);
       return this.#dropLedgers(rows, atMs);
     });
-    this.#answersUntilMs = answersUntilMs > atMs ? answersUntilMs : null;
+    this.#responsesUntilMs = answersUntilMs > atMs ? answersUntilMs : null;
     const upTo: Sequence = store.sequence;
     let [fewest, fellAtMs] = [Number.POSITIVE_INFINITY, 0];
     for (;;) {

@@ -19,7 +19,7 @@ import { ExpiryPromises } from './expiry-promises.ts';
 import { GarbageCollector } from './garbage-collector.ts';
 import { KeptRows } from './kept-rows.ts';
 import { RegisterGc } from './register-gc.ts';
-import { answerRemoved, learnRemovals } from './removed-elsewhere.ts';
+import { handleRemovedCall, learnRemovals } from './removed-elsewhere.ts';
 import { RemovedKeys } from './removed-keys.ts';
 import { TombstoneQuestions } from './tombstone-questions.ts';
 import { WriteThrottle } from './write-throttle.ts';
@@ -117,7 +117,7 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
     },
     calls: {
       [TOMBSTONES]: (call) => questions.onTombstones(call),
-      [REMOVED]: (call, from) => answerRemoved(context, call, peers.get(from)?.protocol),
+      [REMOVED]: (call, from) => handleRemovedCall(context, call, peers.get(from)?.protocol),
     },
     tasks: { claimReports: reports, expiryPromises: promises.job, removal: removal.job, erasure: erasure.job },
   };

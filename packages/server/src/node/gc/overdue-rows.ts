@@ -64,13 +64,13 @@ async function mayBeChangedAt(
 ): Promise<readonly RecordKey[]> {
   const keys = rows.map(({ key }) => key);
   const peer = peers.ofStore(store);
-  const answer =
+  const response =
     peer &&
     (await calls
       .call(peer.node, 'removal', { timeoutMs: TIMEOUT_MS }, [FETCH, keys], fetchResult)
       .catch(() => undefined));
-  if (!answer) return keys;
-  const held = new Map(answer);
+  if (!response) return keys;
+  const held = new Map(response);
   const isChanged = ({ key, vector }: RemovableRow): boolean => {
     const bytes = held.get(key);
     return bytes !== undefined && !descends(vector, decodeVector(bytes));

@@ -218,8 +218,10 @@ export class RegisterGc {
     const own = floorOfNamespace(this.#context.store, id);
     const floor = highestFloor([own, ...tombstones.map(({ state }) => floorFor(state))]);
     const asked = tombstones.map(({ row, state }) => ({ key: row.key, ...(state.committed as Proposal) }));
-    const answers = await this.#collaborators.questions.ask(members, floor, asked);
-    return new Map(answers.flatMap((round, at) => (round === undefined ? [] : [[tombstones[at] as Tombstone, round]])));
+    const agreements = await this.#collaborators.questions.ask(members, floor, asked);
+    return new Map(
+      agreements.flatMap((round, at) => (round === undefined ? [] : [[tombstones[at] as Tombstone, round]])),
+    );
   }
 
   async #remove(

@@ -57,7 +57,7 @@ const TIMEOUT_MS = 10_000;
  * Tells a bootstrapping peer what this store has garbage-collected. The answer has two summaries per namespace. The floor is an upper bound
  * on the ballots and versions of the removed Paxos registers. The version vector covers all removed records.
  */
-export async function answerRemoved(
+export async function handleRemovedCall(
   context: Pick<Dependencies, 'localStore' | 'store'>,
   [, namespaces]: RemovedCall,
   protocol = 0,
@@ -119,14 +119,14 @@ export async function adoptPeerFloors(
   const asked = serving.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
   if (asked.length === 0) return;
   const call: RemovedCall = [REMOVED, ids];
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     asked.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, scopedRemovedResult)),
   );
   await store.update([], (view) => {
     const notes = new Map<string, string>();
     const seenIn = new Map<NamespaceId, Removed>();
     ids.forEach((id, at) => {
-      const theirs = answers.flatMap(([, removed]) => removed.slice(at, at + 1));
+      const theirs = responses.flatMap(([, removed]) => removed.slice(at, at + 1));
       const floors = theirs.map(([[round, version]]) => ({ round, version }));
       for (const [name, text] of raisedFloor(view, id, highestFloor(floors))) notes.set(name, text);
       localStore.removedRegisters.forget(id);

@@ -64,14 +64,14 @@ export class TombstoneQuestions {
   async ask(members: Members, floor: Floor, tombstones: readonly AskedTombstone[]): Promise<readonly Agreement[]> {
     const { self, peers } = this.#context;
     const others = members.filter(({ name }) => name !== self.store);
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       others.map(async ({ name, id }) => {
         const peer = peers.ofStore(name);
         return peer?.storeId === id ? this.#askOne(peer, members, floor, tombstones) : [];
       }),
     );
     return tombstones.map((_tombstone, at) => {
-      const rounds = answers.map((answer) => answer[at]);
+      const rounds = responses.map((response) => response[at]);
       return rounds.every((round) => round !== undefined) ? Math.max(0, ...rounds) : undefined;
     });
   }
@@ -87,8 +87,8 @@ export class TombstoneQuestions {
     const askSome = async (some: readonly AskedTombstone[]): Promise<readonly Agreement[]> => {
       const asked = some.map(({ key, ballot }) => [key, ballot.round, ballot.proposer] as const);
       const call: TombstonesCall = [TOMBSTONES, names, [floor.round, floor.version], asked];
-      const answer = await calls.call(node, 'removal', TIMEOUT_MS, call, agreementResult).catch(() => undefined);
-      const [id, agreed = [], promisedRound] = answer ?? [];
+      const response = await calls.call(node, 'removal', TIMEOUT_MS, call, agreementResult).catch(() => undefined);
+      const [id, agreed = [], promisedRound] = response ?? [];
       if (id !== storeId || agreed.length !== some.length) return some.map(() => undefined);
       const refused = some.filter((_tombstone, at) => !agreed[at]);
       const rows = refused.map(({ key, ballot, value }) => chosenRow(key, ballot, value));
@@ -96,9 +96,10 @@ export class TombstoneQuestions {
       await sendRows(calls, node, rows, OPTIONS).catch(() => undefined);
       return agreed.map((agrees) => (agrees ? promisedRound : undefined));
     };
-    const answers: Promise<readonly Agreement[]>[] = [];
-    for (let at = 0; at < tombstones.length; at += KEYS_MAX) answers.push(askSome(tombstones.slice(at, at + KEYS_MAX)));
-    return (await Promise.all(answers)).flat();
+    const responses: Promise<readonly Agreement[]>[] = [];
+    for (let at = 0; at < tombstones.length; at += KEYS_MAX)
+      responses.push(askSome(tombstones.slice(at, at + KEYS_MAX)));
+    return (await Promise.all(responses)).flat();
   }
 
   /**
@@ -109,7 +110,7 @@ export class TombstoneQuestions {
     const { store, catalog, localStore } = this.#context;
     const { id } = store;
     const ids = new Map(members);
-    const answer = await localStore.update(
+    const response = await localStore.update(
       tombstones.map(([key]) => key),
       (view): UpdateDecision<readonly [agreed: readonly boolean[], promisedRound: number]> => {
         // Agree to nothing while the layout changes, because other stores may be copying these keys.
@@ -140,7 +141,7 @@ export class TombstoneQuestions {
         return { writes, notes, result: [agreed, promisedRound] };
       },
     );
-    return [id, ...answer];
+    return [id, ...response];
   }
 
   /**

@@ -7,7 +7,7 @@ import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/qu
 import type { ReadOutcome, Served, WriteOutcome } from '../routing/outcomes.ts';
 import type { Deadline } from '../runtime/deadline.ts';
 import { roundMs } from '../runtime/timing.ts';
-import type { AnswerHead, Receipt } from '../service/key-values.ts';
+import type { Receipt, ResultHead } from '../service/key-values.ts';
 import type { Level } from '../service/request.ts';
 import { etagOf, type SignedRead, type Tokens } from './tokens.ts';
 
@@ -88,7 +88,7 @@ export class SeenByWrite implements Seen {
 }
 
 /** Builds the metadata (*head*) of an answer about a key: its context, ETag, session token, and the receipt that says how it was served. */
-export function headOf(tokens: Tokens, seen: Seen, served: Served, level: Level, deadline: Deadline): AnswerHead {
+export function headOf(tokens: Tokens, seen: Seen, served: Served, level: Level, deadline: Deadline): ResultHead {
   return new LazyHead(tokens, seen, served, level, deadline.spentMs);
 }
 
@@ -96,7 +96,7 @@ export function headOf(tokens: Tokens, seen: Seen, served: Served, level: Level,
  * The metadata of an answer, with tokens that are signed only when they are read. That saves work, because a batch needs only one session
  * token for all its answers, and a Redis client needs none.
  */
-class LazyHead implements AnswerHead {
+class LazyHead implements ResultHead {
   readonly version: number | undefined;
   readonly #tokens: Tokens;
   readonly #seen: Seen;
@@ -116,14 +116,14 @@ class LazyHead implements AnswerHead {
   }
 
   get receipt(): Receipt {
-    const { region, node, store, asked, answered, rounds, hops, isByLease } = this.#served;
+    const { region, node, store, asked, answered: responded, rounds, hops, isByLease } = this.#served;
     return {
       region,
       node,
       store,
       level: this.#level,
       replicasAsked: asked,
-      replicasAnswered: answered,
+      replicasAnswered: responded,
       rounds,
       hops,
       tookMs: roundMs(this.#tookMs),

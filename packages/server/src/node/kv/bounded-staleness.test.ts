@@ -28,8 +28,8 @@ const onNamespace = (
   });
 
 async function read(cluster: TestCluster, node: string, more?: Partial<RequestOptions>) {
-  const answer = await cluster.node(node).service.keyValues.get('prices', 'key', bounded(more));
-  return { values: valuesOf(answer), ...answer.head.receipt };
+  const response = await cluster.node(node).service.keyValues.get('prices', 'key', bounded(more));
+  return { values: valuesOf(response), ...response.head.receipt };
 }
 
 async function list(cluster: TestCluster, node: string) {
@@ -149,10 +149,10 @@ it('says how stale it is if the notice of a strong write comes late, and its val
     await time.sleep(10);
     const { keyValues, listing } = cluster.node('ap-1').service;
     const eventual = optionsOf({ level: 'eventual' });
-    const answer = await keyValues.get('prices', 'key', eventual);
+    const response = await keyValues.get('prices', 'key', eventual);
     const page = await listing.list('prices', { prefix: '', limit: 10 }, eventual);
-    expect(valuesOf(answer)).toEqual(['0']);
-    for (const { stalenessMs } of [answer.head.receipt, page.receipt]) expect(stalenessMs).toBeGreaterThan(BOUND_MS);
+    expect(valuesOf(response)).toEqual(['0']);
+    for (const { stalenessMs } of [response.head.receipt, page.receipt]) expect(stalenessMs).toBeGreaterThan(BOUND_MS);
     expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
   }));
 

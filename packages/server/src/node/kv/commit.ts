@@ -1,7 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import type { Mutation } from '@meridian/core/record/mutation';
-import type { KeyOperation, OperationAnswer, ReadAnswer } from '../service/key-values.ts';
+import type { KeyOperation, KeyOperationResult, KeyReadResult } from '../service/key-values.ts';
 import type { Outcome } from '../service/outcome.ts';
 import type { KeyWrite } from '../store/writes/next-record.ts';
 
@@ -14,7 +14,7 @@ export interface ClientCommit {
    */
   readonly kind: 'each' | 'step' | 'transaction';
   /** What a read-modify-write has found. Nothing is written unless each of these keys is still as it was. */
-  readonly checks?: ReadonlyMap<string, ReadAnswer> | undefined;
+  readonly checks?: ReadonlyMap<string, KeyReadResult> | undefined;
   readonly operations: readonly CommitOperation[];
   /** See `AskedTransaction.forUpdate`. */
   readonly forUpdate?: boolean | undefined;
@@ -37,7 +37,7 @@ export interface PreparedOperation extends KeyWrite<Mutation | undefined> {
 }
 
 export interface CommitResult {
-  readonly outcomes: readonly Outcome<OperationAnswer>[];
+  readonly outcomes: readonly Outcome<KeyOperationResult>[];
   /** Set if all operations have failed together. */
   readonly failure?: Error | undefined;
   /** See `TransactionAnswer`. */

@@ -100,8 +100,10 @@ describe('a delete of an expired value', () => {
       ] as const) {
         await put(cluster, 'us-1', key, 1, 'near');
         await cluster.time.sleep(1_500);
-        const answer = await cluster.node(node).service.keyValues.delete('near', key, undefined, optionsOf({ level }));
-        expect(answer.existed).toBe(false);
+        const response = await cluster
+          .node(node)
+          .service.keyValues.delete('near', key, undefined, optionsOf({ level }));
+        expect(response.existed).toBe(false);
         await cluster.time.sleep(SOON_MS);
         expect(holdersOf(cluster, key, 'near.1')).toEqual([]);
       }
@@ -142,9 +144,9 @@ describe.each([HOUR_MS, -HOUR_MS])('with one clock of three %d ms off', (offsetM
   it('a value lives as long as requested, wherever it is written and read', () =>
     play(THREE_REGIONS, async (cluster) => {
       for (const writer of NODES) {
-        const answer = await put(cluster, writer, writer, 10);
-        expect(Math.abs((answer.expiresAtMs ?? 0) - nowMs(cluster) - 10_000)).toBeLessThan(1_500);
-        expect(Math.abs(answer.timeMs - nowMs(cluster))).toBeLessThan(1_500);
+        const response = await put(cluster, writer, writer, 10);
+        expect(Math.abs((response.expiresAtMs ?? 0) - nowMs(cluster) - 10_000)).toBeLessThan(1_500);
+        expect(Math.abs(response.timeMs - nowMs(cluster))).toBeLessThan(1_500);
       }
       await cluster.time.sleep(8_000);
       for (const node of NODES) {
@@ -213,8 +215,8 @@ describe.each([HOUR_MS, -HOUR_MS])('with one clock of three %d ms off', (offsetM
       await cluster.time.sleep(SOON_MS);
       cluster.crash('eu-1');
       await cluster.start('eu-1');
-      const answer = await put(cluster, 'eu-1', 'first', 60);
-      expect(Math.abs((answer.expiresAtMs ?? 0) - nowMs(cluster) - 60_000)).toBeLessThan(1_500);
+      const response = await put(cluster, 'eu-1', 'first', 60);
+      expect(Math.abs((response.expiresAtMs ?? 0) - nowMs(cluster) - 60_000)).toBeLessThan(1_500);
       cluster.split('eu-1', 'us-1');
       cluster.split('eu-1', 'ap-1');
       await cluster.settle();

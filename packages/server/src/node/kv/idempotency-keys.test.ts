@@ -1,7 +1,7 @@
 import { ERRORS, type MeridianError } from '@meridian/core/base/errors';
 import { describe, expect, it } from 'vitest';
 import { codeOf, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
-import { isAccept, isAnswer } from '../strong/registers/register-messages.testing.ts';
+import { isAccept, isReadResult } from '../strong/registers/register-messages.testing.ts';
 import {
   acceptedAtUsOnly,
   EXACT,
@@ -20,7 +20,7 @@ describe('a change under an idempotency key', () => {
       let isProposed = false;
       cluster.passes = (from, to, message) => {
         if (from === 'us-1' && isAccept(message)) isProposed = true;
-        return !(isProposed && to === 'us-1' && isAnswer(message));
+        return !(isProposed && to === 'us-1' && isReadResult(message));
       };
       const sent = clients.put('us-1', 'key', 'ordered', ORDER, { timeoutMs: 300 });
       expect(await codeOf(sent)).toBe('OUTCOME_UNKNOWN');
@@ -42,11 +42,11 @@ describe('a change under an idempotency key', () => {
   it('is applied once, though it is sent to all nodes at once', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients) => {
       const first = await clients.put('eu-1', 'key', 'before');
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         NODES.map((node) => clients.put(node, 'key', 'ordered', { ...ORDER, ...matching(first) })),
       );
-      expect(new Set(answers.map(({ head }) => head.etag)).size).toBe(1);
-      expect((await clients.read('us-1', 'key')).head.etag).toBe(answers[0]?.head.etag);
+      expect(new Set(responses.map(({ head }) => head.etag)).size).toBe(1);
+      expect((await clients.read('us-1', 'key')).head.etag).toBe(responses[0]?.head.etag);
     }));
 
   it('repeats the answer of a create and of a delete', () =>

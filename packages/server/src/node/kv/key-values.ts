@@ -5,12 +5,12 @@ import { DELETE, type Mutation } from '@meridian/core/record/mutation';
 import type { KeyLocks } from '../runtime/key-locks.ts';
 import {
   type KeyMutation,
+  type KeyReadResult,
   type KeyValueService,
+  type KeyWriteResult,
   type PutValue,
-  type ReadAnswer,
   RefusedError,
   type Updater,
-  type WriteAnswer,
 } from '../service/key-values.ts';
 import { type Outcome, resultOf } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -37,7 +37,7 @@ export class KeyValues implements KeyValueService {
     this.#dependencies = dependencies;
   }
 
-  get(namespace: string, key: string, options: RequestOptions): ReadAnswer | Promise<ReadAnswer> {
+  get(namespace: string, key: string, options: RequestOptions): KeyReadResult | Promise<KeyReadResult> {
     return this.#dependencies.reads.read(namespace, key, options);
   }
 
@@ -47,7 +47,7 @@ export class KeyValues implements KeyValueService {
     value: PutValue,
     context: string | undefined,
     options: RequestOptions,
-  ): Promise<WriteAnswer> {
+  ): Promise<KeyWriteResult> {
     return this.#writeOne(namespace, { key, action: { kind: 'put', value }, context }, options);
   }
 
@@ -57,15 +57,20 @@ export class KeyValues implements KeyValueService {
     value: PutValue,
     context: string | undefined,
     options: RequestOptions,
-  ): Promise<WriteAnswer> {
+  ): Promise<KeyWriteResult> {
     return this.#writeOne(namespace, { key, action: { kind: 'create', value }, context }, options);
   }
 
-  delete(namespace: string, key: string, context: string | undefined, options: RequestOptions): Promise<WriteAnswer> {
+  delete(
+    namespace: string,
+    key: string,
+    context: string | undefined,
+    options: RequestOptions,
+  ): Promise<KeyWriteResult> {
     return this.#writeOne(namespace, { key, action: DELETE, context }, options);
   }
 
-  edit(namespace: string, key: string, edit: Edit, options: RequestOptions): Promise<WriteAnswer> {
+  edit(namespace: string, key: string, edit: Edit, options: RequestOptions): Promise<KeyWriteResult> {
     return this.#writeOne(namespace, { key, action: { kind: 'edit', edit }, context: undefined }, options);
   }
 
@@ -73,7 +78,7 @@ export class KeyValues implements KeyValueService {
     namespace: string,
     mutations: readonly KeyMutation[],
     options: RequestOptions,
-  ): Promise<readonly Outcome<WriteAnswer>[]> {
+  ): Promise<readonly Outcome<KeyWriteResult>[]> {
     return allForClient(mutations, await this.#commit(namespace, mutations, options), options);
   }
 
@@ -81,21 +86,21 @@ export class KeyValues implements KeyValueService {
     namespace: string,
     mutations: readonly KeyMutation[],
     options: RequestOptions,
-  ): Promise<readonly Outcome<WriteAnswer>[]> {
+  ): Promise<readonly Outcome<KeyWriteResult>[]> {
     return allForClient(mutations, await this.#dependencies.recent.resultOf(namespace, mutations, options), options);
   }
 
   update<Result>(namespace: string, key: string, updater: Updater<Result>, options: RequestOptions): Promise<Result> {
     const decide: KeysUpdater<Result>['decide'] = async ([found], settings) => {
-      const { result, mutation, edits } = await updater.decide(found as ReadAnswer, settings);
+      const { result, mutation, edits } = await updater.decide(found as KeyReadResult, settings);
       return { result, writes: [{ key, mutation, edits }] };
     };
     return this.#dependencies.updates.run(namespace, { read: [key] }, { decide, schedule: updater.schedule }, options);
   }
 
-  #writeOne(namespace: string, mutation: KeyMutation, options: RequestOptions): Promise<WriteAnswer> {
+  #writeOne(namespace: string, mutation: KeyMutation, options: RequestOptions): Promise<KeyWriteResult> {
     return this.#commit(namespace, [mutation], options).then(({ outcomes }) =>
-      resultOf(forClient(mutation.key, mutation.action, outcomes[0] as Outcome<WriteAnswer>, options)),
+      resultOf(forClient(mutation.key, mutation.action, outcomes[0] as Outcome<KeyWriteResult>, options)),
     );
   }
 
@@ -121,10 +126,10 @@ function countsFields({ action }: KeyMutation): boolean {
 
 /** Sums come in the order of the request's fields. They get their names before they are remembered, because a copy may have another order. */
 function withNamedSums(operations: readonly KeyMutation[], result: CommitResult): CommitResult {
-  const outcomes = result.outcomes.map((answer, at) => {
+  const outcomes = result.outcomes.map((outcome, at) => {
     const { action } = operations[at] as KeyMutation;
-    if (answer instanceof Error || action.kind !== 'edit' || action.edit.kind !== 'increment-fields') return answer;
-    return { ...answer, counter: countedJsonOf(action.edit, answer.counter) };
+    if (outcome instanceof Error || action.kind !== 'edit' || action.edit.kind !== 'increment-fields') return outcome;
+    return { ...outcome, counter: countedJsonOf(action.edit, outcome.counter) };
   });
   return { ...result, outcomes };
 }
@@ -133,22 +138,24 @@ function allForClient(
   mutations: readonly KeyMutation[],
   { outcomes }: CommitResult,
   options: RequestOptions,
-): readonly Outcome<WriteAnswer>[] {
-  return mutations.map(({ key, action }, at) => forClient(key, action, outcomes[at] as Outcome<WriteAnswer>, options));
+): readonly Outcome<KeyWriteResult>[] {
+  return mutations.map(({ key, action }, at) =>
+    forClient(key, action, outcomes[at] as Outcome<KeyWriteResult>, options),
+  );
 }
 
 /** A create that has found a value, and an edit that has found none, have written nothing. To the client, both are errors. */
 function forClient(
   key: string,
   mutation: Mutation<PutValue>,
-  answer: Outcome<WriteAnswer>,
+  outcome: Outcome<KeyWriteResult>,
   { level }: RequestOptions,
-): Outcome<WriteAnswer> {
-  if (answer instanceof Error) return answer;
-  if (mutation.kind === 'create' && answer.existed) {
+): Outcome<KeyWriteResult> {
+  if (outcome instanceof Error) return outcome;
+  if (mutation.kind === 'create' && outcome.existed) {
     const detail = `The key has a value already, as read at level ${level}, perhaps from an earlier try of this request. Nothing was written.`;
-    return new RefusedError('KEY_EXISTS', detail, { key, level }, answer.head);
+    return new RefusedError('KEY_EXISTS', detail, { key, level }, outcome.head);
   }
-  if (mutation.kind !== 'edit') return answer;
-  return answer.existed || createsKey(mutation.edit) ? answer : refusedEdit('absent', key);
+  if (mutation.kind !== 'edit') return outcome;
+  return outcome.existed || createsKey(mutation.edit) ? outcome : refusedEdit('absent', key);
 }

@@ -2,7 +2,7 @@ import { type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import type { Meter } from '../../ports/meter.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { roundMs } from '../runtime/timing.ts';
-import { type KeyOperation, type OperationAnswer, type Receipt, RefusedError } from '../service/key-values.ts';
+import { type KeyOperation, type KeyOperationResult, type Receipt, RefusedError } from '../service/key-values.ts';
 import type { Outcome } from '../service/outcome.ts';
 import type { Level } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -34,7 +34,7 @@ const REFUSALS_OF_ONE_KEY: ReadonlySet<string> = new Set<ErrorCode>([
 ]);
 
 /** Outcomes that say something about the key, and nothing against the request or the cluster. */
-const ANSWERS: ReadonlySet<string> = new Set(['ok', 'KEY_NOT_FOUND', 'KEY_EXISTS', 'CONDITION_FAILED']);
+const NORMAL_OUTCOMES: ReadonlySet<string> = new Set(['ok', 'KEY_NOT_FOUND', 'KEY_EXISTS', 'CONDITION_FAILED']);
 
 /** Records each operation on keys as it ends: in the metrics, and among the slow requests if it was slow. */
 export class OperationRecords {
@@ -59,7 +59,7 @@ export class OperationRecords {
     this.#meter?.operation(operation, level, outcome, tookMs, count);
     this.demand.count(
       namespace,
-      !ANSWERS.has(outcome) ? 'failed' : operation === 'get' || operation === 'list' ? 'read' : 'write',
+      !NORMAL_OUTCOMES.has(outcome) ? 'failed' : operation === 'get' || operation === 'list' ? 'read' : 'write',
       count,
     );
     if (trace) {
@@ -101,21 +101,21 @@ export class OperationRecords {
     // Consecutive operations with the same outcome are recorded together.
     for (let at = 0, count = 1; at < operations.length; at++, count++) {
       const operation = nameOf(operations[at] as KeyOperation);
-      const answer = outcomes[at] as Outcome<OperationAnswer>;
-      const outcome = outcomeOf(answer);
+      const result = outcomes[at] as Outcome<KeyOperationResult>;
+      const outcome = outcomeOf(result);
       if (operation !== 'get' && outcome === 'ok') metrics.writesAcknowledged += 1;
-      if (!(answer instanceof Error)) request.trace?.addHops(answer.head.receipt.hops, request.deadline.startedAtMs);
+      if (!(result instanceof Error)) request.trace?.addHops(result.head.receipt.hops, request.deadline.startedAtMs);
       const next = operations[at + 1];
       if (next && nameOf(next) === operation && outcomeOf(outcomes[at + 1]) === outcome) continue;
-      const head = answer instanceof Error ? (answer instanceof RefusedError ? answer.head : undefined) : answer.head;
+      const head = result instanceof Error ? (result instanceof RefusedError ? result.head : undefined) : result.head;
       this.add(request, { operation, namespace, level, outcome, head, count });
       count = 0;
     }
   }
 }
 
-function outcomeOf(answer: Outcome<unknown>): string {
-  return answer instanceof Error ? codeOf(answer) : 'ok';
+function outcomeOf(result: Outcome<unknown>): string {
+  return result instanceof Error ? codeOf(result) : 'ok';
 }
 
 /** The name of an operation in metrics and logs. */

@@ -4,7 +4,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { type Mutation, valueIn } from '@meridian/core/record/mutation';
 import type { RunningRequest } from '../runtime/deadline.ts';
-import { Conflict, type PutValue, type ReadAnswer } from '../service/key-values.ts';
+import { Conflict, type KeyReadResult, type PutValue } from '../service/key-values.ts';
 import { asFailure, mapAll, type Outcome, resultOf } from '../service/outcome.ts';
 import type { WriteConditions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -93,7 +93,7 @@ export class Preparer {
   #prepared(
     { namespace, session, request }: CommitScope,
     asked: CommitOperation,
-    found: ReadAnswer | undefined,
+    found: KeyReadResult | undefined,
     mutation: Mutation | undefined,
     refusal: MeridianError | undefined,
   ): PreparedOperation {
@@ -107,7 +107,7 @@ export class Preparer {
   }
 
   /** A strong key cannot change between its read and its write, so all that an update does to it is one put or delete. */
-  #asWholeChange(namespace: Namespace, operation: CommitOperation, { values }: ReadAnswer): CommitOperation {
+  #asWholeChange(namespace: Namespace, operation: CommitOperation, { values }: KeyReadResult): CommitOperation {
     const { key, action, edits = [] } = operation;
     if (typeof action === 'string' || action.kind === 'create') return operation;
     const updated = action.kind === 'edit' ? { edits: [action.edit, ...edits] } : { mutation: action, edits };

@@ -11,7 +11,7 @@ import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { ReadOutcome } from '../routing/outcomes.ts';
 import { begin, type RunningRequest } from '../runtime/deadline.ts';
 import { SMALL_BYTES } from '../runtime/limits.ts';
-import { type AnswerHead, NO_VALUES, type ReadAnswer, type SeenValue } from '../service/key-values.ts';
+import { type KeyReadResult, NO_VALUES, type ResultHead, type SeenValue } from '../service/key-values.ts';
 import { mapAll } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -61,7 +61,7 @@ export class Reads {
     this.#collaborators = collaborators;
   }
 
-  read(name: string, plainKey: string, options: RequestOptions): ReadAnswer | Promise<ReadAnswer> {
+  read(name: string, plainKey: string, options: RequestOptions): KeyReadResult | Promise<KeyReadResult> {
     const request = begin(this.#context.clock, options);
     const namespace = this.#context.catalog.get(name);
     this.#collaborators.operations.demand.onUse(name, plainKey);
@@ -84,7 +84,7 @@ export class Reads {
     plainKeys: readonly string[],
     options: RequestOptions,
     reads = plainKeys.length,
-  ): readonly ReadAnswer[] | Promise<readonly ReadAnswer[]> {
+  ): readonly KeyReadResult[] | Promise<readonly KeyReadResult[]> {
     const keys = plainKeys.map((key) => recordKey(namespace.id, key));
     for (const key of plainKeys) this.#collaborators.operations.demand.onUse(namespace.name, key);
     const count = countingReads(options);
@@ -96,17 +96,17 @@ export class Reads {
     const request = begin(this.#context.clock, { ...options, level: 'eventual', onDecompress });
     return this.#measured(namespace.name, reads, request, () => {
       const token = this.#collaborators.tokens.openSession(request.session);
-      const build = (outcome: ReadOutcome, at: number): ReadAnswer | Promise<ReadAnswer> =>
+      const build = (outcome: ReadOutcome, at: number): KeyReadResult | Promise<KeyReadResult> =>
         this.#decompress(this.#buildResult(namespace, keys[at] as RecordKey, token, outcome, request), request);
       const showInTurn = (outcome: ReadOutcome, at: number) =>
         request.inTurn?.(() => build(outcome, at)) ?? build(outcome, at);
-      const answerOf = (outcome: ReadOutcome, at: number): ReadAnswer | Promise<ReadAnswer> =>
+      const toReadResult = (outcome: ReadOutcome, at: number): KeyReadResult | Promise<KeyReadResult> =>
         mayTakeLong(outcome.record) ? showInTurn(outcome, at) : build(outcome, at);
       const fetched = this.#collaborators.decidedReads.readTogether(keys, request, count);
-      if (!(fetched instanceof Promise)) return mapAll(fetched, answerOf);
+      if (!(fetched instanceof Promise)) return mapAll(fetched, toReadResult);
       return fetched.then((later) => {
         ensureMayRead(this.#context);
-        return mapAll(later, answerOf);
+        return mapAll(later, toReadResult);
       });
     });
   }
@@ -126,44 +126,44 @@ export class Reads {
     return inTurn && mayTakeLong(record) ? inTurn(build) : build();
   }
 
-  #measured<Answer extends ReadAnswer | readonly ReadAnswer[]>(
+  #measured<Result extends KeyReadResult | readonly KeyReadResult[]>(
     name: string,
     count: number,
     request: RunningRequest,
-    read: () => Answer | Promise<Answer>,
-  ): Answer | Promise<Answer> {
+    read: () => Result | Promise<Result>,
+  ): Result | Promise<Result> {
     try {
-      const answer = read();
-      if (!(answer instanceof Promise)) this.#record(name, count, request, 'ok');
+      const result = read();
+      if (!(result instanceof Promise)) this.#record(name, count, request, 'ok');
       else
-        answer.then(
+        result.then(
           (later) => this.#record(name, count, request, 'ok', 'head' in later ? later.head : undefined),
           (error: unknown) => this.#record(name, 1, request, codeOf(error)),
         );
-      return answer;
+      return result;
     } catch (error) {
       this.#record(name, 1, request, codeOf(error));
       throw error;
     }
   }
 
-  #record(namespace: string, count: number, request: RunningRequest, outcome: string, head?: AnswerHead): void {
+  #record(namespace: string, count: number, request: RunningRequest, outcome: string, head?: ResultHead): void {
     // Look the namespace up only now, because this node may have learned of it during the request.
     const level = levelIn(this.#context.catalog.get(namespace), request);
     this.#collaborators.operations.add(request, { operation: 'get', namespace, level, outcome, head, count });
   }
 
-  #readIn(namespace: Namespace, plainKey: string, request: RunningRequest): ReadAnswer | Promise<ReadAnswer> {
+  #readIn(namespace: Namespace, plainKey: string, request: RunningRequest): KeyReadResult | Promise<KeyReadResult> {
     const key = recordKey(namespace.id, plainKey);
     const token = this.#collaborators.tokens.openSession(request.session);
-    const answer =
+    const result =
       namespace.mode === 'strong'
         ? this.#collaborators.strong.read(namespace, key, token, request)
         : this.#fetchAndBuildResult(namespace, key, token, request);
-    if (!(answer instanceof Promise)) return this.#decompress(answer, request);
+    if (!(result instanceof Promise)) return this.#decompress(result, request);
     if (request.onSmallRead && countsAllRegions(levelIn(namespace, request)))
       void this.#notifyIfSmall(key, request.onSmallRead);
-    return answer.then((later) => {
+    return result.then((later) => {
       ensureMayRead(this.#context);
       return this.#decompress(later, request);
     });
@@ -184,7 +184,7 @@ export class Reads {
     key: RecordKey,
     token: SessionToken,
     request: RunningRequest,
-  ): ReadAnswer | Promise<ReadAnswer> {
+  ): KeyReadResult | Promise<KeyReadResult> {
     const { recordReads, decidedReads } = this.#collaborators;
     const fetched =
       request.maxStalenessMs === undefined
@@ -205,7 +205,7 @@ export class Reads {
     token: SessionToken,
     outcome: ReadOutcome,
     request: RunningRequest,
-  ): ReadAnswer {
+  ): KeyReadResult {
     const { tokens } = this.#collaborators;
     const { record } = outcome;
     const values = record ? this.#valuesOf(namespace, key, record, request) : NO_VALUES;
@@ -232,18 +232,21 @@ export class Reads {
     }
   }
 
-  #decompress(answer: ReadAnswer, { takesCompressed, onDecompress }: RunningRequest): ReadAnswer | Promise<ReadAnswer> {
-    const { head, values } = answer;
+  #decompress(
+    result: KeyReadResult,
+    { takesCompressed, onDecompress }: RunningRequest,
+  ): KeyReadResult | Promise<KeyReadResult> {
+    const { head, values } = result;
     const compressed = values.find(isCompressed);
-    if (!compressed || (values.length === 1 && takesCompressed?.(compressed.contentType))) return answer;
-    return answerWith(head, this.#context.valueCompressor.decompress(values, onDecompress));
+    if (!compressed || (values.length === 1 && takesCompressed?.(compressed.contentType))) return result;
+    return resultWith(head, this.#context.valueCompressor.decompress(values, onDecompress));
   }
 }
 
-function answerWith(
-  head: AnswerHead,
+function resultWith(
+  head: ResultHead,
   values: readonly SeenValue[] | Promise<readonly SeenValue[]>,
-): ReadAnswer | Promise<ReadAnswer> {
+): KeyReadResult | Promise<KeyReadResult> {
   return values instanceof Promise ? values.then((later) => ({ head, values: later })) : { head, values };
 }
 

@@ -18,12 +18,12 @@ async function sessionOf(refused: Promise<unknown>): Promise<string> {
 }
 
 /** A question from eu, which ap has not heard of, and its answer from us. */
-async function askAndAnswer(cluster: TestCluster, answersIn: string): Promise<void> {
+async function askAndResponse(cluster: TestCluster, splitBatchResponse: string): Promise<void> {
   cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
   const question = await cluster.put('eu-1', 'question', 'asked', { level: 'session' });
   const { session } = question.head;
   const options = optionsOf({ level: 'session', isDefaultLevel: true, session });
-  await cluster.node('us-1').service.keyValues.put(answersIn, 'answer', value, undefined, options);
+  await cluster.node('us-1').service.keyValues.put(splitBatchResponse, 'answer', value, undefined, options);
   expect(await cluster.get('ap-1', 'question', { level: 'eventual' })).toEqual([]);
 }
 
@@ -46,8 +46,8 @@ describe('a client whose write was refused', () => {
         ['exact', () => cluster.node(node).service.keyValues.put('exact', 'answer', value, undefined, other)],
         ['exact', () => cluster.node(node).service.keyValues.delete('exact', 'answer', undefined, other)],
       ];
-      await askAndAnswer(cluster, 'loose');
-      await askAndAnswer(cluster, 'exact');
+      await askAndResponse(cluster, 'loose');
+      await askAndResponse(cluster, 'exact');
       for (const [, refuse] of refusals) {
         const session = await sessionOf(refuse());
         expect(await cluster.get('ap-1', 'question', { level: 'session', session })).toEqual(['asked']);

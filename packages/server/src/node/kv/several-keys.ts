@@ -2,7 +2,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { DeciderContext } from '../eventual/deciders.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { KeyLocks } from '../runtime/key-locks.ts';
-import type { OperationAnswer, ReadAnswer } from '../service/key-values.ts';
+import type { KeyOperationResult, KeyReadResult } from '../service/key-values.ts';
 import { mapAll, type Outcome, resultOf } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater, SeveralKeysService, StepOperation, UpdatedKeys } from '../service/several-keys.ts';
@@ -19,7 +19,7 @@ interface Dependencies {
   readonly locks: KeyLocks;
 }
 
-type Answers = readonly ReadAnswer[];
+type ReadResults = readonly KeyReadResult[];
 
 /** The service for atomic steps on several keys. `read.ts`, `write.ts` and `update.ts` do the work. */
 export class SeveralKeys implements SeveralKeysService {
@@ -31,7 +31,7 @@ export class SeveralKeys implements SeveralKeysService {
     this.#dependencies = dependencies;
   }
 
-  get(name: string, keys: readonly string[], options: RequestOptions): Answers | Promise<Answers> {
+  get(name: string, keys: readonly string[], options: RequestOptions): ReadResults | Promise<ReadResults> {
     const { reads, writes } = this.#dependencies;
     if (keys.length <= 1) return mapAll(keys, (key) => reads.read(name, key, options));
     return this.#inAtomicBatch(name, keys, options, (namespace) => {
@@ -45,7 +45,7 @@ export class SeveralKeys implements SeveralKeysService {
     name: string,
     operations: readonly StepOperation[],
     options: RequestOptions,
-  ): Promise<readonly Outcome<OperationAnswer>[]> {
+  ): Promise<readonly Outcome<KeyOperationResult>[]> {
     const { writes, locks } = this.#dependencies;
     const written = operations.filter(({ action }) => action !== 'get').map(({ key }) => key);
     const wanted = { namespace: name, isExclusive: false, timeoutMs: options.timeoutMs };

@@ -78,9 +78,9 @@ it('increments of a busy key travel together, and each makes a version of its ow
     const startedAtMs = cluster.time.nowMs;
     await clients.add('us-1', 'likes', 1);
     const oneMs = cluster.time.nowMs - startedAtMs;
-    const answers = await Promise.all(Array.from({ length: 100 }, () => clients.add('us-1', 'likes', 1)));
+    const replies = await Promise.all(Array.from({ length: 100 }, () => clients.add('us-1', 'likes', 1)));
     expect(cluster.time.nowMs - startedAtMs).toBeLessThan(8 * oneMs);
-    const told = answers.map(({ counter, head }) => [Number(counter), head.version]);
+    const told = replies.map(({ counter, head }) => [Number(counter), head.version]);
     expect(told).toEqual(Array.from({ length: 100 }, (_none, at) => [at + 2, at + 3]));
     expect(await clients.get('ap-1', 'likes')).toBe('101');
   }));

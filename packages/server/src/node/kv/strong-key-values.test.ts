@@ -1,8 +1,8 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
-import type { WriteAnswer } from '../service/key-values.ts';
-import { isAccept, isAnswer, isChosenNotice } from '../strong/registers/register-messages.testing.ts';
+import type { KeyWriteResult } from '../service/key-values.ts';
+import { isAccept, isChosenNotice, isReadResult } from '../strong/registers/register-messages.testing.ts';
 import {
   acceptedAtUsOnly,
   EXACT,
@@ -78,7 +78,7 @@ describe('a key in a strong namespace', () => {
 
   it('takes two rounds to write only if another region has written a moment ago', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients) => {
-      const rounds = async (write: Promise<WriteAnswer>): Promise<number> => (await write).head.receipt.rounds;
+      const rounds = async (write: Promise<KeyWriteResult>): Promise<number> => (await write).head.receipt.rounds;
       expect(await rounds(clients.put('us-1', 'key', '1'))).toBe(1);
       expect(await rounds(clients.put('us-1', 'key', '2'))).toBe(1);
       expect(await rounds(clients.put('us-1', 'key', '3', { ifMatch: '*' }))).toBe(1);
@@ -130,7 +130,7 @@ describe('a change without an idempotency key', () => {
       const first = await clients.put('us-1', 'key', 'before');
       let lost = 0;
       // The answers of the first attempt to accept are lost; it tries again by itself.
-      cluster.passes = (_from, to, message) => !(to === 'us-1' && isAnswer(message) && ++lost <= 2);
+      cluster.passes = (_from, to, message) => !(to === 'us-1' && isReadResult(message) && ++lost <= 2);
       const second = await clients.put('us-1', 'key', 'after', matching(first));
       expect(lost).toBeGreaterThan(2);
       const versions = [first, second].map(({ head }) => Number(/^v(\d+)\./.exec(head.etag)?.[1]));
@@ -147,6 +147,6 @@ it('a proposer that remembers a small value does not keep the large request that
     const value = { body: request.subarray(0, 1), contentType: 'application/json' };
     await keyValues.put('exact', 'key', value, undefined, optionsOf());
     request.fill('7');
-    const answer = await keyValues.edit('exact', 'key', { kind: 'increment', by: 1 }, optionsOf());
-    expect(answer.counter).toBe('2');
+    const reply = await keyValues.edit('exact', 'key', { kind: 'increment', by: 1 }, optionsOf());
+    expect(reply.counter).toBe('2');
   }));

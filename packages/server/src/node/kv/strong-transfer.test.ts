@@ -14,8 +14,8 @@ describe('a comparison of stores in a strong namespace', () => {
       cluster.passes = (_from, to, message) => !(to === 'ap-1' && (isChosenNotice(message) || isAccept(message)));
       for (const [at, key] of KEYS.entries()) await clients.put(NODES[at % 2] as string, key, `${at}`);
       for (const key of KEYS) expect(await clients.relaxed('ap-1', key)).toBeUndefined();
-      const answer = await cluster.node('ap-1').service.storeComparison.compareRegions(undefined, EXACT, optionsOf());
-      expect(answer.recordsReceived).toBeGreaterThanOrEqual(KEYS.length);
+      const reply = await cluster.node('ap-1').service.storeComparison.compareRegions(undefined, EXACT, optionsOf());
+      expect(reply.recordsReceived).toBeGreaterThanOrEqual(KEYS.length);
       cluster.passes = () => true;
       await cluster.settle();
       for (const [at, key] of KEYS.entries()) expect(await clients.relaxed('ap-1', key)).toBe(`${at}`);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { codeOf, THREE_REGIONS } from '../cluster.testing.ts';
-import { isAccept, isAnswer, isPrepare } from '../strong/registers/register-messages.testing.ts';
+import { isAccept, isPrepare, isReadResult } from '../strong/registers/register-messages.testing.ts';
 import { inTurn, NODES, onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
 
 describe('without a majority of a strong namespace', () => {
@@ -69,7 +69,7 @@ describe('without a majority of a strong namespace', () => {
         let at = 0;
         // Of what goes from and to the proposer, messages are lost in many ways.
         cluster.passes = (from, to, message) =>
-          (from !== node && to !== node) || !(isPrepare(message) || isAccept(message) || isAnswer(message))
+          (from !== node && to !== node) || !(isPrepare(message) || isAccept(message) || isReadResult(message))
             ? true
             : ((pattern * 2_654_435_761) >>> (at++ % 29)) % 3 === 0;
         const code = await codeOf(clients.put(node, key, 'after', undefined, { timeoutMs: 250 }));

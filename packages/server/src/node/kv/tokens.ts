@@ -189,12 +189,12 @@ export class Tokens implements SessionService {
   }
 
   /** Joins tokens into one that covers them all. @throws INVALID_SESSION */
-  joinSessions(answers: readonly WithSession[]): string {
+  joinSessions(results: readonly WithSession[]): string {
     const joined = new Map<StoreId, Sequence>();
     const raise = (sequence: Sequence, store: StoreId): void => {
       if (sequence > (joined.get(store) ?? 0)) joined.set(store, sequence);
     };
-    for (const answer of answers) (answer.unsignedSession ?? this.openSession(answer.session)).forEach(raise);
+    for (const result of results) (result.unsignedSession ?? this.openSession(result.session)).forEach(raise);
     return this.session(joined);
   }
 

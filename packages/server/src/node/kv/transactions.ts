@@ -1,6 +1,6 @@
-import type { OperationAnswer } from '../service/key-values.ts';
+import type { KeyOperationResult } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { RequestedTransaction, TransactionAnswer, TransactionService } from '../service/transactions.ts';
+import type { RequestedTransaction, TransactionResult, TransactionService } from '../service/transactions.ts';
 import { checkLimits } from './strong-transactions.ts';
 import type { Writes } from './write.ts';
 
@@ -16,10 +16,10 @@ export class Transactions implements TransactionService {
     name: string,
     { operations, forUpdate }: RequestedTransaction,
     options: RequestOptions,
-  ): Promise<TransactionAnswer> {
+  ): Promise<TransactionResult> {
     checkLimits(operations);
     const committed = await this.#writes.commit(name, { kind: 'transaction', operations, forUpdate }, options);
     const { outcomes, isRepeat = false, hasTurn = false, isGuess = false } = committed;
-    return { results: outcomes as readonly OperationAnswer[], isRepeat, hasTurn, isGuess };
+    return { results: outcomes as readonly KeyOperationResult[], isRepeat, hasTurn, isGuess };
   }
 }

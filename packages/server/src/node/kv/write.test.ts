@@ -1,6 +1,6 @@
 import { MERGE } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, REQUEST } from '@meridian/core/protocol/messages';
+import { REQUEST, RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -11,11 +11,11 @@ describe('an eventual write', () => {
     onCluster({ us: 2, eu: 1 }, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('both', { placement: { us: 2, eu: 1 } }, optionsOf());
       await cluster.settle();
-      const answer = await cluster.put('us-1', 'key', 'value', { in: 'both' });
+      const response = await cluster.put('us-1', 'key', 'value', { in: 'both' });
       const name = 'both.1\0key' as never;
       expect(cluster.member('us-1').disk.durableRecord(name)).toBeDefined();
       expect(cluster.member('us-2').disk.durableRecord(name)).toBeDefined();
-      expect([answer.head.receipt.replicasAsked, answer.head.receipt.replicasAnswered]).toEqual([2, 2]);
+      expect([response.head.receipt.replicasAsked, response.head.receipt.replicasAnswered]).toEqual([2, 2]);
       cluster.crash('us-2');
       await cluster.settle();
       await cluster.put('us-1', 'key', 'next', { in: 'both' });
@@ -159,7 +159,7 @@ describe('a quorum write', () => {
       await cluster.put('us-1', 'key', 'value', { level: 'quorum' });
       cluster.heal();
       cluster.passes = (_from, _to, message) =>
-        message[KIND] === REQUEST || message[KIND] === ANSWER || message[KIND] > 3;
+        message[KIND] === REQUEST || message[KIND] === RESPONSE || message[KIND] > 3;
       const { node } = cluster.node('ap-1').service;
       const body = { body: new Uint8Array(1), contentType: 'text/plain' };
       await cluster.settle();

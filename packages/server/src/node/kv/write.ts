@@ -10,7 +10,7 @@ import type { CatalogMonitor } from '../namespaces/catalog-monitor.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { WriteOutcome } from '../routing/outcomes.ts';
 import { begin, type RunningRequest } from '../runtime/deadline.ts';
-import { Conflict, NO_VALUES, type OperationAnswer, type PutValue } from '../service/key-values.ts';
+import { Conflict, type KeyOperationResult, NO_VALUES, type PutValue } from '../service/key-values.ts';
 import { asFailure, mapAll, type Outcome } from '../service/outcome.ts';
 import { noteWrite, type RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -115,7 +115,7 @@ export class Writes {
         committed = { outcomes: await this.#applyEachStrong(run, prepared as Mutations) };
       } else {
         const written = await recordWrites.writeEach(unrefused(prepared as Mutations), request);
-        committed = { outcomes: this.#answerEach(run, prepared, written) };
+        committed = { outcomes: this.#buildResults(run, prepared, written) };
       }
       for (const at of throttled ?? []) {
         const outcome = committed.outcomes[at];
@@ -134,7 +134,7 @@ export class Writes {
     { namespace, session, request }: CommitScope,
     prepared: Mutations,
   ): CommitResult['outcomes'] | Promise<CommitResult['outcomes']> {
-    return mapAll<Outcome<PreparedWrite>, Outcome<OperationAnswer>>(prepared, (write) => {
+    return mapAll<Outcome<PreparedWrite>, Outcome<KeyOperationResult>>(prepared, (write) => {
       if (write instanceof Error) return write;
       const { asked, refusal } = write;
       const asAsked = { asked: asked.action as Mutation<PutValue>, sawNoValue: asked.context === '', refusal, session };
@@ -143,7 +143,7 @@ export class Writes {
   }
 
   /** `written` has an outcome for each operation that was not refused before. */
-  #answerEach(
+  #buildResults(
     run: CommitScope,
     prepared: readonly Outcome<PreparedOperation>[],
     written: readonly Outcome<WriteOutcome>[],
@@ -152,7 +152,7 @@ export class Writes {
     return prepared.map((operation) => {
       if (operation instanceof Error) return operation;
       const outcome = written[next++] as Outcome<WriteOutcome>;
-      return outcome instanceof Error ? outcome : this.#answer(run, operation, outcome);
+      return outcome instanceof Error ? outcome : this.#buildResult(run, operation, outcome);
     });
   }
 
@@ -166,28 +166,28 @@ export class Writes {
     if (namespace.mode === 'strong') return strongTransactions.commit(namespace, commit, prepared, session, request);
     const written = await recordWrites.writeTogether(prepared, request, countingReads(request));
     // The checks of keys that are not written come last, and have no outcome.
-    const answers = mapAll<CommitOperation, Outcome<OperationAnswer>>(commit.operations, ({ action }, at) => {
+    const results = mapAll<CommitOperation, Outcome<KeyOperationResult>>(commit.operations, ({ action }, at) => {
       const operation = prepared[at] as PreparedOperation;
       const outcome = written[at] as WriteOutcome;
-      if (action !== 'get') return this.#answer(run, operation, outcome);
+      if (action !== 'get') return this.#buildResult(run, operation, outcome);
       // The writes are durable, so a value that cannot be shown must fail only its own read.
       try {
         const values = reads.plainValuesOf(namespace, operation.key, outcome.record, request);
-        if (!(values instanceof Promise)) return this.#answer(run, operation, outcome, values);
-        return values.then((later) => this.#answer(run, operation, outcome, later), asFailure);
+        if (!(values instanceof Promise)) return this.#buildResult(run, operation, outcome, values);
+        return values.then((later) => this.#buildResult(run, operation, outcome, later), asFailure);
       } catch (thrown) {
         return asFailure(thrown);
       }
     });
-    return { outcomes: answers instanceof Promise ? await answers : answers };
+    return { outcomes: results instanceof Promise ? await results : results };
   }
 
-  #answer(
+  #buildResult(
     { namespace, session, request }: CommitScope,
     { key }: PreparedOperation,
     outcome: WriteOutcome,
     values = NO_VALUES,
-  ): OperationAnswer {
+  ): KeyOperationResult {
     const { served, sequence } = outcome;
     const { level, deadline } = request;
     noteWrite(request, served.store, sequence);

@@ -15,7 +15,7 @@ import {
 import { problemOfRegions } from '@meridian/core/cluster/placement/plan/ring-history-check';
 import { PLANNED_STORES_MAX } from '../runtime/limits.ts';
 import { inTimeSlices } from '../runtime/timing.ts';
-import type { LayoutPlanAnswer } from '../service/layout.ts';
+import type { LayoutPlanResult } from '../service/layout.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
@@ -42,7 +42,7 @@ export async function planChange(
   agreement: LayoutAgreement,
   regions: readonly PlacedRegion[] | undefined,
   options: RequestOptions,
-): Promise<LayoutPlanAnswer> {
+): Promise<LayoutPlanResult> {
   const { catalog, self, clock, hashes } = context;
   const { version } = await agreement.agreed(options);
   refuseDifferingNodes(agreement);

@@ -35,7 +35,7 @@ export function trafficOf(message: wire.Message): Traffic {
   switch (message[KIND]) {
     case wire.REQUEST:
       return trafficOfCall(message[wire.REQUEST_FIELD.call]);
-    case wire.ANSWER:
+    case wire.RESPONSE:
     case wire.CANCEL:
       return 'requests';
     case wire.FOLLOW:
@@ -68,5 +68,5 @@ export function flowOf([kind]: wire.Message, isLarge: boolean): Flow | undefined
   if (kind === wire.PUBLISHED) return FLOW.channels;
   if (!isLarge) return undefined;
   if (kind === wire.REQUEST) return FLOW.requests;
-  return kind === wire.ANSWER ? FLOW.answers : undefined;
+  return kind === wire.RESPONSE ? FLOW.answers : undefined;
 }

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { NodeName } from '@meridian/core/base/ids';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, PING, PONG, REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { PING, PONG, REPLICATION_BATCH, REQUEST, REQUEST_FIELD, RESPONSE } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import type { Peer } from '../cluster/peer.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -58,7 +58,7 @@ describe('a namespace that was dropped and created again', () => {
       cluster.passes = (from, to, message) => {
         if (from === 'ap-1' && message[KIND] === REQUEST && asks(message[REQUEST_FIELD.call], 'query')) questions += 1;
         // Nothing of a definition reaches it.
-        return to !== 'ap-1' || message[KIND] === PING || message[KIND] === PONG || message[KIND] === ANSWER;
+        return to !== 'ap-1' || message[KIND] === PING || message[KIND] === PONG || message[KIND] === RESPONSE;
       };
       await cluster.node('us-1').service.namespaces.put('unheard', {}, optionsOf({ timeoutMs: 5_000 }));
       await cluster.time.sleep(5_000);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { isAccept, isAnswer } from '../strong/registers/register-messages.testing.ts';
+import { isAccept, isReadResult } from '../strong/registers/register-messages.testing.ts';
 
 const REGIONS = Object.keys(THREE_REGIONS);
 
@@ -34,14 +34,14 @@ describe('creating a namespace', () => {
 
   it.each([1, 2, 3, 4, 5, 6])('succeeds in one region although answer number %i is lost', (lost) =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      let answers = 0;
+      let responses = 0;
       let isProposed = false;
       cluster.passes = (_from, _to, message) => {
         isProposed ||= isAccept(message);
-        return !(isProposed && isAnswer(message) && ++answers === lost);
+        return !(isProposed && isReadResult(message) && ++responses === lost);
       };
       await expectEverywhere(cluster, 'acme.1', await race(cluster, 0));
-      expect(answers).toBeGreaterThanOrEqual(lost);
+      expect(responses).toBeGreaterThanOrEqual(lost);
     }),
   );
 
@@ -50,7 +50,7 @@ describe('creating a namespace', () => {
       let isProposed = false;
       cluster.passes = (from, to, message) => {
         isProposed ||= from === 'us-1' && isAccept(message);
-        return !(isProposed && to === 'us-1' && isAnswer(message));
+        return !(isProposed && to === 'us-1' && isReadResult(message));
       };
       expect(await codeOf(createIn(cluster, 'us', 300))).toBe('OUTCOME_UNKNOWN');
       cluster.passes = () => true;

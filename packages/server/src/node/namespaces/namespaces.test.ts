@@ -3,7 +3,7 @@
 import type { Call } from '@meridian/core/protocol/calls';
 import { MERGE } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH, REQUEST, REQUEST_FIELD, RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -161,7 +161,7 @@ describe('namespaces', () => {
       // The proposal arrives, and every answer to it is lost.
       let isProposed = false;
       cluster.passes = (from, to, message) => {
-        if (isProposed && to === 'us-1' && message[KIND] === ANSWER) return false;
+        if (isProposed && to === 'us-1' && message[KIND] === RESPONSE) return false;
         if (from === 'us-1' && message[KIND] === REQUEST && isAccept(message[REQUEST_FIELD.call])) isProposed = true;
         return true;
       };

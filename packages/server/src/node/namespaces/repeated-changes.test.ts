@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { isAccept, isAnswer } from '../strong/registers/register-messages.testing.ts';
+import { isAccept, isReadResult } from '../strong/registers/register-messages.testing.ts';
 
 const RETENTION_MS = 3_600_000;
 
@@ -11,11 +11,11 @@ function onNamespaces(play: (cluster: TestCluster) => Promise<void>): Promise<vo
 }
 
 /** Makes a change at us-1 that is applied, though us-1 never hears of it. */
-async function withLostAnswer(cluster: TestCluster, change: (timeoutMs: number) => Promise<unknown>): Promise<void> {
+async function withLostResponse(cluster: TestCluster, change: (timeoutMs: number) => Promise<unknown>): Promise<void> {
   let isProposed = false;
   cluster.passes = (from, to, message) => {
     if (from === 'us-1' && isAccept(message)) isProposed = true;
-    return !(isProposed && to === 'us-1' && isAnswer(message));
+    return !(isProposed && to === 'us-1' && isReadResult(message));
   };
   const failure = await change(300).catch((error: Error) => error);
   expect(failure).toMatchObject({ code: 'OUTCOME_UNKNOWN', message: expect.stringContaining('Send the same request') });
@@ -26,7 +26,7 @@ describe('a change of a namespace whose answer was lost, sent again', () => {
   it('tells that the namespace is dropped, and until when it can be restored', () =>
     onNamespaces(async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('shop', {}, optionsOf());
-      await withLostAnswer(cluster, (timeoutMs) =>
+      await withLostResponse(cluster, (timeoutMs) =>
         cluster.node('us-1').service.drops.drop('shop', optionsOf({ timeoutMs })),
       );
       const told = await cluster.node('us-1').service.drops.drop('shop', optionsOf());
@@ -43,7 +43,7 @@ describe('a change of a namespace whose answer was lost, sent again', () => {
       await node.service.namespaces.put('shop', {}, optionsOf());
       await node.service.drops.drop('shop', optionsOf());
       await node.service.namespaces.put('shop', {}, optionsOf());
-      await withLostAnswer(cluster, (timeoutMs) => node.service.drops.purge('shop', optionsOf({ timeoutMs })));
+      await withLostResponse(cluster, (timeoutMs) => node.service.drops.purge('shop', optionsOf({ timeoutMs })));
       for (const again of ['us-1', 'eu-1', 'us-1']) await cluster.node(again).service.drops.purge('shop', optionsOf());
       expect(await node.service.drops.drop('shop', optionsOf())).toBeUndefined();
       expect(node.service.drops.restorable().map(({ id }) => id)).toEqual(['shop.1']);
@@ -57,7 +57,7 @@ describe('a change of a namespace whose answer was lost, sent again', () => {
         await node.service.namespaces.put('shop', {}, optionsOf());
         await node.service.drops.drop('shop', optionsOf());
       }
-      await withLostAnswer(cluster, (timeoutMs) =>
+      await withLostResponse(cluster, (timeoutMs) =>
         node.service.drops.restore('shop', undefined, optionsOf({ timeoutMs })),
       );
       for (const id of [undefined, 'shop.2'])
@@ -69,7 +69,7 @@ describe('a change of a namespace whose answer was lost, sent again', () => {
     onNamespaces(async (cluster) => {
       const node = cluster.node('us-1');
       await node.service.namespaces.put('shop', {}, optionsOf());
-      await withLostAnswer(cluster, (timeoutMs) => node.service.drops.drop('shop', optionsOf({ timeoutMs })));
+      await withLostResponse(cluster, (timeoutMs) => node.service.drops.drop('shop', optionsOf({ timeoutMs })));
       await node.service.drops.drop('shop', optionsOf());
       for (const other of ['eu-1', 'ap-1']) expect(cluster.node(other).service.namespaces.all()).toHaveLength(1);
     }));

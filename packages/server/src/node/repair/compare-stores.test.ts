@@ -1,6 +1,6 @@
 import { MERGE } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER } from '@meridian/core/protocol/messages';
+import { RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { GONE, portableRecord as record } from '../admin/portable-record.testing.ts';
@@ -41,9 +41,9 @@ describe('a comparison of stores', () => {
       await codeOf(cluster.node('us-1').service.recordImport.importRecords(away(0, 3), optionsOf()));
       await codeOf(cluster.node('eu-1').service.recordImport.importRecords(away(3, 5), optionsOf()));
       cluster.passes = () => true;
-      const answer = await cluster.node('us-1').service.storeComparison.compareRegions('eu', undefined, optionsOf());
-      expect(answer).toMatchObject({ recordsSent: 3, recordsReceived: 5, partitionsCompared: 1024 });
-      expect(answer.partitionsDifferent).toBeGreaterThan(4);
+      const response = await cluster.node('us-1').service.storeComparison.compareRegions('eu', undefined, optionsOf());
+      expect(response).toMatchObject({ recordsSent: 3, recordsReceived: 5, partitionsCompared: 1024 });
+      expect(response.partitionsDifferent).toBeGreaterThan(4);
       expect(
         await cluster.node('us-1').service.storeComparison.compareRegions('eu', undefined, optionsOf()),
       ).toMatchObject({
@@ -93,12 +93,12 @@ describe('a comparison of stores', () => {
       await leaveWith(cluster, 'us-1', ['of-all']);
       const shown: string[] = [];
       cluster.passes = (_from, to, message) => {
-        if (to === 'eu-1' && message[KIND] === ANSWER) shown.push(JSON.stringify(message));
+        if (to === 'eu-1' && message[KIND] === RESPONSE) shown.push(JSON.stringify(message));
         return true;
       };
       await cluster.node('eu-1').service.storeComparison.compareRegions(undefined, undefined, optionsOf());
-      expect(shown.some((answer) => answer.includes('of-all'))).toBe(true);
-      expect(shown.filter((answer) => answer.includes('of-near'))).toEqual([]);
+      expect(shown.some((response) => response.includes('of-all'))).toBe(true);
+      expect(shown.filter((response) => response.includes('of-near'))).toEqual([]);
       expect(
         await cluster.node('eu-1').service.storeComparison.compareRegions(undefined, 'near', optionsOf()),
       ).toMatchObject({ partitionsCompared: 0 });
@@ -115,7 +115,7 @@ describe('a comparison of stores', () => {
       const seen = new Set<string>();
       cluster.passes = (_from, _to, message) => {
         const text = JSON.stringify(message);
-        if (message[KIND] === ANSWER) for (const [key] of text.matchAll(/key-\d+|lost/g)) seen.add(key);
+        if (message[KIND] === RESPONSE) for (const [key] of text.matchAll(/key-\d+|lost/g)) seen.add(key);
         return true;
       };
       await cluster.node('us-1').service.storeComparison.compareRegions(undefined, undefined, optionsOf());

@@ -23,7 +23,7 @@ import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { inParallel } from '../runtime/timing.ts';
-import type { ComparisonService, SyncAnswer } from '../service/replication.ts';
+import type { ComparisonService, SyncResult } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { fingerprintOf } from '../store/rows/fingerprint.ts';
@@ -93,7 +93,7 @@ export class StoreComparison implements ComparisonService {
     region: string | undefined,
     namespaceName: string | undefined,
     options: RequestOptions,
-  ): Promise<SyncAnswer> {
+  ): Promise<SyncResult> {
     const { clock, placement, self } = this.#context;
     const startedAtMs = clock.monotonicMs();
     if (region !== undefined && !placement.region(region as RegionName)) {
@@ -182,7 +182,7 @@ export class StoreComparison implements ComparisonService {
       for (const id of this.#sharedAmong(ids, peer))
         await this.#compareNamespace({ peer, counts, options }, id, mayRecheck);
     } catch (error) {
-      throw error instanceof MeridianError ? error : notAnswered(peer);
+      throw error instanceof MeridianError ? error : noResponseError(peer);
     }
     metrics.recordsRepaired += counts.sent + counts.received - sent - received;
     metrics.comparisons += 1;
@@ -365,7 +365,7 @@ function notReached(stores: readonly StoreName[]): MeridianError {
   );
 }
 
-function notAnswered({ node }: Peer): MeridianError {
+function noResponseError({ node }: Peer): MeridianError {
   const detail = `The node ${node} did not respond. Repairs made so far are kept. Try again later.`;
   return new MeridianError('REPLICA_UNAVAILABLE', detail, { node });
 }

@@ -92,11 +92,11 @@ async function* compare(
   const pair = pairWith(context, peer.storeName);
   for (let begun = after; begun !== upTo; ) {
     const call = [DIGESTS, begun, upTo, keys] as const;
-    const [, answeredUpTo, bytes] = await askDigests(context, peer, call, options, begun === after ? firstExtras : []);
+    const [, coveredUpTo, bytes] = await askDigests(context, peer, call, options, begun === after ? firstExtras : []);
     await store.shared?.refresh().catch(asMeridianError);
-    const { chunks } = await readChunks(context, { after: begun, upTo: answeredUpTo }, Number.POSITIVE_INFINITY, pair);
-    yield* differingRanges({ after: begun, upTo: answeredUpTo }, chunks, decodeRanges(bytes), pair);
-    begun = answeredUpTo;
+    const { chunks } = await readChunks(context, { after: begun, upTo: coveredUpTo }, Number.POSITIVE_INFINITY, pair);
+    yield* differingRanges({ after: begun, upTo: coveredUpTo }, chunks, decodeRanges(bytes), pair);
+    begun = coveredUpTo;
   }
 }
 
@@ -127,7 +127,7 @@ export function scanAgain(context: Dependencies, { after, upTo }: DigestRange): 
 }
 
 /** Answers a peer's anti-entropy request with this store's digests for a range of keys. */
-export async function answerDigests(
+export async function handleDigestsCall(
   context: Dependencies,
   from: NodeName,
   [, after, upTo, keys]: DigestsCall,

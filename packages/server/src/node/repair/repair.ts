@@ -18,7 +18,7 @@ import { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import { compareInBootstrap, StoreComparison } from './compare-stores.ts';
 import { DamagedRecords } from './damaged-records.ts';
 import { DamagedStore } from './damaged-store.ts';
-import { answerDigests } from './digest-comparison.ts';
+import { handleDigestsCall } from './digest-comparison.ts';
 import { noteLostMajority } from './lost-majority.ts';
 import { MissingRows } from './missing-rows.ts';
 import { PendingComparisons } from './pending-comparisons.ts';
@@ -109,7 +109,8 @@ export function buildRepair(context: Dependencies, collaborators: Collaborators,
     compareInBootstrap: () => compareInBootstrap(context, comparison),
     noteLostMajority: () => noteLostMajority(context),
     calls: {
-      [DIGESTS]: (call, from, request) => answerDigests(context, from, call, extraOf(request, EXTRA.spotCheck, whole)),
+      [DIGESTS]: (call, from, request) =>
+        handleDigestsCall(context, from, call, extraOf(request, EXTRA.spotCheck, whole)),
       [ABSENT]: async (call, from, request) => {
         const [, keys] = call;
         const [requestId, timeoutMs] = [request[REQUEST_FIELD.requestId], request[REQUEST_FIELD.timeoutMs]];

@@ -305,7 +305,7 @@ export class StreamReceiver {
       const position = this.#context.localStore.deferredClaims.positionOf(origin.storeId) ?? START_POSITION;
       const isBehind =
         position.applied < peer.sequence || (!position.isFilled && !this.#context.bootstrap.isBootstrapped());
-      if (isBehind && peer.answeredAtMs - origin.movedAtMs > STREAM_STALL_MS) this.#requestStream(origin);
+      if (isBehind && peer.ackedPingSentAtMs - origin.movedAtMs > STREAM_STALL_MS) this.#requestStream(origin);
     }
   }
 

@@ -9,7 +9,7 @@ import { isReadable } from '@meridian/core/replication/stored-record';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { Handover } from '../eventual/handover.ts';
 import type { NodeContext } from '../store/context.ts';
-import { answerLatest } from '../store/shared-store-nodes.ts';
+import { handleLatest } from '../store/shared-store-nodes.ts';
 import { differencesOf, fetchDifferences } from './fetch-differences.ts';
 import type { StreamSender } from './sender.ts';
 
@@ -34,7 +34,7 @@ export function rowCalls(
       extraOf(request, EXTRA.isDeciding, flag)
         ? handover.onAnnounced(from, keys).then(() => read(context, sender, from, request, keys))
         : read(context, sender, from, request, keys),
-    [LATEST]: (_call, from, request) => answerLatest(context, from, request),
+    [LATEST]: (_call, from, request) => handleLatest(context, from, request),
   };
 }
 

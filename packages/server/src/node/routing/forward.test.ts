@@ -1,10 +1,10 @@
 import { WRITE } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER } from '@meridian/core/protocol/messages';
+import { RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { isAnswer } from '../strong/registers/register-messages.testing.ts';
+import { isReadResult } from '../strong/registers/register-messages.testing.ts';
 import { EXACT, matching, onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
 
 /** Records to which node each write is forwarded. */
@@ -24,7 +24,7 @@ describe('an eventual write without a local replica', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.node('ap-1').service.namespaces.put('west', WEST, optionsOf());
       await cluster.settle();
-      const sentTo = recordForwarded(cluster, (_from, to, message) => !(to === 'ap-1' && message[KIND] === ANSWER));
+      const sentTo = recordForwarded(cluster, (_from, to, message) => !(to === 'ap-1' && message[KIND] === RESPONSE));
       expect(await codeOf(cluster.put('ap-1', 'key', 'value', { in: 'west', timeoutMs: 500 }))).toBe('OUTCOME_UNKNOWN');
       expect(sentTo).toHaveLength(1);
       await cluster.settle();
@@ -38,8 +38,8 @@ describe('an eventual write without a local replica', () => {
       cluster.crash('us-1');
       await cluster.settle();
       const sentTo = recordForwarded(cluster);
-      const answer = await cluster.put('ap-1', 'key', 'value', { in: 'west' });
-      expect([answer.region, sentTo]).toEqual(['eu', ['eu-1']]);
+      const response = await cluster.put('ap-1', 'key', 'value', { in: 'west' });
+      expect([response.region, sentTo]).toEqual(['eu', ['eu-1']]);
       cluster.crash('eu-1');
       await cluster.settle();
       expect(await codeOf(cluster.put('ap-1', 'key', 'value', { in: 'west' }))).toBe('REPLICA_UNAVAILABLE');
@@ -94,7 +94,7 @@ describe('a strong request without a local replica', () => {
   it('tries the next replica when the nearest is down, and for reads also when it does not answer', () =>
     onStrongCluster(FOUR, PLACEMENT, async (clients, cluster) => {
       await clients.put('sa-1', 'key', 'one');
-      cluster.passes = (from, to, message) => !(from === 'us-1' && to === 'sa-1' && isAnswer(message));
+      cluster.passes = (from, to, message) => !(from === 'us-1' && to === 'sa-1' && isReadResult(message));
       expect(await clients.get('sa-1', 'key')).toBe('one');
       // A change may have been taken there, and is not sent elsewhere.
       expect(await codeOf(clients.put('sa-1', 'key', 'two', undefined, { timeoutMs: 500 }))).toBe('OUTCOME_UNKNOWN');
@@ -112,7 +112,7 @@ describe('a strong request without a local replica', () => {
   it('does not wait long for a replica that hangs, if it is a read', () =>
     onStrongCluster(FOUR, PLACEMENT, async (clients, cluster) => {
       await clients.put('sa-1', 'key', 'one');
-      cluster.passes = (from, to, message) => !(from === 'us-1' && to === 'sa-1' && isAnswer(message));
+      cluster.passes = (from, to, message) => !(from === 'us-1' && to === 'sa-1' && isReadResult(message));
       const { head, values } = await clients.read('sa-1', 'key', { timeoutMs: 20_000 });
       expect([head.receipt.region, values.length]).toEqual(['eu', 1]);
       expect(head.receipt.tookMs).toBeLessThan(1_500);

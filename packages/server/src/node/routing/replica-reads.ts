@@ -72,12 +72,12 @@ export function readUndamaged(context: Dependencies, read: ReplicaRead, error: u
  * Waits for `here`, a read of this node's store. If that store is a shared database and is slow or down, other replicas are asked as well.
  * `toAnswer` converts a replica's reply to the type of `here`.
  */
-export async function readLocalFirst<Answer>(
+export async function readLocalFirst<Result>(
   context: Dependencies,
   read: ReplicaRead,
-  here: Promise<Answer>,
-  toAnswer: (found: ReadOutcome) => Answer,
-): Promise<Answer> {
+  here: Promise<Result>,
+  toResult: (found: ReadOutcome) => Result,
+): Promise<Result> {
   if (!context.store.shared) return here;
   const { deadline } = read.request;
   try {
@@ -85,7 +85,7 @@ export async function readLocalFirst<Answer>(
   } catch {
     const others = attemptsAtOthers(context, read).map(({ hedgeDelayMs, run }) => ({
       hedgeDelayMs,
-      run: () => run().then(toAnswer),
+      run: () => run().then(toResult),
     }));
     return hedged(context, [{ hedgeDelayMs: 0, run: () => here }, ...others], deadline, storeTooSlow);
   }
@@ -95,12 +95,12 @@ export async function readLocalFirst<Answer>(
  * Runs hedged attempts until the deadline, and resolves with the first success.
  * @throws the last refusal of a replica, the error from `late`, or REPLICA_UNAVAILABLE
  */
-export function hedged<Answer>(
+export function hedged<Result>(
   { clock }: Dependencies,
-  attempts: readonly HedgedAttempt<Answer>[],
+  attempts: readonly HedgedAttempt<Result>[],
   deadline: Deadline,
   late: () => Error,
-): Promise<Answer> {
+): Promise<Result> {
   return deadline.race(firstSuccess(clock, attempts), late).catch((error: unknown) => {
     throw error instanceof MeridianError ? error : noneInTime();
   });

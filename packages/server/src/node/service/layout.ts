@@ -11,12 +11,12 @@ export interface LayoutService {
    * Returns the layout (the regions and stores of the cluster) that the nodes have agreed on.
    * @throws LAYOUT_CONFLICT if the nodes have not agreed yet
    */
-  agreed(options: RequestOptions): Promise<LayoutAnswer>;
+  agreed(options: RequestOptions): Promise<LayoutResult>;
   /**
    * Retires a store that is lost, so that the other stores stop waiting for it.
    * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if it is up, or has the only replica of some keys
    */
-  retire(store: string, options: RequestOptions): Promise<LayoutAnswer>;
+  retire(store: string, options: RequestOptions): Promise<LayoutResult>;
   /**
    * Accepts that acknowledged writes may be lost with a majority of their replicas. If this node knows of no such loss, all disks
    * may have been put back, so it raises the versions of all strong namespaces.
@@ -33,7 +33,7 @@ export interface LayoutService {
    * balances the stores of each region.
    * @throws INVALID_BODY, LAYOUT_CONFLICT with the reason if the change is impossible
    */
-  plan(regions: readonly PlacedRegion[] | undefined, options: RequestOptions): Promise<LayoutPlanAnswer>;
+  plan(regions: readonly PlacedRegion[] | undefined, options: RequestOptions): Promise<LayoutPlanResult>;
   /**
    * Starts replacing the layout while the cluster runs. `version` is the version of the layout on which the change was planned.
    * @throws as `plan`; also LAYOUT_CONFLICT if the layout has changed since, or a store is not up
@@ -78,7 +78,7 @@ export interface AcceptedLoss {
 }
 
 /** The layout that the nodes agreed on. */
-export interface LayoutAnswer {
+export interface LayoutResult {
   readonly version: number;
   readonly phase: LayoutPhase;
   readonly regions: readonly (PlacedRegion & { readonly nodes: readonly LayoutNode[] })[];
@@ -93,7 +93,7 @@ export interface LayoutAnswer {
 }
 
 /** The data that a change to another layout would move. */
-export interface LayoutPlanAnswer extends LayoutPlan {
+export interface LayoutPlanResult extends LayoutPlan {
   /** The version of the agreed layout on which the plan was made. */
   readonly version: number;
   /** The store whose measured sizes the estimates are based on. */

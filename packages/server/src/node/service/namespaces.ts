@@ -1,7 +1,7 @@
 import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { NamespaceChange } from '@meridian/core/cluster/placement/namespace-settings';
-import type { SeenValue, WriteAnswer } from './key-values.ts';
+import type { KeyWriteResult, SeenValue } from './key-values.ts';
 import type { Caller, RequestOptions } from './request.ts';
 import { onCluster, onKey, onlyVisibleNamespaces, onNamespace, type Rights } from './rights.ts';
 
@@ -76,12 +76,12 @@ export const DROP_RIGHTS: Rights<DropService> = {
 
 /** Gives access to the *ledger* of a key in a last-writer-wins namespace: the values that lost against a concurrent write. */
 export interface LedgerService {
-  list(namespace: string, key: string, options: RequestOptions): Promise<LedgerAnswer>;
+  list(namespace: string, key: string, options: RequestOptions): Promise<LedgerResult>;
   /**
    * Writes a value from the ledger back to its key, as a new write.
    * @throws LEDGER_ENTRY_NOT_FOUND
    */
-  restore(namespace: string, key: string, id: string, options: RequestOptions): Promise<WriteAnswer>;
+  restore(namespace: string, key: string, id: string, options: RequestOptions): Promise<KeyWriteResult>;
 }
 
 export const LEDGER_RIGHTS: Rights<LedgerService> = {
@@ -98,7 +98,7 @@ export interface LedgerItem {
   readonly hiddenAtMs: number;
 }
 
-export interface LedgerAnswer {
+export interface LedgerResult {
   readonly items: readonly LedgerItem[];
   /** The client's new session token, which also covers the returned values. The empty string if that token would cover no write. */
   readonly session: string;

@@ -4,7 +4,7 @@ import { onCluster, type Rights } from './rights.ts';
 
 export interface ImportService {
   /** Merges records that were exported from this or another cluster into the stored ones, as replication would. */
-  importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateAnswer>;
+  importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateResult>;
 }
 
 export const IMPORT_RIGHTS: Rights<ImportService> = {
@@ -17,7 +17,7 @@ export interface ComparisonService {
     region: string | undefined,
     namespace: string | undefined,
     options: RequestOptions,
-  ): Promise<SyncAnswer>;
+  ): Promise<SyncResult>;
 }
 
 export const COMPARISON_RIGHTS: Rights<ComparisonService> = {
@@ -42,7 +42,7 @@ export const REFILL_RIGHTS: Rights<RefillService> = {
 
 export interface ChangeService {
   /** The changes in this store after the sequence `since`. @throws CHANGES_FORGOTTEN */
-  after(since: number, limit: number, namespace: string | undefined, caller: Caller): Promise<ChangesAnswer>;
+  after(since: number, limit: number, namespace: string | undefined, caller: Caller): Promise<ChangesResult>;
 }
 
 export const CHANGE_RIGHTS: Rights<ChangeService> = {
@@ -82,7 +82,7 @@ export interface PortableSibling {
   readonly notes?: string | undefined;
 }
 
-export interface ReplicateAnswer {
+export interface ReplicateResult {
   /** How many of the records changed what was stored. */
   readonly applied: number;
   /** How many of the records were already known. */
@@ -91,7 +91,7 @@ export interface ReplicateAnswer {
   readonly concurrent: number;
 }
 
-export interface SyncAnswer {
+export interface SyncResult {
   readonly partitionsCompared: number;
   readonly partitionsDifferent: number;
   readonly recordsSent: number;
@@ -99,7 +99,7 @@ export interface SyncAnswer {
   readonly tookMs: number;
 }
 
-export interface ChangesAnswer {
+export interface ChangesResult {
   readonly store: StoreId;
   readonly changes: readonly { readonly sequence: number; readonly record: PortableRecord }[];
   /** The sequence to pass as `since` in the next call. If `isComplete` is set, the store had no change after this sequence. */

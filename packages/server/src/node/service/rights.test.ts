@@ -12,21 +12,21 @@ import type { Service } from './service.ts';
 
 const CALLER = optionsOf();
 type Call = `${keyof Service}.${string}`;
-type Answer = (...args: never[]) => unknown;
+type Result = (...args: never[]) => unknown;
 
 /** Calls a guarded service whose node answers every call with `answer`. */
 async function callWith(
   grants: readonly Grant[],
   call: Call,
   args: readonly unknown[],
-  answer: Answer = () => [],
+  respond: Result = () => [],
   mode: AccessMode = 'enforce',
   log = recordedLog(),
 ): Promise<unknown> {
   const [part, name] = call.split('.') as [string, string];
   const client = { name: 'test', roles: [], isAuthenticated: true, permissions: permissionsOf(grants) };
   const accessLog = new AccessLog(log, new ProcessClock(new VirtualTime(), 0), mode);
-  const service = guardedService({ [part]: { [name]: answer } } as never, client, mode, accessLog);
+  const service = guardedService({ [part]: { [name]: respond } } as never, client, mode, accessLog);
   return Reflect.get(service, part)[name](...args);
 }
 

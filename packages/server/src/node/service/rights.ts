@@ -20,7 +20,7 @@ export interface Right {
    */
   readonly checkEach?: (guard: Guard, caller: Caller, namespace: never, item: never) => void;
   /** Filters the call's answer, so that it holds only what the client may see. */
-  readonly show?: (guard: Guard, answer: never) => unknown;
+  readonly show?: (guard: Guard, result: never) => unknown;
   /** The name of the administrative action, if the call is one. It is logged with its outcome. */
   readonly act?: string | ((...named: never[]) => string | undefined);
   /** The index of the argument that names the action's target, for the log. Without one, the target is the whole cluster. */

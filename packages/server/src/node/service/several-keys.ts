@@ -1,6 +1,12 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { type OperationAnswer, type ReadAnswer, type Updated, type UpdateMutation, verbsFor } from './key-values.ts';
+import {
+  type KeyOperationResult,
+  type KeyReadResult,
+  type Updated,
+  type UpdateMutation,
+  verbsFor,
+} from './key-values.ts';
 import type { Outcome } from './outcome.ts';
 import type { RequestOptions } from './request.ts';
 import { type Rights, withReadOnlyKeys } from './rights.ts';
@@ -20,7 +26,7 @@ export interface SeveralKeysService {
     namespace: string,
     keys: readonly string[],
     options: RequestOptions,
-  ): readonly ReadAnswer[] | Promise<readonly ReadAnswer[]>;
+  ): readonly KeyReadResult[] | Promise<readonly KeyReadResult[]>;
   /**
    * Writes some keys and reads others, all at one moment. No write depends on a read, so there is no conflict to retry. The writes succeed
    * or fail together. Only a read can fail by itself, if its value cannot be decoded.
@@ -29,7 +35,7 @@ export interface SeveralKeysService {
     namespace: string,
     operations: readonly StepOperation[],
     options: RequestOptions,
-  ): Promise<readonly Outcome<OperationAnswer>[]>;
+  ): Promise<readonly Outcome<KeyOperationResult>[]>;
   /**
    * A read-modify-write with optimistic concurrency, like `KeyValueService.update`. It reads the keys, lets `updater` decide what to write,
    * and commits. If one of the keys has changed in between, it retries from the start.
@@ -69,7 +75,7 @@ export interface KeysUpdater<Result> {
    * With `isGuess`, the results may be outdated, and it may throw `GuessDeclined`.
    */
   readonly decide: (
-    found: readonly ReadAnswer[],
+    found: readonly KeyReadResult[],
     namespace: Namespace,
     isGuess?: boolean,
   ) => Promise<KeysUpdated<Result>>;

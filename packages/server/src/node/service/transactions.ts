@@ -1,5 +1,5 @@
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
-import { type KeyOperation, type OperationAnswer, verbsFor } from './key-values.ts';
+import { type KeyOperation, type KeyOperationResult, verbsFor } from './key-values.ts';
 import type { RequestOptions } from './request.ts';
 import { type Rights, withReadOnlyKeys } from './rights.ts';
 
@@ -9,7 +9,7 @@ export interface TransactionService {
    * are strictly serializable. In `options.conditions`, everything but the idempotency key is ignored.
    * @throws TransactionFailed, CONDITION_NEEDS_STRONG_NAMESPACE, IDEMPOTENCY_KEY_REUSED, OUTCOME_UNKNOWN
    */
-  run(namespace: string, transaction: RequestedTransaction, options: RequestOptions): Promise<TransactionAnswer>;
+  run(namespace: string, transaction: RequestedTransaction, options: RequestOptions): Promise<TransactionResult>;
 }
 
 export interface RequestedTransaction {
@@ -18,8 +18,8 @@ export interface RequestedTransaction {
   readonly forUpdate?: boolean | undefined;
 }
 
-export interface TransactionAnswer {
-  readonly results: readonly OperationAnswer[];
+export interface TransactionResult {
+  readonly results: readonly KeyOperationResult[];
   /** Whether the transaction had been applied before, under the same idempotency key. */
   readonly isRepeat: boolean;
   /** Whether other transactions on these keys now wait briefly for the next transaction with the same idempotency key. */

@@ -1,6 +1,6 @@
 import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { WatchScope } from '@meridian/core/replication/watch/scope';
-import type { ReadAnswer, SeenValue } from './key-values.ts';
+import type { KeyReadResult, SeenValue } from './key-values.ts';
 import type { RequestOptions } from './request.ts';
 import { type Rights, toReadKey, type WantedRight } from './rights.ts';
 
@@ -11,7 +11,7 @@ export interface WatchService {
    */
   open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch>;
   /** Reads a key again and again, until the answer is news to the client or its time is over. Returns the newest answer. */
-  readWhenChanged(namespace: string, key: string, waiting: ReadWait, options: RequestOptions): Promise<WaitedAnswer>;
+  readWhenChanged(namespace: string, key: string, waiting: ReadWait, options: RequestOptions): Promise<LongPollResult>;
 }
 
 export interface WatchRequest {
@@ -55,13 +55,13 @@ export interface ReadWait {
   readonly waitMs: number;
   /** The tags of the versions that the client has. An older answer is never news. */
   readonly tags?: readonly string[] | undefined;
-  readonly isNews: (answer: ReadAnswer) => boolean;
+  readonly isNews: (result: KeyReadResult) => boolean;
   readonly reidentify: Reidentify;
   /** Resolves if the wait must end early, because the client has left or the node stops. */
   readonly ended: Promise<void>;
 }
 
-export interface WaitedAnswer extends ReadAnswer {
+export interface LongPollResult extends KeyReadResult {
   /** The replica has not caught up with one of the client's `tags`. The client must not get these values. */
   readonly isBehind?: true;
 }

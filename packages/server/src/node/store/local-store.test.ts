@@ -20,13 +20,13 @@ const KEY = 'default.1\0key' as RecordKey;
 describe('a write that waits for a shared store', () => {
   it('is not made once another node has taken the store to the next phase of the layout', async () => {
     let noted = 1;
-    let isAnswering = (): void => {};
+    let isResponding = (): void => {};
     const view = { note: () => String(noted) } as unknown as UpdateView;
     const store = {
       shared: {},
       update: <Result>(_keys: readonly RecordKey[], decide: Decide<Result>) =>
         new Promise<void>((resolve) => {
-          isAnswering = resolve;
+          isResponding = resolve;
         }).then(() => decide(view).result),
     };
     const layout = { epoch: 1 };
@@ -42,10 +42,10 @@ describe('a write that waits for a shared store', () => {
     const write = () => localStore.update([KEY], () => ({ writes: [], result: undefined }));
     const late = codeOf(write());
     [noted, layout.epoch] = [2, 2];
-    isAnswering();
+    isResponding();
     expect(await late).toBe('REPLICA_UNAVAILABLE');
     const next = codeOf(write());
-    isAnswering();
+    isResponding();
     expect(await next).toBe('no error');
   });
 });

@@ -59,7 +59,7 @@ async function latestOf(context: Dependencies, { node, isUp }: Peer): Promise<Tr
  * Tells another node of this shared store the latest database transaction that this node knows.
  * @throws REPLICA_UNAVAILABLE if this node shares its store with no other
  */
-export async function answerLatest(context: Dependencies, from: NodeName, request: Request): Promise<LatestResult> {
+export async function handleLatest(context: Dependencies, from: NodeName, request: Request): Promise<LatestResult> {
   followTimelineIn(context, from, request);
   const latest = context.store.shared?.latest;
   if (!latest) throw new MeridianError('REPLICA_UNAVAILABLE', 'This node shares its store with no other node.');

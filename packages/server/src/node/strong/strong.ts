@@ -51,7 +51,7 @@ import { Snapshots } from './transactions/snapshots.ts';
 import { StatusNotices } from './transactions/status-notices.ts';
 import { TransactionRouting } from './transactions/transaction-routing.ts';
 
-export type { RelaxedAnswer } from './registers/relaxed-reads.ts';
+export type { RelaxedReadResult } from './registers/relaxed-reads.ts';
 
 type Dependencies = Pick<
   NodeContext,

@@ -5,7 +5,7 @@ import { Review } from './review.ts';
 
 it('walks all keys of a source, waits while it is away, and begins again after a reset', async () => {
   const pageTo = (walkFrom: string | null, more = {}) => ({ to: { walkFrom }, partsUntilMs: 0, ...more });
-  const answers = [
+  const responses = [
     pageTo(null),
     pageTo('m', { partsUntilMs: 9 }),
     undefined,
@@ -16,7 +16,7 @@ it('walks all keys of a source, waits while it is away, and begins again after a
   const askedFrom: unknown[] = [];
   const pages = {
     fetch: async (_view: unknown, _source: string, _keys: unknown, from: SourceOffset | null) =>
-      answers[askedFrom.push(from?.walkFrom) - 1],
+      responses[askedFrom.push(from?.walkFrom) - 1],
     entriesOf: async (_view: unknown, page: unknown) => [page],
   };
   const review = new Review({ sources: ['us-1.a'] } as never);

@@ -24,7 +24,7 @@ function waitOn(
     ended: new Promise<void>(() => {}),
     ...more,
   };
-  const answer = readWhenChanged(clock, waiting, {
+  const response = readWhenChanged(clock, waiting, {
     read: () => ({ head: { etag: '' }, values: [] }) as never,
     poll: () => watcherLimit.addPolling('shop'),
     watch: async (sink) => {
@@ -32,7 +32,7 @@ function waitOn(
       return watcherLimit.addPolling('shop');
     },
   });
-  return answer.then(() => time.nowMs).finally(() => expect(watcherLimit.taken).toBe(0));
+  return response.then(() => time.nowMs).finally(() => expect(watcherLimit.taken).toBe(0));
 }
 
 const sendEvent = (sink: WatchSink) => sink.send([{ type: 'put', key: 'key' } as WatchEvent], undefined);

@@ -3,9 +3,9 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { lacksWriteOf, showsExpiredOf } from '@meridian/core/replication/watch/tag-order';
 import type { Clock } from '../../ports/clock.ts';
 import { Deadline } from '../runtime/deadline.ts';
-import type { ReadAnswer } from '../service/key-values.ts';
+import type { KeyReadResult } from '../service/key-values.ts';
 import type { Level } from '../service/request.ts';
-import type { ReadWait, RightsCheck, WaitedAnswer, Watch, WatchSink } from '../service/watch.ts';
+import type { LongPollResult, ReadWait, RightsCheck, Watch, WatchSink } from '../service/watch.ts';
 
 /**
  * After an event, the key is read again after pauses that double from the first time to the second. The read may go to another replica than
@@ -22,19 +22,19 @@ const POLL_MS = 250;
 
 interface WaitedKey {
   /** Checks the client's right first, if it is given. */
-  readonly read: (client?: RightsCheck, level?: Level) => ReadAnswer | Promise<ReadAnswer>;
+  readonly read: (client?: RightsCheck, level?: Level) => KeyReadResult | Promise<KeyReadResult>;
   readonly watch: (sink: WatchSink) => Promise<Watch>;
   /** Counts the read as a watcher, although it has none. @throws RATE_LIMITED */
   readonly poll: () => Watch;
 }
 
 /** See `WatchService.readWhenChanged`. The key is read once more when its watch is ready, so that no change in between is missed. */
-export async function readWhenChanged(clock: Clock, waiting: ReadWait, key: WaitedKey): Promise<WaitedAnswer> {
+export async function readWhenChanged(clock: Clock, waiting: ReadWait, key: WaitedKey): Promise<LongPollResult> {
   const deadline = new Deadline(clock, waiting.waitMs);
   const reads = new MonotonicReads(clock, key, waiting.tags ?? []);
-  const isNews = (found: WaitedAnswer): boolean => !found.isBehind && waiting.isNews(found);
-  let answer = await reads.next();
-  if (isNews(answer) || deadline.isOver) return answer;
+  const isNews = (found: LongPollResult): boolean => !found.isBehind && waiting.isNews(found);
+  let result = await reads.next();
+  if (isNews(result) || deadline.isOver) return result;
   const alarm = new Alarm(clock, waiting);
   let watch = await key.watch(alarm).catch((error: unknown) => {
     if (!(error instanceof MeridianError)) throw error;
@@ -42,12 +42,12 @@ export async function readWhenChanged(clock: Clock, waiting: ReadWait, key: Wait
     return undefined;
   });
   try {
-    for (let isPolling = false; !isNews(answer) && !deadline.isOver && !alarm.hasEnded; ) {
+    for (let isPolling = false; !isNews(result) && !deadline.isOver && !alarm.hasEnded; ) {
       if (alarm.hasFailed && !isPolling) [watch, isPolling] = [key.poll(), true];
       await alarm.next(Math.min(deadline.leftMs, reads.isBehind ? POLL_MS : PAUSE_MS_MAX));
-      if (!alarm.hasEnded) answer = await reads.next(await waiting.reidentify());
+      if (!alarm.hasEnded) result = await reads.next(await waiting.reidentify());
     }
-    return answer;
+    return result;
   } finally {
     watch?.close();
   }
@@ -59,7 +59,7 @@ class MonotonicReads {
   isBehind = false;
   readonly #clock: Clock;
   readonly #key: WaitedKey;
-  #newest: ReadAnswer | undefined;
+  #newest: KeyReadResult | undefined;
   #tags: readonly string[];
   /** The writes in the tags were made before this time. */
   #tagsAtMs: number;
@@ -71,32 +71,32 @@ class MonotonicReads {
     this.#tagsAtMs = clock.monotonicMs();
   }
 
-  async next(client?: RightsCheck): Promise<WaitedAnswer> {
+  async next(client?: RightsCheck): Promise<LongPollResult> {
     const askedAtMs = this.#clock.monotonicMs();
-    const answer = await this.#key.read(client);
-    const { etag } = answer.head;
+    const result = await this.#key.read(client);
+    const { etag } = result.head;
     this.isBehind =
-      this.#tags.some((tag) => showsExpiredOf(etag, answer.values.length, tag)) ||
-      (this.#lacksWrite(answer) && !(await this.#areWritesGone(answer, askedAtMs)));
-    if (this.isBehind) return this.#newest ?? { ...answer, isBehind: true };
-    this.#newest = answer;
+      this.#tags.some((tag) => showsExpiredOf(etag, result.values.length, tag)) ||
+      (this.#lacksWrite(result) && !(await this.#areWritesGone(result, askedAtMs)));
+    if (this.isBehind) return this.#newest ?? { ...result, isBehind: true };
+    this.#newest = result;
     this.#tags = [etag];
     this.#tagsAtMs = this.#clock.monotonicMs();
-    return answer;
+    return result;
   }
 
-  #lacksWrite({ head }: ReadAnswer): boolean {
+  #lacksWrite({ head }: KeyReadResult): boolean {
     return this.#tags.some((tag) => lacksWriteOf(head.etag, tag));
   }
 
   /** A replica that has all writes of that time, and still lacks those of the tags, has removed them. Or they were lost with a disk. */
-  async #areWritesGone(answer: ReadAnswer, askedAtMs: number): Promise<boolean> {
-    const { version, receipt } = answer.head;
+  async #areWritesGone(result: KeyReadResult, askedAtMs: number): Promise<boolean> {
+    const { version, receipt } = result.head;
     // The versions of a register rise over its removal, and a strong read is never behind.
     if (version !== undefined && version > 0) return receipt.level === 'strong';
     // A majority may lack a write of level `eventual`, however old that is.
     const isOfMajority = version === undefined && (receipt.level === 'quorum' || receipt.level === 'strong');
-    const ofOne = isOfMajority ? await this.#key.read(undefined, 'eventual') : answer;
+    const ofOne = isOfMajority ? await this.#key.read(undefined, 'eventual') : result;
     const { stalenessMs } = ofOne.head.receipt;
     return this.#lacksWrite(ofOne) && stalenessMs !== null && askedAtMs - stalenessMs >= this.#tagsAtMs;
   }

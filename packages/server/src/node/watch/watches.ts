@@ -13,7 +13,7 @@ import { Deadline } from '../runtime/deadline.ts';
 import type { WatchLimits } from '../runtime/limits.ts';
 import { inBackground, yieldToOthers } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { ReadWait, WaitedAnswer, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
+import type { LongPollResult, ReadWait, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { WatcherCatchUp } from './catch-up.ts';
@@ -171,7 +171,7 @@ export class Watches implements WatchService {
     key: string,
     waiting: ReadWait,
     { turn, ...options }: RequestOptions,
-  ): Promise<WaitedAnswer> {
+  ): Promise<LongPollResult> {
     const { catalog, clock } = this.#context;
     const known = turn === undefined ? undefined : catalog.get(namespace);
     if (turn !== undefined && known?.mode === 'eventual')
@@ -197,7 +197,12 @@ export class Watches implements WatchService {
     );
   }
 
-  #readWhenChanged(namespace: string, key: string, waiting: ReadWait, options: RequestOptions): Promise<WaitedAnswer> {
+  #readWhenChanged(
+    namespace: string,
+    key: string,
+    waiting: ReadWait,
+    options: RequestOptions,
+  ): Promise<LongPollResult> {
     const asked = {
       scope: { text: key, isPrefix: false },
       cursor: 'now',

@@ -3,7 +3,7 @@ import type { Channel, CountRequest } from '../../node/service/channels.ts';
 import { isAboutKeys } from '../channels/key-events.ts';
 import { type Kind, subscriptionsOf } from '../channels/subscriptions.ts';
 import type { Client } from '../client.ts';
-import { alone, answering, type CommandWork } from '../execution/work.ts';
+import { alone, type CommandWork, replying } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import { ReplyOutput } from '../protocol/output.ts';
 import { RedisError, type Reply, refusal, unsupported } from '../protocol/replies.ts';
@@ -121,7 +121,7 @@ const PUBSUB_SUBCOMMANDS: ReadonlyMap<string, PubsubSubcommand> = new Map([
   ],
   ['shardchannels', listing('shard')],
   ['shardnumsub', counting('shard')],
-  ['help', () => answering([...PUBSUB_SUBCOMMANDS.keys()].map((name) => `PUBSUB ${name.toUpperCase()}`))],
+  ['help', () => replying([...PUBSUB_SUBCOMMANDS.keys()].map((name) => `PUBSUB ${name.toUpperCase()}`))],
 ]);
 
 export const CHANNELS: Commands = {

@@ -1,7 +1,7 @@
 import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
 import { inAtomicBatch } from '../execution/atomic-batch.ts';
-import { AnswerGathering } from '../execution/gathering.ts';
+import { ReplyGathering } from '../execution/gathering.ts';
 import { atomicallyOr, changingAll, keyByKey, reading } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import type { WorkingCopy } from '../execution/working-copy.ts';
@@ -103,13 +103,13 @@ class Combination {
   readonly members = new Set<string>();
   readonly #client: Client;
   readonly #kind: Kind;
-  readonly #gathering: AnswerGathering;
+  readonly #gathering: ReplyGathering;
   #isFirst = true;
 
   constructor(client: Client, kind: Kind) {
     this.#client = client;
     this.#kind = kind;
-    this.#gathering = new AnswerGathering(client);
+    this.#gathering = new ReplyGathering(client);
   }
 
   /** After the first set, the others may come in any order. */

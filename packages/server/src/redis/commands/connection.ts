@@ -1,7 +1,7 @@
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { changeLike } from '@meridian/core/cluster/placement/namespace-settings';
 import { type Client, DATABASES } from '../client.ts';
-import { alone, answering } from '../execution/work.ts';
+import { alone, replying } from '../execution/work.ts';
 import { hasCode, OK, RedisError, type Reply, refusal, StatusReply } from '../protocol/replies.ts';
 import { copyOf } from '../protocol/values.ts';
 import { type Command, type Commands, quoted, syntaxError, withoutKey, wrongArity } from './command.ts';
@@ -31,17 +31,17 @@ export const CONNECTION: Commands = {
       if (database < 0 || database >= DATABASES) throw new RedisError('ERR DB index is out of range');
       // Also if its namespace cannot be made: some clients go on after the error, and must not write to the database before.
       client.select(database);
-      return database === 0 ? answering(OK) : alone(() => ensureDatabase(client));
+      return database === 0 ? replying(OK) : alone(() => ensureDatabase(client));
     }),
   ),
   ping: withoutKey(-1, ([text, ...more], client) => {
     if (more.length > 0) throw wrongArity('ping');
-    return answering(client.isOnlySubscriber ? ['pong', text ?? ''] : (text ?? PONG));
+    return replying(client.isOnlySubscriber ? ['pong', text ?? ''] : (text ?? PONG));
   }),
-  echo: withoutKey(2, ([text = '']) => answering(text)),
+  echo: withoutKey(2, ([text = '']) => replying(text)),
   quit: open(-1, (_args, client) => {
     client.isLeaving = true;
-    return answering(OK);
+    return replying(OK);
   }),
   reset: switching(
     open(1, (_args, client) => {
@@ -66,8 +66,8 @@ export const CONNECTION: Commands = {
     'no-evict': () => OK,
     'no-touch': () => OK,
   }),
-  readonly: withoutKey(1, () => answering(OK)),
-  readwrite: withoutKey(1, () => answering(OK)),
+  readonly: withoutKey(1, () => replying(OK)),
+  readwrite: withoutKey(1, () => replying(OK)),
 };
 
 function nameOf(name: string): string {

@@ -2,7 +2,7 @@ import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
 import { NotAtomic, STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 import type { Client, Watched } from '../client.ts';
 import { inAtomicBatch } from '../execution/atomic-batch.ts';
-import { AnswerGathering } from '../execution/gathering.ts';
+import { ReplyGathering } from '../execution/gathering.ts';
 import { ALONE, type CommandWork, runAll, runEach } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import { hasCode, NO_LIST, RedisError, type Reply } from '../protocol/replies.ts';
@@ -31,7 +31,7 @@ export function* executing(client: Client, planned: Planned): Coroutine<CommandW
   const run = (): Promise<Reply> => execute(client, planned, [...distinct]);
   if (watched || !works.every(({ onCopies }) => onCopies)) return { keys, mayPublish, run };
   const onCopies = (copies: WorkingCopies): Promise<Reply> => {
-    const gathering = new AnswerGathering(client);
+    const gathering = new ReplyGathering(client);
     return runEach(client, works, copies, gathering).finally(() => gathering.end());
   };
   return {
@@ -60,11 +60,11 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
     return works.length > 1 && mayWrite ? space.runNonAtomic('multi', NAMES_NO_KEYS, inOrder) : inOrder();
   let hasRead = false;
   // The replies stay in memory until the step is committed, so their size is accounted for. Each retry starts a new count.
-  let gathering = new AnswerGathering(client);
+  let gathering = new ReplyGathering(client);
   const onCopies = (copies: WorkingCopies): Reply | Promise<Reply> => {
     hasRead = true;
     gathering.end();
-    gathering = new AnswerGathering(client);
+    gathering = new ReplyGathering(client);
     const hasChanged = [...(watched?.versions ?? [])].some(([key, version]) => copies.versionOf(key) !== version);
     return hasChanged ? NO_LIST : runEach(client, works, copies, gathering);
   };

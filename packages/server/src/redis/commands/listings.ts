@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import type { ListItem } from '../../node/service/key-values.ts';
 import { type Client, DATABASES, namespaceOf } from '../client.ts';
-import { AnswerGathering } from '../execution/gathering.ts';
+import { ReplyGathering } from '../execution/gathering.ts';
 import { alone } from '../execution/work.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { OK, partlyDone, RedisError, type Reply, refusal } from '../protocol/replies.ts';
@@ -120,7 +120,7 @@ export async function allKeys(
 ): Promise<readonly string[]> {
   const { listedKeysMax } = client.frontEnd.limits;
   const keys: string[] = [];
-  const gathering = new AnswerGathering(client);
+  const gathering = new ReplyGathering(client);
   try {
     for await (const items of pagesOf(client, glob.prefix)) {
       const wanted = isWanted ? items.filter(({ values: [winner] }) => isWanted(winner && typeOf(winner))) : items;

@@ -2,10 +2,10 @@ import { eachWithPauses } from '@meridian/core/base/coroutine';
 import { LARGE_STEP_KEYS_MAX, NotAtomic } from '../../node/service/several-keys.ts';
 import type { Client } from '../client.ts';
 import { inAtomicBatch } from '../execution/atomic-batch.ts';
-import { AnswerGathering } from '../execution/gathering.ts';
+import { ReplyGathering } from '../execution/gathering.ts';
 import { type CommandWork, runAll } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
-import { type CommandAnswer, OK, RedisError, type Reply, refusal } from '../protocol/replies.ts';
+import { type CommandReply, OK, RedisError, type Reply, refusal } from '../protocol/replies.ts';
 
 /** What it takes to remember a key, besides its name. */
 const KEY_BYTES = 128;
@@ -52,7 +52,7 @@ export class ScriptDeletes {
         if (this.unread.size > 0) await this.#place(copies);
       }
     };
-    const names = new AnswerGathering(this.#client);
+    const names = new ReplyGathering(this.#client);
     try {
       for (;;) {
         try {
@@ -105,7 +105,7 @@ export class ScriptDeletes {
   }
 
   /** Takes the keys out of the step. With true replies, the script may delete fewer than it did with guesses, so those get one more try. */
-  async #exclude(names: AnswerGathering): Promise<void> {
+  async #exclude(names: ReplyGathering): Promise<void> {
     const [space, keys] = [this.#client.keyspace(), this.#included];
     this.#included = [];
     this.#tooMany = this.#existed ? 0 : Math.min(keys.length, LARGE_STEP_KEYS_MAX + 1);
@@ -123,7 +123,7 @@ export class ScriptDeletes {
    * step holds memory and locks, so this must not wait for memory as other reads do.
    */
   async #countNow(keys: readonly string[]): Promise<number> {
-    const [space, value] = [this.#client.keyspace(), new AnswerGathering(this.#client)];
+    const [space, value] = [this.#client.keyspace(), new ReplyGathering(this.#client)];
     let count = 0;
     for (const key of keys) {
       try {
@@ -148,7 +148,7 @@ export class ScriptDeletes {
   }
 
   /** Returns the first failure. */
-  async #forEach(keys: Iterable<string>, run: (key: string) => CommandAnswer): Promise<RedisError | undefined> {
+  async #forEach(keys: Iterable<string>, run: (key: string) => CommandReply): Promise<RedisError | undefined> {
     function* works(): Iterable<CommandWork> {
       for (const key of keys) yield { keys: [], run: () => run(key) };
     }

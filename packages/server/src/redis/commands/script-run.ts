@@ -73,7 +73,7 @@ export function runScript(
   copies: WorkingCopies,
   deletes?: ScriptDeletes,
 ): Promise<Reply> {
-  const { commandBytesMax, argumentsMax, answerBytesMax } = client.frontEnd.limits;
+  const { commandBytesMax, argumentsMax, answerBytesMax: replyBytesMax } = client.frontEnd.limits;
   let [count, bytes] = [0, 0];
   const failed = (thrown: unknown): RedisError => {
     if (thrown instanceof EndOfAttempt) throw thrown;
@@ -84,7 +84,7 @@ export function runScript(
     const deletesUnread = deletes && work.deletes && !keys.every((key) => copies.byKey.has(key));
     return deletesUnread ? deletes.delete(keys, copies) : runOn(work, copies);
   };
-  function* answered(words: readonly string[], protocol: Protocol): Coroutine<string | Promise<string>> {
+  function* handleCommand(words: readonly string[], protocol: Protocol): Coroutine<string | Promise<string>> {
     if (++count > argumentsMax)
       throw refusal('VALUE_TOO_LARGE', `A script may send at most ${argumentsMax} commands. Nothing was written.`);
     bytes += bytesOfCommand(words);
@@ -93,21 +93,21 @@ export function runScript(
     try {
       const [name, command] = permittedCommand(client, find, words, script.isReadOnly);
       const args = words.slice(1);
-      if (name === 'select') return yield* respOf(OK, protocol, answerBytesMax);
+      if (name === 'select') return yield* respOf(OK, protocol, replyBytesMax);
       const made =
         name === 'keys' || name === 'scan'
           ? listInScript(client, name, args, copies, deletes?.unread)
           : madeBy(yield* stepsOf(command.work(args, client)));
       if (made instanceof Promise)
-        return made.catch(failed).then((later) => client.budget.queue.run(respOf(later, protocol, answerBytesMax)));
+        return made.catch(failed).then((later) => client.budget.queue.run(respOf(later, protocol, replyBytesMax)));
       reply = yield* stepsOf(made);
     } catch (thrown) {
       reply = failed(thrown);
     }
-    return yield* respOf(reply, protocol, answerBytesMax);
+    return yield* respOf(reply, protocol, replyBytesMax);
   }
   const how = { isOnlyCompiled: false, seed: copies.random.uint32() >>> 1, isOnGuess: copies.mayBeOutdated };
-  return replyOf(client, script, how, (words, protocol) => client.budget.queue.run(answered(words, protocol)));
+  return replyOf(client, script, how, (words, protocol) => client.budget.queue.run(handleCommand(words, protocol)));
 }
 
 /**
@@ -175,9 +175,9 @@ async function replyOf(
   call: ScriptHost['call'],
 ): Promise<Reply> {
   const { frontEnd, protocol, options } = client;
-  const { scriptMsMax, scriptAnswerBytesMax } = frontEnd.limits;
+  const { scriptMsMax, scriptAnswerBytesMax: scriptReplyBytesMax } = frontEnd.limits;
   const end: ScriptEnd = await frontEnd.lua.run(
-    { sha, source, keys, args, protocol, seed, replyBytesMax: scriptAnswerBytesMax, isOnlyCompiled },
+    { sha, source, keys, args, protocol, seed, replyBytesMax: scriptReplyBytesMax, isOnlyCompiled },
     {
       owner: client,
       namespace: client.user,

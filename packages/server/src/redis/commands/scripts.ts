@@ -3,7 +3,7 @@ import { type Coroutine, mapWithPauses } from '@meridian/core/base/coroutine';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import type { Client } from '../client.ts';
 import { inAtomicBatch, type OnCopies } from '../execution/atomic-batch.ts';
-import { ALONE, answering, type CommandWork } from '../execution/work.ts';
+import { ALONE, type CommandWork, replying } from '../execution/work.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { tooLarge } from '../protocol/parser.ts';
 import { OK, RedisError, type Reply } from '../protocol/replies.ts';
@@ -31,7 +31,7 @@ export function scripts(find: FindCommand): Commands {
       function* ([sent = '', count = '', ...words], client) {
         const keys = words.splice(0, countOfKeys(count, words.length));
         const program = loaded(client, shaOf(client, sent));
-        if (!program) return answering(new RedisError('NOSCRIPT No matching script.'));
+        if (!program) return replying(new RedisError('NOSCRIPT No matching script.'));
         if (effect === 'readonly' && program.hasShebang && !program.isReadOnly)
           throw new RedisError('ERR Can not execute a script with write flag using *_ro command.');
         const call = { ...program, isReadOnly: program.isReadOnly || effect === 'readonly', keys, args: words };
@@ -68,7 +68,7 @@ export function scripts(find: FindCommand): Commands {
   };
 }
 
-const ANSWERED_AT_ONCE = withSubcommands('script', {
+const IMMEDIATE_SUBCOMMANDS = withSubcommands('script', {
   exists: (shas, client): Coroutine<Reply> => {
     if (shas.length === 0) throw wrongArity('script|exists');
     const { frontEnd, name } = allowed(client);
@@ -86,7 +86,10 @@ const ANSWERED_AT_ONCE = withSubcommands('script', {
   // No script keeps the node busy, and each ends by itself.
   kill: () => new RedisError('NOTBUSY No scripts in execution right now.'),
 });
-const SCRIPT: Command = { ...ANSWERED_AT_ONCE, subcommands: ['load', ...(ANSWERED_AT_ONCE.subcommands ?? [])] };
+const SCRIPT: Command = {
+  ...IMMEDIATE_SUBCOMMANDS,
+  subcommands: ['load', ...(IMMEDIATE_SUBCOMMANDS.subcommands ?? [])],
+};
 
 function loading(args: readonly string[], client: Client): CommandWork {
   if (args.length !== 2) throw wrongArity('script|load');

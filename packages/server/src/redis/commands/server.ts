@@ -1,7 +1,7 @@
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import { checkKeyEventFlags, KEY_EVENT_FLAGS } from '../channels/key-events.ts';
 import { DATABASES } from '../client.ts';
-import { answering } from '../execution/work.ts';
+import { replying } from '../execution/work.ts';
 import { OK, type Reply, StatusReply } from '../protocol/replies.ts';
 import { type Command, type Commands, withoutKey, wrongArity } from './command.ts';
 import { checkPattern, globOf } from './glob.ts';
@@ -37,12 +37,12 @@ export function serverCommands(all: () => ReadonlyMap<string, Command>): Command
     list: () => [...all().keys()],
   });
   return {
-    info: withoutKey(-1, (sections, client) => answering(info(sections, client))),
+    info: withoutKey(-1, (sections, client) => replying(info(sections, client))),
     time: withoutKey(1, (_args, client) => {
       const nowMs = client.keyspace().nowMs();
-      return answering([String(Math.floor(nowMs / 1_000)), String((nowMs % 1_000) * 1_000)]);
+      return replying([String(Math.floor(nowMs / 1_000)), String((nowMs % 1_000) * 1_000)]);
     }),
-    role: withoutKey(1, () => answering(['master', 0, []])),
+    role: withoutKey(1, () => replying(['master', 0, []])),
     config: withSubcommands('config', {
       *get(patterns) {
         const found = new Set<string>();
@@ -65,7 +65,7 @@ export function serverCommands(all: () => ReadonlyMap<string, Command>): Command
     command: {
       ...command,
       arity: -1,
-      work: (args, client) => (args.length === 0 ? answering(describedAll()) : command.work(args, client)),
+      work: (args, client) => (args.length === 0 ? replying(describedAll()) : command.work(args, client)),
     },
   };
 }

@@ -1,5 +1,5 @@
 import { mapWithPauses } from '@meridian/core/base/coroutine';
-import type { PutValue, ReadAnswer, UpdateMutation } from '../../node/service/key-values.ts';
+import type { KeyReadResult, PutValue, UpdateMutation } from '../../node/service/key-values.ts';
 import type { Client } from '../client.ts';
 import { type CommandWork, changing, changingAll, type PlainCommand, reading, together } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
@@ -7,7 +7,7 @@ import type { WorkingCopy } from '../execution/working-copy.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { tooLarge } from '../protocol/parser.ts';
-import { type CommandAnswer, OK, RedisError, type Reply, type SingleReply } from '../protocol/replies.ts';
+import { type CommandReply, OK, RedisError, type Reply, type SingleReply } from '../protocol/replies.ts';
 import { keyOf, replyOf, storedForm, typeOf, wrongType } from '../protocol/values.ts';
 import { type Command, type Commands, type KeyWork, onKey, onKeys, pairsOf, syntaxError } from './command.ts';
 import { EXPIRY_UNITS, type Expiry, type ExpiryUnit, endOf, expiryOf, integerOf } from './numbers.ts';
@@ -112,8 +112,8 @@ class GetWork implements CommandWork, PlainCommand {
     this.#isStrict = isStrict;
   }
 
-  run(): CommandAnswer {
-    return this.reads.get(this.keys[0], (answer) => this.replyTo(answer));
+  run(): CommandReply {
+    return this.reads.get(this.keys[0], (result) => this.replyTo(result));
   }
 
   onCopies(copies: WorkingCopies): Reply {
@@ -125,7 +125,7 @@ class GetWork implements CommandWork, PlainCommand {
     return 'get';
   }
 
-  replyTo({ values }: ReadAnswer): SingleReply {
+  replyTo({ values }: KeyReadResult): SingleReply {
     const winner = values[0];
     this.reads.frontEnd.statistics.countRead(winner !== undefined);
     if (winner && typeOf(winner) === 'string') return replyOf(winner.body);
@@ -200,7 +200,7 @@ class SetWork implements CommandWork, PlainCommand {
     this.plain = this.#needsRead || options.only || options.expiry?.isAbsolute ? undefined : this;
   }
 
-  run(): CommandAnswer {
+  run(): CommandReply {
     const space = this.#space;
     const { expiry } = this.#options;
     // The node refuses a value whose time has passed, and it may pass while the write waits.

@@ -3,7 +3,7 @@ import type { Verb } from '@meridian/core/cluster/access/grants';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 import type { Client, MultiTransaction, Watched } from '../client.ts';
-import { alone, answering, type CommandWork, runAll } from '../execution/work.ts';
+import { alone, type CommandWork, replying, runAll } from '../execution/work.ts';
 import { versionOf } from '../execution/working-copies.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
@@ -14,7 +14,7 @@ import { type Command, type Commands, onKeys, quoted, withoutKey } from './comma
 import { executing } from './exec.ts';
 
 const QUEUED = new StatusReply('QUEUED');
-const ANSWER_QUEUED = answering(QUEUED);
+const REPLY_QUEUED = replying(QUEUED);
 /** They do not wait for `EXEC`. */
 const RUN_IMMEDIATELY: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
 /** They would change the namespace, the protocol or the kind of replies in the middle of a transaction. */
@@ -43,9 +43,9 @@ export function transactions(
 ): Commands {
   return {
     multi: withoutKey(1, (_args, client) => {
-      if (client.transaction) return answering(new RedisError('ERR MULTI calls can not be nested'));
+      if (client.transaction) return replying(new RedisError('ERR MULTI calls can not be nested'));
       client.transaction = { commands: [], bytes: 0, keys: new Set(), isAborted: false, mayWrite: false };
-      return answering(OK);
+      return replying(OK);
     }),
     exec: withoutKey(1, function* (_args, client) {
       const { watched } = client;
@@ -56,7 +56,7 @@ export function transactions(
         try {
           planned.push(yield* stepsOf(workOf(client, command)));
         } catch (thrown) {
-          planned.push(answering(client.failed(thrown)));
+          planned.push(replying(client.failed(thrown)));
         }
         yield;
       }
@@ -65,12 +65,12 @@ export function transactions(
     }),
     discard: withoutKey(1, (_args, client) => {
       endTransaction(client, 'DISCARD');
-      return answering(OK);
+      return replying(OK);
     }),
     watch: {
       ...WATCH,
       work: (args, client) => {
-        if (client.transaction) return answering(new RedisError('ERR WATCH inside MULTI is not allowed'));
+        if (client.transaction) return replying(new RedisError('ERR WATCH inside MULTI is not allowed'));
         // It is counted before it can be refused: for a key, or for a limit on requests.
         client.watched ??= { namespace: client.keyspace().name, versions: new Map(), unconfirmed: 0 };
         client.watched.unconfirmed += 1;
@@ -79,7 +79,7 @@ export function transactions(
     },
     unwatch: withoutKey(1, (_args, client) => {
       client.watched = undefined;
-      return answering(OK);
+      return replying(OK);
     }),
   };
 }
@@ -95,7 +95,7 @@ export function queued(
   if (RUN_IMMEDIATELY.has(name)) return undefined;
   if (NEVER_QUEUED.has(name))
     throw unsupported('not queued', `${quoted(name)} cannot be part of a transaction. Send it before MULTI.`);
-  if (transaction.isAborted) return ANSWER_QUEUED;
+  if (transaction.isAborted) return REPLY_QUEUED;
   checkFirstKey(client, [name, known], command);
   const bytes = transaction.bytes + bytesOfCommand(command);
   const { argumentsMax } = frontEnd.limits;
@@ -107,7 +107,7 @@ export function queued(
   const words = command.map(kept);
   transaction.commands.push(words);
   transaction.mayWrite ||= known.effect === 'write';
-  return passesKeyLimit(transaction, known, words) ? alone(() => refuseIfStrong(client, transaction)) : ANSWER_QUEUED;
+  return passesKeyLimit(transaction, known, words) ? alone(() => refuseIfStrong(client, transaction)) : REPLY_QUEUED;
 }
 
 /** Redis takes any key, so clients do not look for this error among the replies of `EXEC`. To check more keys would hold up others. */

@@ -1,6 +1,6 @@
 import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
-import { answering } from '../execution/work.ts';
+import { replying } from '../execution/work.ts';
 import { RedisError, Refusal, type Reply, unsupported } from '../protocol/replies.ts';
 import { type Command, quoted, withoutKey } from './command.ts';
 
@@ -79,7 +79,7 @@ export function withSubcommands(name: string, subcommands: Readonly<Record<strin
   return {
     ...withoutKey(-2, function* ([sent = '', ...args], client) {
       checkSubcommand(client, name, names, sent);
-      return answering(yield* stepsOf((subcommands[sent.toLowerCase()] as Subcommand)(args, client)));
+      return replying(yield* stepsOf((subcommands[sent.toLowerCase()] as Subcommand)(args, client)));
     }),
     subcommands: names,
   };

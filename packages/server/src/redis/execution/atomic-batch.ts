@@ -1,7 +1,7 @@
 import { type Coroutine, isCoroutine } from '@meridian/core/base/coroutine';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
-import type { ReadAnswer } from '../../node/service/key-values.ts';
+import type { KeyReadResult } from '../../node/service/key-values.ts';
 import {
   type KeysUpdated,
   type KeyUpdated,
@@ -160,7 +160,7 @@ async function attempt(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
   };
   if (isReadOnly) return run(step, await severalKeys.get(space.name, read, options), reserve);
   const decide = async (
-    found: readonly ReadAnswer[],
+    found: readonly KeyReadResult[],
     namespace: Namespace,
     isGuess = false,
   ): Promise<KeysUpdated<Outcome>> => {
@@ -172,12 +172,12 @@ async function attempt(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
 
 async function run(
   { space, read, named, seededRandom, listings, onCopies, options }: AtomicBatch,
-  found: readonly ReadAnswer[],
+  found: readonly KeyReadResult[],
   reserve: Reserve,
   namespace?: Namespace,
   mayBeOutdated = false,
 ): Promise<Outcome> {
-  const readBytes = found.reduce((sum, answer) => sum + space.memoryOf(answer), 0);
+  const readBytes = found.reduce((sum, readResult) => sum + space.memoryOf(readResult), 0);
   reserve(readBytes);
   if (options.isReadOnly) for (const { values } of found) space.frontEnd.statistics.countRead(values.length > 0);
   // All keys of a step see the same time, as in Redis.

@@ -4,7 +4,7 @@ import type { Client } from '../client.ts';
 import type { SingleReply } from '../protocol/replies.ts';
 import { type CommandRunOutcome, runLengthOf, runTogether } from './command-run.ts';
 import { KeyOrder } from './key-order.ts';
-import { attempt, type CommandWork, type EncodedAnswer } from './work.ts';
+import { attempt, type CommandWork, type EncodedReply } from './work.ts';
 
 /** A command that waits for earlier ones, or for later ones to share a run with. */
 export interface WaitingCommand {
@@ -15,11 +15,11 @@ export interface WaitingCommand {
   waitedMs: number;
 }
 
-export interface Answering<Command> {
+export interface ReplyReceiver<Command> {
   /** Gives a command that has waited its reply. */
   answer(command: Command, reply: SingleReply): void;
   /** Called after one or more calls of `answer`, unless `CommandOrder.begin` has made them. */
-  onAnswered(): void;
+  onReplied(): void;
 }
 
 /** A run of local reads blocks the event loop, so both its number of keys and the expected size of its values are limited. */
@@ -34,7 +34,7 @@ const READ_RUN = { keysMax: 16, bytesMax: 4 * 1024 * 1024 };
  */
 export class CommandOrder<Command extends WaitingCommand> {
   readonly #client: Client;
-  readonly #answering: Answering<Command>;
+  readonly #receiver: ReplyReceiver<Command>;
   readonly #waiting: Command[] = [];
   /** How many commands or runs are under way. It exceeds 1 only with `#byKey`. */
   #running = 0;
@@ -44,9 +44,9 @@ export class CommandOrder<Command extends WaitingCommand> {
   /** Whether the last reads at the front were not answered at once. Those behind them then share a step with whatever follows. */
   #hasWaitedForRead = false;
 
-  constructor(client: Client, answering: Answering<Command>) {
+  constructor(client: Client, receiver: ReplyReceiver<Command>) {
     this.#client = client;
-    this.#answering = answering;
+    this.#receiver = receiver;
   }
 
   /** Whether a command must go to `enqueue`, not to `start`. If more commands may follow at once, it waits for them until `begin`. */
@@ -62,7 +62,7 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   /** Never throws or rejects. */
-  start(work: CommandWork): EncodedAnswer {
+  start(work: CommandWork): EncodedReply {
     const keys = work.keys as readonly string[];
     if (keys.length === 0) return this.#attempt(work);
     const started = this.#byKey
@@ -92,7 +92,7 @@ export class CommandOrder<Command extends WaitingCommand> {
       void outcome.then((later) => {
         this.#settle(later);
         this.#onDone();
-        this.#answering.onAnswered();
+        this.#receiver.onReplied();
       });
     }
   }
@@ -107,8 +107,8 @@ export class CommandOrder<Command extends WaitingCommand> {
     const refused = this.#waiting.splice(this.#firstRefusable, this.#overdueCount);
     const reply = this.#client.failed(overloaded());
     this.#client.frontEnd.refusedForLoad += refused.length;
-    for (const command of refused) this.#answering.answer(command, reply);
-    this.#answering.onAnswered();
+    for (const command of refused) this.#receiver.answer(command, reply);
+    this.#receiver.onReplied();
   }
 
   /** The first command always stays, because a run may be about to begin with it. */
@@ -127,7 +127,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     const outcome =
       works.length > 1 && !this.#client.budget.isGone
         ? runTogether(this.#client, works)
-        : answered(this.#attempt(first));
+        : outcomeOfReply(this.#attempt(first));
     this.#hasWaitedForRead = outcome instanceof Promise && !this.#hasWaitedForRead && isLocalRead(first);
     return outcome;
   };
@@ -152,7 +152,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     if (outcome.kind === 'answered') {
       const { replies } = outcome;
       waiting.splice(0, replies.length).forEach((command, at) => {
-        this.#answering.answer(command, replies[at] as SingleReply);
+        this.#receiver.answer(command, replies[at] as SingleReply);
       });
     } else if (outcome.kind === 'cut') {
       for (const command of outcome.before.flatMap((at) => waiting[at] ?? [])) command.beginsRun = true;
@@ -164,17 +164,17 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   #startByKey(command: Command): void {
-    const answer = this.start(command.work);
-    if (answer instanceof Promise)
-      void answer.then((reply) => {
-        this.#answering.answer(command, reply);
-        this.#answering.onAnswered();
+    const reply = this.start(command.work);
+    if (reply instanceof Promise)
+      void reply.then((reply) => {
+        this.#receiver.answer(command, reply);
+        this.#receiver.onReplied();
       });
-    else this.#answering.answer(command, answer);
+    else this.#receiver.answer(command, reply);
   }
 
   /** A client that has gone may have sent the same to another node. */
-  #attempt(work: CommandWork): EncodedAnswer {
+  #attempt(work: CommandWork): EncodedReply {
     return this.#client.budget.isGone ? null : attempt(this.#client, work);
   }
 
@@ -183,12 +183,12 @@ export class CommandOrder<Command extends WaitingCommand> {
     this.#byKey = undefined;
     if (this.#waiting.length === 0) return;
     this.begin();
-    this.#answering.onAnswered();
+    this.#receiver.onReplied();
   };
 }
 
-function answered(reply: EncodedAnswer): CommandRunOutcome | Promise<CommandRunOutcome> {
-  return reply instanceof Promise ? reply.then(answered) : { kind: 'answered', replies: [reply] };
+function outcomeOfReply(reply: EncodedReply): CommandRunOutcome | Promise<CommandRunOutcome> {
+  return reply instanceof Promise ? reply.then(outcomeOfReply) : { kind: 'answered', replies: [reply] };
 }
 
 function isLocalRead({ reads }: CommandWork): boolean {

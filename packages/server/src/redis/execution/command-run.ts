@@ -3,13 +3,13 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { KeyMap } from '@meridian/core/base/key-map';
-import type { ReadAnswer } from '../../node/service/key-values.ts';
+import type { KeyReadResult } from '../../node/service/key-values.ts';
 import { type Outcome, resultOf } from '../../node/service/outcome.ts';
 import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../../node/service/several-keys.ts';
 import type { Client } from '../client.ts';
 import { hasCode, RedisError, Refusal, type Reply, refusal, type SingleReply } from '../protocol/replies.ts';
 import { inAtomicBatch } from './atomic-batch.ts';
-import { AnswerGathering } from './gathering.ts';
+import { ReplyGathering } from './gathering.ts';
 import { type CommandWork, type PlainCommand, runEach } from './work.ts';
 import type { WorkingCopies } from './working-copies.ts';
 
@@ -59,11 +59,11 @@ export function runTogether(
 ): CommandRunOutcome | Promise<CommandRunOutcome> {
   const beganAtMs = client.frontEnd.clock.wallMs();
   const replies: SingleReply[] = [];
-  const answered = (): CommandRunOutcome => ({ kind: 'answered', replies });
+  const completed = (): CommandRunOutcome => ({ kind: 'answered', replies });
   const failed = (thrown: unknown): CommandRunOutcome => afterFailure(client, works, thrown, replies.length, beganAtMs);
   try {
     const running = run(client, works, replies);
-    return running instanceof Promise ? running.then(answered, failed) : answered();
+    return running instanceof Promise ? running.then(completed, failed) : completed();
   } catch (thrown) {
     return failed(thrown);
   }
@@ -73,7 +73,7 @@ export function runTogether(
 function run(client: Client, works: readonly CommandWork[], replies: SingleReply[]): void | Promise<void> {
   if (!works.every(({ plain }) => plain)) return readAndWrite(client, works, replies);
   const space = client.keyspace();
-  const answer = (outcomes: readonly Outcome<ReadAnswer>[], places?: readonly number[]): void =>
+  const addReplies = (outcomes: readonly Outcome<KeyReadResult>[], places?: readonly number[]): void =>
     works.forEach(({ plain }, at) => {
       try {
         replies.push((plain as PlainCommand).replyTo(resultOf(outcomes[places?.[at] ?? at])));
@@ -82,10 +82,10 @@ function run(client: Client, works: readonly CommandWork[], replies: SingleReply
       }
     });
   // In a strong namespace, it pays to look for keys that are read several times.
-  if (!space.seemsStrong && works.every(({ reads }) => reads)) return space.getAll(works.map(onlyKeyOf), answer);
+  if (!space.seemsStrong && works.every(({ reads }) => reads)) return space.getAll(works.map(onlyKeyOf), addReplies);
   const plain = plainRunOf(works);
   if (!plain) return readAndWrite(client, works, replies);
-  return space.commit(plain.operations, (outcomes) => answer(outcomes, plain.places));
+  return space.commit(plain.operations, (outcomes) => addReplies(outcomes, plain.places));
 }
 
 /** `failedAt` is how many commands had their reply when the run ended. */
@@ -160,11 +160,11 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
   const step = async (unlocked: readonly string[]): Promise<void> => {
     // A single key gets no turn among its rivals, as a transaction does.
     let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
-    let gathering = new AnswerGathering(client);
+    let gathering = new ReplyGathering(client);
     const onCopies = (copies: WorkingCopies) => {
       if (attemptsLeft-- === 0) throw CONTENDED;
       gathering.end();
-      gathering = new AnswerGathering(client);
+      gathering = new ReplyGathering(client);
       replies.length = 0;
       return written.size > 0
         ? runChanging(client, works, copies, gathering, replies)
@@ -201,7 +201,7 @@ async function runChanging(
   client: Client,
   works: readonly CommandWork[],
   copies: WorkingCopies,
-  gathering: AnswerGathering,
+  gathering: ReplyGathering,
   replies: SingleReply[],
 ): Promise<Reply> {
   const hasValue = (key: string): boolean => copies.of(key).type !== undefined;

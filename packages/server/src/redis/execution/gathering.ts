@@ -4,7 +4,7 @@ import { ReplyOutput } from '../protocol/output.ts';
 import { encodeList, isList, type RedisError, type Reply, refusal, type SingleReply } from '../protocol/replies.ts';
 
 /** Counts what one answer holds while it is put together: for the limit on answers, and for that on the memory of all connections. */
-export class AnswerGathering {
+export class ReplyGathering {
   readonly #client: Client;
   #bytes = 0;
   #refusal: RedisError | undefined;
@@ -20,11 +20,11 @@ export class AnswerGathering {
 
   /** @throws RedisError if the answer would become too long */
   readonly count = (bytes: number): void => {
-    const { answerBytesMax } = this.#client.frontEnd.limits;
-    if (this.#bytes + bytes > answerBytesMax)
+    const { answerBytesMax: replyBytesMax } = this.#client.frontEnd.limits;
+    if (this.#bytes + bytes > replyBytesMax)
       this.#refusal ??= refusal(
         'VALUE_TOO_LARGE',
-        `A reply may have at most ${answerBytesMax} bytes. Ask for fewer values at once.`,
+        `A reply may have at most ${replyBytesMax} bytes. Ask for fewer values at once.`,
       );
     if (this.#refusal) throw this.#refusal;
     this.#bytes += bytes;
@@ -41,7 +41,7 @@ export class AnswerGathering {
 /** Encodes a list, which then takes no more memory than its bytes. @throws RedisError if it is too long */
 export function* encoded(client: Client, reply: Reply): Coroutine<SingleReply> {
   if (!isList(reply)) return reply;
-  const [output, gathering] = [new ReplyOutput(), new AnswerGathering(client)];
+  const [output, gathering] = [new ReplyOutput(), new ReplyGathering(client)];
   try {
     yield* encodeList(reply, client.protocol, output, gathering.count);
     return output;

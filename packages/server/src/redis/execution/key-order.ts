@@ -13,14 +13,14 @@ export class KeyOrder {
     const last = this.#last;
     const isFree = last.size === 0 || !keys.some((key) => last.has(key));
     // Without the queue, all reads that have waited for a write would follow it in one turn of the event loop.
-    const answer = isFree
+    const result = isFree
       ? start()
       : Promise.all(keys.flatMap((key) => last.get(key) ?? [])).then(() => queue.call(start));
-    if (!(answer instanceof Promise)) return answer;
-    for (const key of keys) last.set(key, answer);
-    void answer.then(() => {
-      for (const key of keys) if (last.get(key) === answer) last.delete(key);
+    if (!(result instanceof Promise)) return result;
+    for (const key of keys) last.set(key, result);
+    void result.then(() => {
+      for (const key of keys) if (last.get(key) === result) last.delete(key);
     });
-    return answer;
+    return result;
   }
 }

@@ -3,7 +3,7 @@ import type { Client } from '../client.ts';
 import { ReplyOutput } from '../protocol/output.ts';
 import { bytesOf, encodeReply, type SingleReply } from '../protocol/replies.ts';
 import { CommandOrder, type WaitingCommand } from './command-order.ts';
-import { attempt, type CommandWork, type EncodedAnswer, isAlone } from './work.ts';
+import { attempt, type CommandWork, type EncodedReply, isAlone } from './work.ts';
 
 /** The place of a command among the answers. */
 interface ReplySlot extends WaitingCommand {
@@ -35,8 +35,8 @@ export class Pipeline {
   constructor(client: Client, onProgress: () => void, onFailure: (thrown: unknown) => void) {
     this.#client = client;
     this.#order = new CommandOrder(client, {
-      answer: (slot, reply) => this.#answer(slot, reply),
-      onAnswered: this.#onAnswered,
+      answer: (slot, reply) => this.#reply(slot, reply),
+      onReplied: this.#onReplied,
     });
     this.#onProgress = onProgress;
     this.#onFailure = onFailure;
@@ -79,17 +79,17 @@ export class Pipeline {
       return;
     }
     // A client that has gone may have sent the same to another node.
-    const answer = mustBeAlone
+    const reply = mustBeAlone
       ? this.#alone(() => (client.budget.isGone ? null : attempt(client, work)))
       : this.#order.start(work);
-    if (answer instanceof Promise) {
+    if (reply instanceof Promise) {
       const slot = this.#slotFor(work, bytes);
-      answer.then((reply) => {
-        this.#answer(slot, reply);
-        this.#onAnswered();
+      reply.then((reply) => {
+        this.#reply(slot, reply);
+        this.#onReplied();
       }, this.#onFailure);
-    } else if (this.isIdle) encodeReply(answer, client.protocol, this.ready);
-    else this.#fill(this.#slotFor(work, 0), answer);
+    } else if (this.isIdle) encodeReply(reply, client.protocol, this.ready);
+    else this.#fill(this.#slotFor(work, 0), reply);
   }
 
   begin(): void {
@@ -104,7 +104,7 @@ export class Pipeline {
     return slot;
   }
 
-  #answer(slot: ReplySlot, reply: SingleReply): void {
+  #reply(slot: ReplySlot, reply: SingleReply): void {
     const client = this.#client;
     if (client.budget.isGone) return;
     this.#fill(slot, reply);
@@ -116,18 +116,18 @@ export class Pipeline {
     this.#bytes += bytesOf(reply) - slot.bytes;
   }
 
-  readonly #onAnswered = (): void => {
+  readonly #onReplied = (): void => {
     if (this.#client.budget.isGone) return;
     this.#advance();
     this.#onProgress();
   };
 
-  #alone(start: () => EncodedAnswer): EncodedAnswer {
+  #alone(start: () => EncodedReply): EncodedReply {
     this.#isAlone = true;
     if (this.isIdle) {
-      const answer = start();
-      this.#isAlone = answer instanceof Promise;
-      return answer;
+      const reply = start();
+      this.#isAlone = reply instanceof Promise;
+      return reply;
     }
     return new Promise((resolve) => {
       this.#onIdle = () => resolve(start());

@@ -1,12 +1,12 @@
 import { type Coroutine, eachWithPauses, stepsOf } from '@meridian/core/base/coroutine';
-import type { ReadAnswer, WriteAnswer } from '../../node/service/key-values.ts';
+import type { KeyReadResult, KeyWriteResult } from '../../node/service/key-values.ts';
 import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../../node/service/several-keys.ts';
 import type { Client } from '../client.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { ReplyOutput } from '../protocol/output.ts';
 import {
   bytesOf,
-  type CommandAnswer,
+  type CommandReply,
   isList,
   partlyDone,
   RedisError,
@@ -16,7 +16,7 @@ import {
   unsupported,
 } from '../protocol/replies.ts';
 import { inAtomicBatch, mayGoKeyByKey, type OnCopies } from './atomic-batch.ts';
-import { AnswerGathering, encoded } from './gathering.ts';
+import { encoded, ReplyGathering } from './gathering.ts';
 import { KeyOrder } from './key-order.ts';
 import { EndOfAttempt, type WorkingCopies } from './working-copies.ts';
 import type { WorkingCopy } from './working-copy.ts';
@@ -31,7 +31,7 @@ export type CopyWork = (copy: WorkingCopy) => Reply | Coroutine<Reply>;
 export interface CommandWork {
   /** Without any, it does not wait for earlier commands. */
   readonly keys: readonly string[] | typeof ALONE;
-  readonly run: () => CommandAnswer;
+  readonly run: () => CommandReply;
   /** The same on keys in memory. Without it, the command cannot be part of a script, or of a transaction that is one step. */
   readonly onCopies?: OnCopies | undefined;
   /** Where its keys are, if it only reads them. */
@@ -56,16 +56,16 @@ export interface CommandWork {
 export interface PlainCommand {
   action(): StepOperation['action'];
   /** @throws RedisError */
-  replyTo(answer: ReadAnswer & Partial<WriteAnswer>): SingleReply;
+  replyTo(result: KeyReadResult & Partial<KeyWriteResult>): SingleReply;
 }
 
 const NO_KEYS: readonly string[] = [];
 
-export function answering(reply: Reply): CommandWork {
+export function replying(reply: Reply): CommandWork {
   return { keys: NO_KEYS, run: () => reply, onCopies: () => reply };
 }
 
-export function alone(run: () => CommandAnswer): CommandWork {
+export function alone(run: () => CommandReply): CommandWork {
   return { keys: ALONE, run };
 }
 
@@ -84,10 +84,10 @@ export function changing(
   space: Keyspace,
   key: string,
   onCopy: CopyWork,
-  withoutRead?: () => CommandAnswer,
+  withoutRead?: () => CommandReply,
   plain?: PlainCommand,
 ): CommandWork {
-  const run = withoutRead ?? ((): CommandAnswer => space.update(key, onCopy));
+  const run = withoutRead ?? ((): CommandReply => space.update(key, onCopy));
   return { keys: [key], run, onCopies: (copies) => onCopy(copies.of(key)), plain };
 }
 
@@ -124,7 +124,7 @@ export function together(client: Client, command: ForEachKey): CommandWork {
   const { keys, combine, workOf } = command;
   function* onCopies(copies: WorkingCopies): Coroutine<Reply> {
     const replies: Reply[] = [];
-    const gathering = new AnswerGathering(client);
+    const gathering = new ReplyGathering(client);
     try {
       for (const [at, key] of keys.entries()) {
         const reply = yield* encoded(
@@ -191,20 +191,20 @@ export function isAlone({ keys, mayPublish }: CommandWork): boolean {
 }
 
 /** An answer whose lists are encoded. */
-export type EncodedAnswer = SingleReply | Promise<SingleReply>;
+export type EncodedReply = SingleReply | Promise<SingleReply>;
 
 /** Runs work, encodes its answer if that is a list, and turns its failure into a reply. */
-export function attempt(client: Client, work: CommandWork): EncodedAnswer {
+export function attempt(client: Client, work: CommandWork): EncodedReply {
   try {
-    const answer = work.run();
-    if (!(answer instanceof Promise)) return finished(client, answer);
-    return answer.then((reply) => finished(client, reply), client.failed);
+    const result = work.run();
+    if (!(result instanceof Promise)) return finished(client, result);
+    return result.then((reply) => finished(client, reply), client.failed);
   } catch (thrown) {
     return client.failed(thrown);
   }
 }
 
-function finished(client: Client, reply: Reply): EncodedAnswer {
+function finished(client: Client, reply: Reply): EncodedReply {
   if (!isList(reply)) return reply;
   try {
     const output = client.budget.queue.run(encoded(client, reply));
@@ -223,7 +223,7 @@ const CONCURRENCY_MAX = 64;
  */
 export async function runAll(client: Client, works: Iterable<CommandWork>): Promise<readonly SingleReply[]> {
   const { budget } = client;
-  const gathering = new AnswerGathering(client);
+  const gathering = new ReplyGathering(client);
   const counted = (reply: SingleReply): SingleReply => {
     // Nobody counts the memory of a closed connection.
     if (budget.isGone) return null;
@@ -234,22 +234,22 @@ export async function runAll(client: Client, works: Iterable<CommandWork>): Prom
       return client.failed(thrown);
     }
   };
-  const start = (work: CommandWork): EncodedAnswer => {
+  const start = (work: CommandWork): EncodedReply => {
     if (gathering.refusal) return gathering.refusal;
-    const answer = attempt(client, work);
-    return answer instanceof Promise ? answer.then(counted) : counted(answer);
+    const result = attempt(client, work);
+    return result instanceof Promise ? result.then(counted) : counted(result);
   };
   const order = new KeyOrder();
   const replies: SingleReply[] = [];
-  const running: EncodedAnswer[] = [];
+  const running: EncodedReply[] = [];
   const finish = async (): Promise<void> => {
-    for (const answer of running.splice(0)) replies.push(await answer);
+    for (const result of running.splice(0)) replies.push(await result);
   };
   try {
     for (const work of works) {
       const isApart = isAlone(work) || work.hasScript;
       if (isApart || running.length === CONCURRENCY_MAX || budget.isSpent) await finish();
-      const begin = (): EncodedAnswer => budget.queue.call(() => start(work));
+      const begin = (): EncodedReply => budget.queue.call(() => start(work));
       running.push(isApart ? await begin() : order.run(work.keys as readonly string[], budget.queue, begin));
     }
     await finish();
@@ -269,7 +269,7 @@ export async function runEach(
   client: Client,
   works: readonly CommandWork[],
   copies: WorkingCopies,
-  gathering: AnswerGathering,
+  gathering: ReplyGathering,
   replies: SingleReply[] = [],
   afterEach?: (work: CommandWork) => void,
 ): Promise<Reply> {

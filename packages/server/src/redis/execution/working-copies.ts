@@ -1,4 +1,4 @@
-import type { AnswerHead, ReadAnswer } from '../../node/service/key-values.ts';
+import type { KeyReadResult, ResultHead } from '../../node/service/key-values.ts';
 import type { KeptListings } from './kept-listings.ts';
 import type { Draws } from './seeded-random.ts';
 import type { WorkingCopy } from './working-copy.ts';
@@ -21,7 +21,7 @@ export class MissingKey extends EndOfAttempt {
 export class WorkingCopies {
   readonly byKey = new Map<string, WorkingCopy>();
   readonly effects: (() => unknown)[] = [];
-  readonly #found = new Map<string, ReadAnswer>();
+  readonly #found = new Map<string, KeyReadResult>();
   /** The keys that the attempt asked for, but that had not been read. If there are any, the attempt is never committed. */
   readonly missing: string[] = [];
   /** Gives the same numbers in each attempt of the step. */
@@ -52,7 +52,7 @@ export class WorkingCopies {
   }
 
   /** `found` is missing for a key that is replaced without being read. */
-  add(key: string, copy: WorkingCopy, found?: ReadAnswer): void {
+  add(key: string, copy: WorkingCopy, found?: KeyReadResult): void {
     this.byKey.set(key, copy);
     if (found) this.#found.set(key, found);
   }
@@ -81,7 +81,7 @@ export class WorkingCopies {
 
   /** The version that the key had when it was read. See the function `versionOf` below. */
   versionOf(key: string): string {
-    return versionOf(this.#found.get(key) as ReadAnswer);
+    return versionOf(this.#found.get(key) as KeyReadResult);
   }
 
   /**
@@ -97,7 +97,7 @@ export function versionOf({
   head,
   values,
 }: {
-  readonly head: AnswerHead;
+  readonly head: ResultHead;
   readonly values: readonly unknown[];
 }): string {
   return `${values.length > 0} ${head.etag}`;

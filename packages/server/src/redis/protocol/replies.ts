@@ -43,7 +43,7 @@ export type Reply =
   | ReadonlySet<string>;
 
 /** Most reads need not wait, and are noticeably faster without a promise. */
-export type CommandAnswer = Reply | Promise<Reply>;
+export type CommandReply = Reply | Promise<Reply>;
 
 export type Protocol = 2 | 3;
 

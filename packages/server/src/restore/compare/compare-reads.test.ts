@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import type { AnsweredValue } from '../contract/live-key.ts';
+import type { ReturnedValue } from '../contract/live-key.ts';
 import type { Observer } from '../contract/surroundings.ts';
 import { planRestore } from '../plan/plan-restore.ts';
 import { writeSegment } from '../segments.testing.ts';
@@ -18,7 +18,7 @@ const [PAID, OPEN] = [
   { value: 'open', expiresAtMs: null },
 ];
 
-it.each<[string, readonly AnsweredValue[], boolean]>([
+it.each<[string, readonly ReturnedValue[], boolean]>([
   ['the same values', [PAID, OPEN], true],
   ['another winner', [OPEN, PAID], false],
   ['a value less', [PAID], false],
@@ -40,12 +40,12 @@ it.each<[string, readonly AnsweredValue[], boolean]>([
 it('compares bytes exactly, and takes no text for them', () => {
   const contentType = 'text/plain';
   const bytes = sibling(dot('us.a', 1), 1, { body: Uint8Array.of(255), contentType });
-  const answers = [
+  const responses = [
     { value: '/w==', encoding: 'base64' },
     { value: '/g==', encoding: 'base64' },
     { value: '\ufffd' },
   ] as const;
-  expect(answers.map((one) => areSame([{ ...one, contentType, expiresAtMs: null }], [bytes]))).toEqual([
+  expect(responses.map((one) => areSame([{ ...one, contentType, expiresAtMs: null }], [bytes]))).toEqual([
     true,
     false,
     false,

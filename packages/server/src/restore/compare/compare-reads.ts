@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { valueForm } from '@meridian/core/base/media-types';
 import type { Sibling } from '@meridian/core/record/entries/record';
-import type { AnsweredValue } from '../contract/live-key.ts';
+import type { ReturnedValue } from '../contract/live-key.ts';
 import type { Observer } from '../contract/surroundings.ts';
 import type { BackupKey, BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 
@@ -23,7 +23,7 @@ export interface ComparedBackup {
 
 export interface ReadingCluster {
   /** Reads the keys in one batch, as a client does. Returns the values of each, with the winner first. */
-  read(namespace: string, keys: readonly string[]): Promise<readonly (readonly AnsweredValue[])[]>;
+  read(namespace: string, keys: readonly string[]): Promise<readonly (readonly ReturnedValue[])[]>;
   nowMs(): number;
 }
 
@@ -84,16 +84,16 @@ export async function* batchesOf<Key>(
   if (batch.length > 0) yield batch;
 }
 
-export function areSame(answered: readonly AnsweredValue[], stored: readonly Sibling[]): boolean {
-  if (!answered[0] || !stored[0]) return answered.length === stored.length;
-  const hasAll = stored.every((value) => answered.some((one) => isSame(one, value)));
+export function areSame(returned: readonly ReturnedValue[], stored: readonly Sibling[]): boolean {
+  if (!returned[0] || !stored[0]) return returned.length === stored.length;
+  const hasAll = stored.every((value) => returned.some((one) => isSame(one, value)));
   return (
-    isSame(answered[0], stored[0]) && hasAll && answered.every((one) => stored.some((value) => isSame(one, value)))
+    isSame(returned[0], stored[0]) && hasAll && returned.every((one) => stored.some((value) => isSame(one, value)))
   );
 }
 
 function isSame(
-  { value, contentType = 'application/json', encoding, expiresAtMs }: AnsweredValue,
+  { value, contentType = 'application/json', encoding, expiresAtMs }: ReturnedValue,
   stored: Sibling,
 ): boolean {
   if (contentType !== stored.contentType || expiresAtMs !== stored.expiresAtMs) return false;

@@ -82,9 +82,9 @@ async function unsettledAmong(
   const unsettled = new Set<string>();
   for await (const batch of batchesOf(differences, ({ bytes }) => bytes)) {
     const keys = batch.map(({ key }) => key);
-    const answers = await Promise.all(stores.flatMap((store) => store?.read(namespace, keys) ?? []));
+    const results = await Promise.all(stores.flatMap((store) => store?.read(namespace, keys) ?? []));
     for (const [at, { key, values }] of batch.entries())
-      if (answers.some((answer) => !isDeepStrictEqual(answer[at], values))) unsettled.add(key);
+      if (results.some((result) => !isDeepStrictEqual(result[at], values))) unsettled.add(key);
   }
   return unsettled;
 }

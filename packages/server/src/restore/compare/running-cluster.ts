@@ -1,4 +1,4 @@
-import type { AnsweredValue, LiveKey } from '../contract/live-key.ts';
+import type { LiveKey, ReturnedValue } from '../contract/live-key.ts';
 
 /** The calls that a comparison with a backup makes. They only read. `cli/backup/running-cluster.ts` makes them over HTTP. */
 export interface RunningCluster {
@@ -18,7 +18,7 @@ export interface RunningCluster {
 export interface RunningStore {
   readonly id: string;
   /** Reads the keys at level `eventual`, so the store itself answers for those that it holds. */
-  read(namespace: string, keys: readonly string[]): Promise<readonly (readonly AnsweredValue[])[]>;
+  read(namespace: string, keys: readonly string[]): Promise<readonly (readonly ReturnedValue[])[]>;
   /** A page of the store's change feed. `undefined` if it has removed keys since then, and no longer knows which. */
   changes(namespace: string, since: number): Promise<ChangePage | undefined>;
 }

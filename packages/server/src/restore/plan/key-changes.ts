@@ -1,6 +1,6 @@
 import { paired } from '../compare/compare-live.ts';
 import { areSame } from '../compare/compare-reads.ts';
-import type { AnsweredValue } from '../contract/live-key.ts';
+import type { ReturnedValue } from '../contract/live-key.ts';
 import type { RestoreCluster } from '../contract/surroundings.ts';
 import type { PlannedNamespace, RestorePlan } from './restore-plan.ts';
 
@@ -34,7 +34,7 @@ async function count(
   const counts = { added: 0, overwritten: 0, removed: 0, kept: 0 };
   if (isIntoEmpty) return { ...counts, added: keys - expired };
   const { prefix, replace } = wanted.kind === 'keys' ? wanted : { prefix: '', replace: true };
-  const lasts = ({ expiresAtMs }: Pick<AnsweredValue, 'expiresAtMs'>): boolean =>
+  const lasts = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
     expiresAtMs === null || expiresAtMs > nowMs;
   for await (const { backed, live } of paired(rows.keys(from), cluster.list(into, { prefix, signal }))) {
     signal.throwIfAborted();

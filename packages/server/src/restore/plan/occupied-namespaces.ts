@@ -1,7 +1,7 @@
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { EXPIRING_MS, paired } from '../compare/compare-live.ts';
 import { areSame } from '../compare/compare-reads.ts';
-import type { AnsweredValue, LiveKey } from '../contract/live-key.ts';
+import type { LiveKey, ReturnedValue } from '../contract/live-key.ts';
 import { NamespaceUnreadable, RestoreRefused } from '../contract/restore-errors.ts';
 import type { RestoreCluster } from '../contract/surroundings.ts';
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
@@ -70,7 +70,7 @@ interface Reading {
 
 /** `hasAll`: each key of the backup is live with the same values. `isCopied`: the backup has got some key from the live namespace. */
 async function compared(from: BackupNamespace, { rows, cluster, nowMs }: Reading) {
-  const lasts = ({ expiresAtMs }: Pick<AnsweredValue, 'expiresAtMs'>): boolean =>
+  const lasts = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
     expiresAtMs === null || expiresAtMs > nowMs + EXPIRING_MS;
   const found = { hasAll: true, otherKeys: 0, isCopied: false };
   for await (const { backed, live } of paired(rows.keys(from), liveKeys(cluster, from.name))) {

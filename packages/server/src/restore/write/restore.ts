@@ -139,6 +139,6 @@ async function swap(name: string, id: string, { cluster, time }: RestoreContext)
 }
 
 /** Retries a call after temporary failures. Without this, a restart of the node would undo hours of filling. */
-function retrying<Answer>(time: Time, call: () => Promise<Answer>): Promise<Answer> {
+function retrying<Result>(time: Time, call: () => Promise<Result>): Promise<Result> {
   return withRetries(call, time.pause, ATTEMPTS_MAX);
 }

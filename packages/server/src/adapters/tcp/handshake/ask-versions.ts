@@ -7,7 +7,7 @@ import type { ConnectionDependencies } from '../peer-connection.ts';
 import { type HandshakeSelf, versionQueryHandshake } from './handshake.ts';
 
 /** The start of a node waits this long for a peer that does not answer. It leaves time for TLS with the farthest region. */
-const ANSWER_MS_MAX = 2_000;
+const RESPONSE_MS_MAX = 2_000;
 
 /**
  * Asks the node at an address which protocol versions it speaks, over a connection that ends with the answer. Pass `tls` if it is required.
@@ -23,7 +23,7 @@ export function askVersions(
     const never = (): void => {};
     const dependencies = {
       clock,
-      limits: { ...limits, handshakeMs: ANSWER_MS_MAX },
+      limits: { ...limits, handshakeMs: RESPONSE_MS_MAX },
       metrics: emptyMetrics(),
       isFar: () => false,
       owner: {

@@ -112,8 +112,8 @@ describe('the handshake', () => {
   it('connects to a node of version 9, whose hello has no newest version', () => {
     const there = listenerHandshake(self('b'));
     const opening = helloOf9('a', 'b');
-    const answer = replyOf(there.take(opening));
-    const reader = new ByteReader(answer);
+    const response = replyOf(there.take(opening));
+    const reader = new ByteReader(response);
     // What such a node takes: its own version, and a nonce of 43 characters at the end.
     expect([reader.shortText(), reader.uint8(), reader.varint()]).toEqual(['meridian', 1, 9]);
     expect([reader.shortText(), reader.shortText(), reader.shortText()]).toEqual(['shop', 'b', 'a']);
@@ -122,7 +122,7 @@ describe('the handshake', () => {
     const writer = new ByteWriter();
     writer.shortText('dialer');
     writer.blob(opening);
-    writer.blob(answer);
+    writer.blob(response);
     const proof = createHmac('sha256', KEY).update(writer.take()).digest();
     expect(told(there.take(encodeProof(proof)))).toBe('proved a, version 9');
   });
@@ -146,9 +146,9 @@ describe('the handshake', () => {
   it('fails if somebody on the way hides that both sides can use TLS', () => {
     const there = listenerHandshake(self('b', { tls: 'accept' }));
     const here = dialerHandshake(self('a', { tls: 'accept' }), B);
-    const answer = Buffer.from(replyOf(there.take(here.opening)));
-    answer[answer.lastIndexOf('+')] = '~'.charCodeAt(0);
-    const proof = replyOf(here.take(answer));
+    const response = Buffer.from(replyOf(there.take(here.opening)));
+    response[response.lastIndexOf('+')] = '~'.charCodeAt(0);
+    const proof = replyOf(here.take(response));
     expect(told(there.take(proof))).toMatch(/^secret: /);
   });
 

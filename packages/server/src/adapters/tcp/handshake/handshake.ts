@@ -86,7 +86,7 @@ export function isDialer(self: string, other: string): boolean {
  */
 export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: DialPurpose): DialerHandshake {
   const opening = helloTo(to, self);
-  let answer: Uint8Array | undefined;
+  let listenerHello: Uint8Array | undefined;
   let version = 0;
   let purpose: Purpose | undefined;
   return {
@@ -95,20 +95,23 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Dial
       const frame = decodeHandshakeFrame(bytes, self.versions);
       const refused = refusalStep(frame, self);
       if (refused) return refused;
-      if (!answer) {
+      if (!listenerHello) {
         if (frame?.kind !== 'hello') return unexpected(frame, self);
         if (frame.cluster !== self.cluster) return otherCluster(frame, self);
         if (frame.from !== to || frame.to !== self.node)
           return failed('wrong-node', `${quoted(frame.from)} responded instead of ${quoted(to)}`);
         if (frame.offersTls && self.tls === 'accept') return { kind: 'needs-tls' };
-        answer = Uint8Array.from(bytes);
+        listenerHello = Uint8Array.from(bytes);
         version = newestOfBoth(self, frame);
         if (intent?.mayProve?.() === false) return failed('version', 'the connection is not wanted');
         purpose = intent?.purpose;
-        return { kind: 'continue', reply: encodeProof(proofOf(self.key, 'dialer', opening, answer, purpose), purpose) };
+        return {
+          kind: 'continue',
+          reply: encodeProof(proofOf(self.key, 'dialer', opening, listenerHello, purpose), purpose),
+        };
       }
       if (frame?.kind !== 'proof') return unexpected(frame, self);
-      if (!timingSafeEqual(frame.proof, proofOf(self.key, 'listener', opening, answer)))
+      if (!timingSafeEqual(frame.proof, proofOf(self.key, 'listener', opening, listenerHello)))
         return failed('secret', `${quoted(to)} does not know the cluster's secret`);
       return { kind: 'proved', peer: to, version, purpose };
     },
@@ -118,24 +121,24 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Dial
 export function listenerHandshake(self: HandshakeSelf): Handshake {
   let opening: Uint8Array | undefined;
   let hello: Hello | undefined;
-  let answer: Uint8Array | undefined;
+  let listenerHello: Uint8Array | undefined;
   return {
     take: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
       const refused = refusalStep(frame, self);
       if (refused) return refused;
-      if (!hello || !opening || !answer) {
+      if (!hello || !opening || !listenerHello) {
         if (frame?.kind !== 'hello') return unexpected(frame, self);
         if (frame.cluster !== self.cluster) return otherCluster(frame, self);
         hello = frame;
         opening = Uint8Array.from(bytes);
-        answer = helloTo(frame.from, self);
-        return { kind: 'continue', reply: answer };
+        listenerHello = helloTo(frame.from, self);
+        return { kind: 'continue', reply: listenerHello };
       }
       if (frame?.kind !== 'proof') return unexpected(frame, self);
       if (self.tls === 'require')
         return refusing(self, 'tls', `${quoted(hello.from)} does not use TLS, which this node requires`);
-      const hellos = [opening, answer] as const;
+      const hellos = [opening, listenerHello] as const;
       const key = keyOf(frame.proof, self, [...hellos, frame.purpose]);
       if (!key) return refusing(self, 'secret', `${quoted(hello.from)} does not know the cluster's secret`);
       return admit(self, hello, frame.purpose, () => encodeProof(proofOf(key, 'listener', ...hellos)));
@@ -211,13 +214,13 @@ function proofOf(
   key: Uint8Array,
   role: 'dialer' | 'listener',
   opening: Uint8Array,
-  answer: Uint8Array,
+  listenerHello: Uint8Array,
   purpose?: Purpose,
 ): Uint8Array {
   const writer = new ByteWriter();
   writer.shortText(role);
   writer.blob(opening);
-  writer.blob(answer);
+  writer.blob(listenerHello);
   if (purpose) writePurpose(writer, purpose);
   return createHmac('sha256', key).update(writer.take()).digest();
 }

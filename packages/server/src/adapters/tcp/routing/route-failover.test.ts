@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { Transform, type TransformCallback } from 'node:stream';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER, ANSWER_FIELD, PONG } from '@meridian/core/protocol/messages';
+import { PONG, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { A, B, C, carrying, idOf, Listener, realTime } from '../../../../../../test/conformance/transport.ts';
 import { KeptLog, TcpNetwork } from '../../../../../../test/conformance/transport-networks.ts';
@@ -101,9 +101,9 @@ async function start(optionsOf: (node: NodeName) => Partial<TcpOptions> = () => 
     const id = ++lastId;
     const [sender, receiver, to] = direction === 'out' ? [a, b, B] : [b, a, A];
     return until(() => {
-      sender.transport.send(to, [ANSWER, id, null, randomBytes(2 * MTU)], lane);
+      sender.transport.send(to, [RESPONSE, id, null, randomBytes(2 * MTU)], lane);
       return receiver.listener.messages.some(
-        ({ message }) => message[KIND] === ANSWER && message[ANSWER_FIELD.id] === id,
+        ({ message }) => message[KIND] === RESPONSE && message[RESPONSE_FIELD.id] === id,
       );
     });
   };

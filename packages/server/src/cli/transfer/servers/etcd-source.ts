@@ -152,22 +152,22 @@ export class EtcdSource implements ServerSource {
   }
 
   /** It logs in when it has no token, or when the token has ended. */
-  async #call<Answer>(path: string, body: object): Promise<Answer> {
+  async #call<Result>(path: string, body: object): Promise<Result> {
     const { username, password } = this.#url;
     for (let tries = 0; ; tries++) {
       if (username !== '' && this.#token === undefined) {
         const login = { name: decodeURIComponent(username), password: decodeURIComponent(password) };
-        this.#token = this.#answerIn<{ token: string }>(await this.#post('auth/authenticate', login)).token;
+        this.#token = this.#parseResponse<{ token: string }>(await this.#post('auth/authenticate', login)).token;
       }
-      const answer = await this.#post(path, body);
-      if (answer.status !== 401 || username === '' || tries > 0) return this.#answerIn(answer);
+      const response = await this.#post(path, body);
+      if (response.status !== 401 || username === '' || tries > 0) return this.#parseResponse(response);
       this.#token = undefined;
     }
   }
 
-  #answerIn<Answer>({ status, body }: { readonly status: number; readonly body: string }): Answer {
+  #parseResponse<Result>({ status, body }: { readonly status: number; readonly body: string }): Result {
     const json: unknown = body.startsWith('{') ? JSON.parse(body) : undefined;
-    if (status === 200 && json) return json as Answer;
+    if (status === 200 && json) return json as Result;
     const why = (json as { message?: string } | undefined)?.message ?? explainResponse(status, body);
     const advice = /user name is empty/.test(why) ? ' Log in with etcd://user:password@HOST:PORT.' : '';
     throw new CommandFailure(EXIT.failed, `Cannot read from ${this.name}: ${why}.${advice}`);
@@ -176,12 +176,12 @@ export class EtcdSource implements ServerSource {
   #post(path: string, body: object): Promise<{ readonly status: number; readonly body: string }> {
     const [send, scheme] = this.#url.protocol === 'etcds:' ? [httpsRequest, 'https'] : [httpRequest, 'http'];
     const headers = this.#token === undefined ? {} : { authorization: this.#token };
-    return new Promise((answered, fail) => {
+    return new Promise((succeed, fail) => {
       const failed = ({ message, code }: NodeJS.ErrnoException) =>
         fail(new CommandFailure(EXIT.unreachable, `Cannot read from ${this.name}: ${message || code}.`));
       const options = { method: 'POST', agent: this.#agent, headers, signal: AbortSignal.timeout(WAIT_MS) };
-      send(`${scheme}://${this.#url.host}/v3/${path}`, options, (answer) => {
-        text(answer).then((read) => answered({ status: answer.statusCode ?? 0, body: read }), failed);
+      send(`${scheme}://${this.#url.host}/v3/${path}`, options, (response) => {
+        text(response).then((read) => succeed({ status: response.statusCode ?? 0, body: read }), failed);
       })
         .on('error', failed)
         .end(JSON.stringify(body));

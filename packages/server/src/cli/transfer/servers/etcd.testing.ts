@@ -17,8 +17,8 @@ export class FakeEtcd {
     const etcd = new FakeEtcd(values);
     const server = createServer((request, response) => {
       void json(request).then((body) => {
-        const answer = etcd.#answer(request.url, body as Body, request.headers.authorization);
-        response.writeHead(answer ? 200 : 401).end(JSON.stringify(answer ?? { message: 'not logged in' }));
+        const result = etcd.#respond(request.url, body as Body, request.headers.authorization);
+        response.writeHead(result ? 200 : 401).end(JSON.stringify(result ?? { message: 'not logged in' }));
       });
     });
     etcd.url = `etcd://${await listening(server)}`;
@@ -29,7 +29,7 @@ export class FakeEtcd {
     this.values = { ...values };
   }
 
-  #answer(path: string | undefined, body: Body, token: string | undefined): object | undefined {
+  #respond(path: string | undefined, body: Body, token: string | undefined): object | undefined {
     if (path === '/v3/auth/authenticate') return body.password === 'p@ss' ? { token: this.token } : undefined;
     if (token !== this.token) return undefined;
     if (path === '/v3/lease/timetolive') return { TTL: String(this.leases[body.ID ?? '']) };

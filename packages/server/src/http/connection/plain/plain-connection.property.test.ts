@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { afterEach, expect, it } from 'vitest';
 import { pause } from '../turns.testing.ts';
-import { type Answer, type AnyResponse, type Started, startPlainFirst } from './plain-first-server.testing.ts';
+import { type AnyResponse, type Result, type Started, startPlainFirst } from './plain-first-server.testing.ts';
 import { PlainRequest } from './plain-request.ts';
 
 const EACH_MS = { interval: 1 };
@@ -11,7 +11,7 @@ const EACH_MS = { interval: 1 };
 let started: Started;
 afterEach(() => started.stop());
 
-const echo: Answer = ({ method, url }, response, body) => {
+const echo: Result = ({ method, url }, response, body) => {
   const text = `[${method} ${url} ${body}]`;
   response.writeHead(200, ['Content-Length', String(text.length)]);
   response.end(text);
@@ -35,10 +35,10 @@ it('answers each request once and in order, however its bytes are split', async 
   const ways = new Set<boolean>();
   started = await startPlainFirst((request, response, body) => {
     ways.add(request instanceof PlainRequest);
-    const answer = () => echo(request, response, body);
+    const respond = () => echo(request, response, body);
     // Some answers are slow, so that the next request arrives before them.
-    if (request.url?.endsWith('1')) setTimeout(answer, 2);
-    else answer();
+    if (request.url?.endsWith('1')) setTimeout(respond, 2);
+    else respond();
   });
   await fc.assert(
     fc.asyncProperty(requests, fc.array(fc.nat(400), { maxLength: 4 }), async (made, cuts) => {

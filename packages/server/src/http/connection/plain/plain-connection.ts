@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { closeUnlessAnswered } from '../closing.ts';
+import { closeUnlessResponding } from '../closing.ts';
 import {
   currentResponse,
   interceptInput,
@@ -46,7 +46,7 @@ export interface PlainHandling {
  * Paths whose answers are sent as a whole: all except watches, and the documentation pages, which Fastify streams from files. Unusual
  * spellings do not match, because the router decodes a path and may find one of these.
  */
-const ANSWERED_WHOLE = /^\/(?!docs\b|watch\b|namespaces\/[^/]*\/[w%])[a-z.]+(?:[/?]|$)/;
+const NON_STREAMING_PATHS = /^\/(?!docs\b|watch\b|namespaces\/[^/]*\/[w%])[a-z.]+(?:[/?]|$)/;
 
 /** Decides which requests this reader answers. It leaves those that need CORS headers to Node's server, and all once the node stops. */
 export function plainRequestFilter(server: {
@@ -54,7 +54,9 @@ export function plainRequestFilter(server: {
   readonly corsOrigins: readonly unknown[];
 }): PlainHandling['isPlain'] {
   return ({ url, headers }) =>
-    !server.isStopping && ANSWERED_WHOLE.test(url) && (headers.origin === undefined || server.corsOrigins.length === 0);
+    !server.isStopping &&
+    NON_STREAMING_PATHS.test(url) &&
+    (headers.origin === undefined || server.corsOrigins.length === 0);
 }
 
 /**
@@ -161,7 +163,7 @@ export class PlainConnection {
     } else if (request instanceof PlainRequest && this.#handling.isPlain(request)) {
       this.#input = [];
       this.#inputBytes = 0;
-      const response = new PlainResponse(request, Math.floor(this.#handling.idleTimeoutMs / 1000), this.#onAnswered);
+      const response = new PlainResponse(request, Math.floor(this.#handling.idleTimeoutMs / 1000), this.#onResponseEnd);
       this.#response = response;
       setCurrentResponse(this.#socket, response);
       if (!this.#hasBegun) this.#socket.setTimeout(0);
@@ -175,7 +177,7 @@ export class PlainConnection {
     }
   }
 
-  readonly #onAnswered = (): void => {
+  readonly #onResponseEnd = (): void => {
     const socket = this.#socket;
     if (!this.#response?.shouldKeepAlive) socket.destroySoon();
     // A client that does not receive its answers gets no more of them.
@@ -198,7 +200,7 @@ export class PlainConnection {
   #end(): boolean {
     this.#isHalfClosed = true;
     if (this.#response) {
-      closeUnlessAnswered(this.#socket, this.#handling.leftTimeoutMs);
+      closeUnlessResponding(this.#socket, this.#handling.leftTimeoutMs);
     } else if (this.#inputBytes > 0) {
       this.#handOverToNode();
     } else {

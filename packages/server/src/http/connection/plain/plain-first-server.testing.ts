@@ -9,7 +9,7 @@ import type { PlainResponse } from './plain-response.ts';
 
 export type AnyRequest = IncomingMessage | PlainRequest;
 export type AnyResponse = ServerResponse | PlainResponse;
-export type Answer = (request: AnyRequest, response: AnyResponse, body: string) => void;
+export type Result = (request: AnyRequest, response: AnyResponse, body: string) => void;
 
 /** Longer than any test. Tests of a limit set their own. */
 const LONG_MS = 600_000;
@@ -21,17 +21,17 @@ export interface Started {
 }
 
 /** Starts a server that passes each request with its body to `answer`, whether it is plain or Node's. */
-export async function startPlainFirst(answer: Answer, handling: Partial<PlainHandling> = {}): Promise<Started> {
+export async function startPlainFirst(result: Result, handling: Partial<PlainHandling> = {}): Promise<Started> {
   const server = new PlainFirstServer({ keepAliveTimeout: LONG_MS }, (request, response) => {
     let body = '';
     request.setEncoding('latin1').on('data', (part: string) => {
       body += part;
     });
-    request.on('end', () => answer(request, response, body));
+    request.on('end', () => result(request, response, body));
   });
   allowHalfOpen(server);
-  server.answerPlain({
-    handle: (request, response) => answer(request, response, request.body.toString('latin1')),
+  server.handlePlainRequests({
+    handle: (request, response) => result(request, response, request.body.toString('latin1')),
     isPlain: () => true,
     admit: () => undefined,
     headersTimeoutMs: LONG_MS,

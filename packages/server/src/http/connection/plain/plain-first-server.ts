@@ -16,7 +16,7 @@ export class PlainFirstServer extends Server {
    * Must be called once, before the server listens and after all listeners for `connection` are added. These get only the
    * connections that go to Node's server.
    */
-  answerPlain(handling: PlainHandling): void {
+  handlePlainRequests(handling: PlainHandling): void {
     const listeners = this.listeners('connection');
     this.removeAllListeners('connection');
     const toNode = (socket: Socket): void => {

@@ -9,11 +9,11 @@ const LAST = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
 const headersOf = (body: string) => ['Cache-Control', 'no-store', 'ETag', '"a:b"', 'Content-Length', `${body.length}`];
 
 /** Everything that the server sends, without the time of day. */
-async function said(isPlain: boolean, sent: string, answer: (response: AnyResponse) => void): Promise<string> {
+async function said(isPlain: boolean, sent: string, respond: (response: AnyResponse) => void): Promise<string> {
   const started = await startPlainFirst(
     (_request, response) => {
       expect(response instanceof PlainResponse).toBe(isPlain);
-      answer(response);
+      respond(response);
     },
     { isPlain: () => isPlain },
   );

@@ -8,12 +8,12 @@ import { checkKey } from '../../../admission/check-key.ts';
 import { inTimeSlices } from '../../../admission/time-slices.ts';
 import {
   type KeyMutation,
+  type KeyReadResult,
+  type KeyWriteResult,
   type PutValue,
-  type ReadAnswer,
   ReusedWriteId,
   UnknownWrite,
   type WithSession,
-  type WriteAnswer,
 } from '../../../node/service/key-values.ts';
 import type { Outcome } from '../../../node/service/outcome.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
@@ -197,7 +197,7 @@ async function performRun(
     const identified = writeId ? { ...options, writeId, batchPart: run[0]?.at } : options;
     const outcomes = await writes.writeEach(namespace, run, identified);
     run.forEach((planned, place) => {
-      const outcome = outcomes[place] as Outcome<WriteAnswer>;
+      const outcome = outcomes[place] as Outcome<KeyWriteResult>;
       results[planned.at] =
         outcome instanceof Error ? failed(http, outcome, options) : resultOfWrite(planned, outcome, options);
     });
@@ -230,9 +230,9 @@ function performGet(
   at: number,
 ): FinishedOperation | Promise<FinishedOperation> {
   const { http, service, namespace, reads } = batch;
-  const ended = (answer: ReadAnswer | undefined): FinishedOperation | Promise<FinishedOperation> => {
-    if (!answer) return { at, result: noRoom(http, key, options) };
-    const { head, values } = answer;
+  const ended = (readResult: KeyReadResult | undefined): FinishedOperation | Promise<FinishedOperation> => {
+    if (!readResult) return { at, result: noRoom(http, key, options) };
+    const { head, values } = readResult;
     if (values.length === 0) return { at, result: notFound(key, head, options) };
     const unfinished = statusText(200);
     writeEnvelope(unfinished, { key, context: head.context, version: head.version, values });
@@ -243,9 +243,9 @@ function performGet(
     const body = finishInTimeSlices(unfinished);
     return body instanceof Promise ? body.then(withBody) : withBody(body);
   };
-  const answer = reads.get(({ onDecompress, onSmallRead }) => {
+  const readResult = reads.get(({ onDecompress, onSmallRead }) => {
     checkTime(batch);
     return service.keyValues.get(namespace, key, { ...options, onDecompress, onSmallRead });
   });
-  return answer instanceof Promise ? answer.then(ended) : ended(answer);
+  return readResult instanceof Promise ? readResult.then(ended) : ended(readResult);
 }

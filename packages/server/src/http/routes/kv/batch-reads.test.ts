@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import type { ReadAnswer } from '../../../node/service/key-values.ts';
+import type { KeyReadResult } from '../../../node/service/key-values.ts';
 import { BatchReads } from './batch-reads.ts';
 
 const BYTES = 100_000;
@@ -8,8 +8,8 @@ it('values of a batch count as soon as they are read, while they still wait to b
   const admit = vi.fn<(bytes: number) => void>();
   const reads = new BatchReads(10 * BYTES, admit);
   const value = { body: new Uint8Array(BYTES).fill(97), contentType: 'text/plain' };
-  const answer = { values: [value] } as unknown as ReadAnswer;
-  expect(await reads.get(() => answer)).toBe(answer);
+  const response = { values: [value] } as unknown as KeyReadResult;
+  expect(await reads.get(() => response)).toBe(response);
   // The second size has the quotes of the text.
   expect(admit.mock.calls).toEqual([[BYTES], [BYTES + 2]]);
 });

@@ -1,7 +1,7 @@
 import { type Coroutine, STEP_LENGTH } from '@meridian/core/base/coroutine';
 import { valueForm } from '@meridian/core/base/media-types';
 import { WorkQueue } from '../../../admission/time-slices.ts';
-import type { ReadAnswer, SeenValue } from '../../../node/service/key-values.ts';
+import type { KeyReadResult, SeenValue } from '../../../node/service/key-values.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import { jsonStringLength } from '../../json/text.ts';
 import { overruledText } from '../../response/envelope.ts';
@@ -11,8 +11,8 @@ const READS_MIN = 8;
 const READS_MAX = 32;
 const QUOTES = 2;
 
-type Read = (hooks: Pick<RequestOptions, 'onDecompress' | 'onSmallRead'>) => ReadAnswer | Promise<ReadAnswer>;
-type Found = ReadAnswer | undefined;
+type Read = (hooks: Pick<RequestOptions, 'onDecompress' | 'onSmallRead'>) => KeyReadResult | Promise<KeyReadResult>;
+type Found = KeyReadResult | undefined;
 
 /**
  * Runs the reads of one batch, whose values share the space in the answer. When a value does not fit any more, no further
@@ -61,20 +61,20 @@ export class BatchReads {
       this.#heldBytes -= heldBytes;
       leave();
     };
-    const measure = (answer: Found): Found | Promise<Found> => {
-      if (!answer) return undefined;
-      hold(plainBytesOf(answer.values));
-      const bytes = this.#queue.run(bytesInEnvelope(answer.values, this.#bytesMax - this.#bytes));
-      const admitted = (known: number): Found => (this.#admits(known) ? answer : undefined);
+    const measure = (result: Found): Found | Promise<Found> => {
+      if (!result) return undefined;
+      hold(plainBytesOf(result.values));
+      const bytes = this.#queue.run(bytesInEnvelope(result.values, this.#bytesMax - this.#bytes));
+      const admitted = (known: number): Found => (this.#admits(known) ? result : undefined);
       return bytes instanceof Promise ? bytes.then(admitted) : admitted(bytes);
     };
     // Reads of the node's own store need no promise, which would cost as much as the read.
     let found: Found | Promise<Found>;
     try {
-      const answer = this.#queue.call(() =>
+      const result = this.#queue.call(() =>
         this.#isFull ? undefined : read({ onDecompress: hold, onSmallRead: leave }),
       );
-      found = answer instanceof Promise ? answer.then(measure) : measure(answer);
+      found = result instanceof Promise ? result.then(measure) : measure(result);
     } catch (error) {
       end();
       throw error;

@@ -1,9 +1,9 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { AnswerHead, KeyMutation, WithSession, WriteAnswer } from '../../../node/service/key-values.ts';
+import type { KeyMutation, KeyWriteResult, ResultHead, WithSession } from '../../../node/service/key-values.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { HttpContext } from '../../http-context.ts';
 import { binaryText, JsonWriter } from '../../json/writer.ts';
-import { batchAnswerBytesMax } from '../../limits.ts';
+import { batchResponseBytesMax } from '../../limits.ts';
 import { keyNotFound, versionText, writtenText } from '../../response/envelope.ts';
 import { publicError, renderProblem } from '../../response/problem.ts';
 import { statusText } from './operations.ts';
@@ -13,34 +13,38 @@ export interface Result {
   readonly body: JsonWriter;
   readonly seen?: WithSession | undefined;
   /** What the headers of a single request's response would be made of, and whether they would include `ETag`. */
-  readonly head?: AnswerHead;
+  readonly head?: ResultHead;
   readonly hasTag?: boolean;
 }
 
-export function resultOfWrite({ key, action }: KeyMutation, answer: WriteAnswer, options: RequestOptions): Result {
-  if (action.kind !== 'delete') return written(key, answer);
-  if (!answer.existed) return notFound(key, answer.head, options);
+export function resultOfWrite(
+  { key, action }: KeyMutation,
+  writeResult: KeyWriteResult,
+  options: RequestOptions,
+): Result {
+  if (action.kind !== 'delete') return written(key, writeResult);
+  if (!writeResult.existed) return notFound(key, writeResult.head, options);
   const body = statusText(204);
   body.ascii(`"key":`);
   body.string(key);
-  body.ascii(`,"context":"${answer.head.context}"${versionText(answer.head.version)}}`);
-  return { body, seen: answer.head, head: answer.head, hasTag: true };
+  body.ascii(`,"context":"${writeResult.head.context}"${versionText(writeResult.head.version)}}`);
+  return { body, seen: writeResult.head, head: writeResult.head, hasTag: true };
 }
 
-function written(key: string, answer: WriteAnswer): Result {
-  const body = statusText(answer.existed ? 200 : 201);
-  body.ascii(writtenText(key, answer));
-  return { body, seen: answer.head, head: answer.head, hasTag: true };
+function written(key: string, writeResult: KeyWriteResult): Result {
+  const body = statusText(writeResult.existed ? 200 : 201);
+  body.ascii(writtenText(key, writeResult));
+  return { body, seen: writeResult.head, head: writeResult.head, hasTag: true };
 }
 
 /** Has the context of the deletion, which the next write needs to replace it. */
-export function notFound(key: string, head: AnswerHead, options: RequestOptions): Result {
+export function notFound(key: string, head: ResultHead, options: RequestOptions): Result {
   return { body: problemText(keyNotFound({ key, context: head.context }), options.requestId), seen: head, head };
 }
 
 /** Returns the old session token: the client has not seen this value. */
 export function noRoom(http: HttpContext, key: string, options: RequestOptions): Result {
-  const bytesMax = batchAnswerBytesMax(http.limits.valueBytesMax);
+  const bytesMax = batchResponseBytesMax(http.limits.valueBytesMax);
   const error = new MeridianError(
     'VALUE_TOO_LARGE',
     `The values in a batch response may total at most ${bytesMax} bytes. Read this one in another batch, or on its own.`,

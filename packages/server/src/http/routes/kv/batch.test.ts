@@ -2,7 +2,7 @@
 
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { JSON_HEADERS, type Opened, openHttp } from '../../http.testing.ts';
-import { batchAnswerBytesMax, HTTP_LIMITS } from '../../limits.ts';
+import { batchResponseBytesMax, HTTP_LIMITS } from '../../limits.ts';
 
 let opened: Opened;
 beforeAll(async () => {
@@ -41,7 +41,7 @@ function sessionsOfPuts(): readonly string[] {
 describe('POST /kv/batch', () => {
   it('answers each operation like a single request, in order', async () => {
     await opened.put('/kv/gone', { value: 0 });
-    const answer = await post({
+    const response = await post({
       operations: [
         { op: 'put', key: 'a', value: { items: 1 } },
         { op: 'get', key: 'a' },
@@ -51,23 +51,23 @@ describe('POST /kv/batch', () => {
         { op: 'put', key: 'bytes', value: 'AP8=', encoding: 'base64', contentType: 'image/png' },
       ],
     });
-    expect(answer.statusCode).toBe(200);
-    const { results } = answer.json();
-    expect(statuses(answer.json())).toEqual([201, 200, 200, 204, 404, 201]);
+    expect(response.statusCode).toBe(200);
+    const { results } = response.json();
+    expect(statuses(response.json())).toEqual([201, 200, 200, 204, 404, 201]);
     expect(results[0]).toMatchObject({ key: 'a', context: expect.any(String), expiresAt: null });
     expect(results[1]).toMatchObject({ key: 'a', value: { items: 1 }, conflict: false });
     expect(results[4]).toMatchObject({ code: 'KEY_NOT_FOUND', key: 'gone', context: results[3].context });
-    expect(answer.headers).toMatchObject({ 'meridian-region': 'us-east' });
+    expect(response.headers).toMatchObject({ 'meridian-region': 'us-east' });
     // The session includes the last write of the batch.
-    expect(answer.headers['meridian-session']).toBe(await sessionOfRead('bytes', 'a', 'gone'));
+    expect(response.headers['meridian-session']).toBe(await sessionOfRead('bytes', 'a', 'gone'));
     expect([...(await opened.call('GET', '/kv/bytes?raw')).rawPayload]).toEqual([0, 255]);
   });
 
   it('keeps values as the bytes that were sent', async () => {
-    const answer = await post(
+    const response = await post(
       '{"operations":[{"op":"put","key":"a","value":{"__proto__":1.10, "a":1,"a":2}},{"op":"get","key":"a"}]}',
     );
-    expect(answer.payload).toContain('"value":{"__proto__":1.10, "a":1,"a":2},"context"');
+    expect(response.payload).toContain('"value":{"__proto__":1.10, "a":1,"a":2},"context"');
   });
 
   it('changes values in place', async () => {
@@ -103,7 +103,7 @@ describe('POST /kv/batch', () => {
 
   it('continues after an operation fails', async () => {
     await opened.put('/kv/a', { value: 1 });
-    const answer = await post({
+    const response = await post({
       operations: [
         { op: 'get', key: '..' },
         { op: 'put', key: 'b', value: 1, context: 'forged' },
@@ -113,7 +113,7 @@ describe('POST /kv/batch', () => {
       ],
     });
     expect(
-      answer.json().results.map((result: { status: number; code?: string }) => result.code ?? result.status),
+      response.json().results.map((result: { status: number; code?: string }) => result.code ?? result.status),
     ).toEqual(['INVALID_KEY', 'INVALID_CONTEXT', 'KEY_NOT_FOUND', 200, 'INVALID_BODY']);
   });
 
@@ -140,16 +140,16 @@ describe('POST /kv/batch', () => {
   it('refuses a context in a header, which would protect none of its writes', async () => {
     const headers = { 'content-type': 'application/json', 'meridian-context': '' };
     const payload = JSON.stringify({ operations: [{ op: 'put', key: 'a', value: 1 }] });
-    const answer = await opened.call('POST', '/kv/batch', { headers, payload });
-    expect(answer.json()).toMatchObject({ code: 'INVALID_PARAMETER', parameter: 'Meridian-Context' });
+    const response = await opened.call('POST', '/kv/batch', { headers, payload });
+    expect(response.json()).toMatchObject({ code: 'INVALID_PARAMETER', parameter: 'Meridian-Context' });
     expect(opened.node.calls).toEqual([]);
   });
 
   it('hides the message of unexpected errors', async () => {
     opened.node.failure = new Error('secret');
-    const answer = await post({ operations: [{ op: 'get', key: 'a' }] });
-    expect(answer.json().results[0]).toMatchObject({ status: 500, code: 'INTERNAL' });
-    expect(answer.payload).not.toContain('secret');
+    const response = await post({ operations: [{ op: 'get', key: 'a' }] });
+    expect(response.json().results[0]).toMatchObject({ status: 500, code: 'INTERNAL' });
+    expect(response.payload).not.toContain('secret');
     expect(opened.logged.some((line) => line.level === 'error')).toBe(true);
   });
 
@@ -159,8 +159,8 @@ describe('POST /kv/batch', () => {
     });
     expect((await post(operations(0))).json()).toEqual({ results: [] });
     expect((await post(operations(1000))).json().results).toHaveLength(1000);
-    const answer = await post(operations(1001));
-    expect([answer.statusCode, answer.json().code]).toEqual([400, 'INVALID_BODY']);
+    const response = await post(operations(1001));
+    expect([response.statusCode, response.json().code]).toEqual([400, 'INVALID_BODY']);
     expect(opened.node.calls).toHaveLength(1000);
   });
 
@@ -188,8 +188,8 @@ describe('POST /kv/batch', () => {
     '{"operations":[{"op":"put","key":"a","value":1,"ttl":-1}]}',
     '{"operations":[],"more":1}',
   ])('refuses the whole batch for %s', async (body) => {
-    const answer = await post(body);
-    expect([answer.statusCode, answer.json().code]).toEqual([400, 'INVALID_BODY']);
+    const response = await post(body);
+    expect([response.statusCode, response.json().code]).toEqual([400, 'INVALID_BODY']);
   });
 
   it('refuses conditions and unknown namespaces', async () => {
@@ -233,30 +233,30 @@ describe('the answer to POST /kv/batch', () => {
     ['application/json', BYTES],
     ['text/plain', BYTES],
     ['image/png', (BYTES / 3) * 4],
-  ])('has a limit for its values, and does not read further ones: %s', async (type, bytesInAnswer) => {
+  ])('has a limit for its values, and does not read further ones: %s', async (type, bytesInResponse) => {
     await fill(52, type);
     const writes = Array.from({ length: 20 }, (_, at) => ({ op: 'put', key: `new${at}`, value: at }));
-    const answer = await post({ operations: [...getsOf(52), ...writes, { op: 'delete', key: 'k51' }] });
-    expect(answer.statusCode).toBe(200);
-    const bytesMax = batchAnswerBytesMax(HTTP_LIMITS.valueBytesMax);
-    const fitting = Math.floor(bytesMax / bytesInAnswer);
-    expect([count(200, answer.json()), count(413, answer.json())]).toEqual([fitting, 52 - fitting]);
-    expect(statuses(answer.json()).slice(52)).toEqual([...writes.map(() => 201), 204]);
-    expect(answer.json().results.find((result: { status: number }) => result.status === 413)).toMatchObject({
+    const response = await post({ operations: [...getsOf(52), ...writes, { op: 'delete', key: 'k51' }] });
+    expect(response.statusCode).toBe(200);
+    const bytesMax = batchResponseBytesMax(HTTP_LIMITS.valueBytesMax);
+    const fitting = Math.floor(bytesMax / bytesInResponse);
+    expect([count(200, response.json()), count(413, response.json())]).toEqual([fitting, 52 - fitting]);
+    expect(statuses(response.json()).slice(52)).toEqual([...writes.map(() => 201), 204]);
+    expect(response.json().results.find((result: { status: number }) => result.status === 413)).toMatchObject({
       type: 'urn:meridian:error:VALUE_TOO_LARGE',
       code: 'VALUE_TOO_LARGE',
       bytesMax,
       key: expect.stringMatching(/^k\d+$/),
     });
-    expect(answer.rawPayload.length).toBeLessThan(bytesMax + 64 * 1024);
+    expect(response.rawPayload.length).toBeLessThan(bytesMax + 64 * 1024);
     expect(opened.node.calls.filter((entry) => entry.call === 'get').length).toBeLessThanOrEqual(fitting + 8);
   });
 
   it('may have one value of any size', async () => {
     const body = Buffer.alloc(HTTP_LIMITS.valueBytesMax, 255);
     await opened.service.keyValues.put('default', 'a', { body, contentType: 'image/png' }, undefined, OPTIONS);
-    const answer = await post({ operations: [{ op: 'get', key: 'a' }] });
-    expect(statuses(answer.json())).toEqual([200]);
+    const response = await post({ operations: [{ op: 'get', key: 'a' }] });
+    expect(statuses(response.json())).toEqual([200]);
   });
 
   it('counts the winner of a conflict twice, because it is written twice', async () => {
@@ -324,14 +324,14 @@ describe('the answer to POST /kv/batch', () => {
 
   it('passes the session of a write to the next operation on its key, even after a failed one', async () => {
     const sessions = sessionsOfPuts();
-    const answer = await post({
+    const response = await post({
       operations: [
         { op: 'put', key: 'a', value: 1 },
         { op: 'put', key: 'a', value: '?', encoding: 'base64' },
         { op: 'get', key: 'a' },
       ],
     });
-    expect(statuses(answer.json())).toEqual([201, 400, 200]);
+    expect(statuses(response.json())).toEqual([201, 400, 200]);
     expect(opened.node.calls.at(-1)).toMatchObject({ call: 'get', key: 'a', options: { session: sessions[0] } });
   });
 
@@ -339,8 +339,8 @@ describe('the answer to POST /kv/batch', () => {
     await fill(30, 'application/json');
     const sessions = sessionsOfPuts();
     const change = (value: number) => ({ op: 'put', key: 'a', value });
-    const answer = await post({ operations: [...getsOf(30), change(1), { op: 'get', key: 'a' }, change(2)] });
-    expect(statuses(answer.json()).slice(30)).toEqual([201, 413, 200]);
+    const response = await post({ operations: [...getsOf(30), change(1), { op: 'get', key: 'a' }, change(2)] });
+    expect(statuses(response.json()).slice(30)).toEqual([201, 413, 200]);
     expect(opened.node.calls.at(-1)).toMatchObject({ call: 'put', key: 'a', options: { session: sessions[0] } });
   });
 });

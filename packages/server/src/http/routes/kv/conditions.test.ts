@@ -17,7 +17,10 @@ describe('conditions in a strong namespace', () => {
   const put = (value: unknown, headers: Record<string, string> = {}) => opened.put(path, { value }, headers);
   const remove = (headers: Record<string, string> = {}) => call('DELETE', path, headers);
   const valueNow = async () => (await call('GET', path)).json().value;
-  const refused = (answer: { statusCode: number; json(): { code: string } }) => [answer.statusCode, answer.json().code];
+  const refused = (response: { statusCode: number; json(): { code: string } }) => [
+    response.statusCode,
+    response.json().code,
+  ];
 
   it('allow only clients with the current tag to replace a value', async () => {
     const first = await put(1);

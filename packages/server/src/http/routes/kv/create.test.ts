@@ -13,21 +13,21 @@ const create = (url: string, envelope: unknown) => call('POST', url, JSON_HEADER
 
 describe('POST /kv/', () => {
   it('creates a value and returns its location', async () => {
-    const answer = await create('/kv/', { key: 'a/b ü', value: { items: 3 } });
-    expect(answer.statusCode).toBe(201);
-    expect(answer.headers.location).toBe('/kv/a%2Fb%20%C3%BC');
-    const { context } = (await call('GET', answer.headers.location as string)).json();
-    expect(answer.json()).toMatchObject({ key: 'a/b ü', context, region: 'us-east', expiresAt: null });
-    expect((await call('GET', answer.headers.location as string)).json().value).toEqual({ items: 3 });
+    const response = await create('/kv/', { key: 'a/b ü', value: { items: 3 } });
+    expect(response.statusCode).toBe(201);
+    expect(response.headers.location).toBe('/kv/a%2Fb%20%C3%BC');
+    const { context } = (await call('GET', response.headers.location as string)).json();
+    expect(response.json()).toMatchObject({ key: 'a/b ü', context, region: 'us-east', expiresAt: null });
+    expect((await call('GET', response.headers.location as string)).json().value).toEqual({ items: 3 });
   });
 
   it('refuses a key that has a value', async () => {
     await create('/kv', { key: 'a', value: 1 });
-    const answer = await create('/kv', { key: 'a', value: 2 });
-    expect(answer.statusCode).toBe(409);
-    expect(answer.json()).toMatchObject({ code: 'KEY_EXISTS', status: 409, key: 'a' });
+    const response = await create('/kv', { key: 'a', value: 2 });
+    expect(response.statusCode).toBe(409);
+    expect(response.json()).toMatchObject({ code: 'KEY_EXISTS', status: 409, key: 'a' });
     // The session has seen that value.
-    expect(answer.headers['meridian-session']).toBe((await call('GET', '/kv/a')).headers['meridian-session']);
+    expect(response.headers['meridian-session']).toBe((await call('GET', '/kv/a')).headers['meridian-session']);
   });
 
   it('accepts If-None-Match: *, but not If-Match', async () => {
@@ -59,15 +59,15 @@ describe('POST /kv/', () => {
     ['{"key":"a","value":1,"ttl":1e300}', 'INVALID_BODY'],
     [`{"key":"a","value":${'['.repeat(201)}${']'.repeat(201)}}`, 'INVALID_BODY'],
   ])('refuses %s', async (body, code) => {
-    const answer = await call('POST', '/kv/', JSON_HEADERS, body);
-    expect([answer.statusCode, answer.json().code]).toEqual([400, code]);
+    const response = await call('POST', '/kv/', JSON_HEADERS, body);
+    expect([response.statusCode, response.json().code]).toEqual([400, code]);
     expect(opened.node.calls).toEqual([]);
   });
 
   it('accepts only JSON', async () => {
     for (const type of ['text/plain', 'application/json; charset=utf-16', 'application/jsonx', 'nonsense', '']) {
-      const answer = await call('POST', '/kv/', { 'content-type': type }, '{"key":"a","value":1}');
-      expect([answer.statusCode, answer.json().code]).toEqual([415, 'UNSUPPORTED_MEDIA_TYPE']);
+      const response = await call('POST', '/kv/', { 'content-type': type }, '{"key":"a","value":1}');
+      expect([response.statusCode, response.json().code]).toEqual([415, 'UNSUPPORTED_MEDIA_TYPE']);
     }
     expect(
       (await call('POST', '/kv/', { 'content-type': 'Application/JSON; Charset="UTF-8"' }, '{"key":"a","value":1}'))

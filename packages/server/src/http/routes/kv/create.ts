@@ -6,7 +6,7 @@ import type { App, HttpContext } from '../../http-context.ts';
 import { contextOf, namespaceOf, writeIdOf, writeOptionsOf } from '../../request/call.ts';
 import { type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { sendWritten } from '../../response/envelope.ts';
-import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
+import { operationResponses, responseWithHeaders, WRITE_ERRORS } from '../responses.ts';
 import {
   type KeyPathBase,
   NamespaceParams,
@@ -35,16 +35,19 @@ export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase)
       querystring: OptionsQuery,
       headers: WriteHeaders,
       body: CreateEnvelope,
-      response: operationResponses({ 201: headedAnswer("Created. `Location` contains the key's path.", Written) }, [
-        'INVALID_KEY',
-        'INVALID_CONTEXT',
-        'KEY_EXISTS',
-        'CONDITION_FAILED',
-        'CONDITION_NEEDS_STRONG_NAMESPACE',
-        'IDEMPOTENCY_KEY_REUSED',
-        'QUOTA_EXCEEDED',
-        ...WRITE_ERRORS,
-      ]),
+      response: operationResponses(
+        { 201: responseWithHeaders("Created. `Location` contains the key's path.", Written) },
+        [
+          'INVALID_KEY',
+          'INVALID_CONTEXT',
+          'KEY_EXISTS',
+          'CONDITION_FAILED',
+          'CONDITION_NEEDS_STRONG_NAMESPACE',
+          'IDEMPOTENCY_KEY_REUSED',
+          'QUOTA_EXCEEDED',
+          ...WRITE_ERRORS,
+        ],
+      ),
     },
     respond: create,
   });
@@ -71,8 +74,8 @@ async function create(
   const namespace = namespaceOf(request);
   const kept = idempotencyKey === undefined ? options : { ...options, conditions: { idempotencyKey } };
   warnOfIgnoredRegion(reply, [envelope]);
-  const answer = await writes.create(namespace, key, value, contextOf(request), kept);
+  const result = await writes.create(namespace, key, value, contextOf(request), kept);
   const path =
     (request.params as { ns?: string }).ns === undefined ? '' : `/namespaces/${encodeURIComponent(namespace)}`;
-  sendWritten(http, request, reply, 201, key, answer, `${path}/kv/${encodeURIComponent(key)}`);
+  sendWritten(http, request, reply, 201, key, result, `${path}/kv/${encodeURIComponent(key)}`);
 }

@@ -10,7 +10,7 @@ import { inQuery, namesIn, UnknownNameError } from '../../request/unknown-names.
 import { sessionHeader } from '../../response/envelope.ts';
 import { commonHeaders, JSON_TYPE, send } from '../../response/send.ts';
 import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
-import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
+import { operationResponses, responseWithHeaders, WRITE_ERRORS } from '../responses.ts';
 import {
   type KeyPathBase,
   model,
@@ -49,7 +49,7 @@ export function deletePrefixRoute(app: App, http: HttpContext, base: KeyPathBase
       params: base === '' ? NoParams : NamespaceParams,
       querystring: DeleteQuery,
       headers: OptionsHeaders,
-      response: operationResponses({ 200: headedAnswer('Deleted, or counted.', Deleted) }, WRITE_ERRORS),
+      response: operationResponses({ 200: responseWithHeaders('Deleted, or counted.', Deleted) }, WRITE_ERRORS),
     },
     respond: deletePrefix,
   });

@@ -14,10 +14,10 @@ const call = (method: string, url: string, headers: Record<string, string> = {},
 describe('DELETE /kv/{key}', () => {
   it('deletes a value, and reports a key without one', async () => {
     const written = await opened.put('/kv/a', { value: 1 });
-    const answer = await call('DELETE', '/kv/a');
+    const response = await call('DELETE', '/kv/a');
     const context = (await call('GET', '/kv/a')).headers['meridian-context'];
     expect([undefined, written.headers['meridian-context']]).not.toContain(context);
-    expect([answer.statusCode, answer.payload, answer.headers['meridian-context']]).toEqual([204, '', context]);
+    expect([response.statusCode, response.payload, response.headers['meridian-context']]).toEqual([204, '', context]);
     const again = await call('DELETE', '/kv/a');
     expect([again.statusCode, again.json().code, again.headers['meridian-context']]).toEqual([
       404,
@@ -58,8 +58,8 @@ describe('DELETE /kv/', () => {
   it.each(['', '?prefix=', '?prefix', '?prefix=a&limit=0', '?prefix=a&start=b'])(
     'deletes nothing for %j, as scripts send it by mistake',
     async (query) => {
-      const answer = await call('DELETE', `/kv/${query}`);
-      expect([answer.statusCode, answer.json().code]).toEqual([400, 'INVALID_PARAMETER']);
+      const response = await call('DELETE', `/kv/${query}`);
+      expect([response.statusCode, response.json().code]).toEqual([400, 'INVALID_PARAMETER']);
       expect(await keysLeft()).toHaveLength(4);
     },
   );
@@ -71,8 +71,8 @@ describe('DELETE /kv/', () => {
       ...(await deletePage(namespace, { ...range, limit: 2 }, options)),
       failure: new MeridianError('STORE_FULL', 'The disk is full.'),
     });
-    const answer = await call('DELETE', '/kv/?prefix=cart:');
-    expect([answer.statusCode, answer.json()]).toEqual([
+    const response = await call('DELETE', '/kv/?prefix=cart:');
+    expect([response.statusCode, response.json()]).toEqual([
       507,
       expect.objectContaining({
         code: 'STORE_FULL',

@@ -4,7 +4,7 @@ import { contextOf, keyOf, namespaceOf, overwriteOptionsOf } from '../../request
 import { contextOfEnvelope } from '../../request/envelope.ts';
 import { headersWithoutBody, keyHeaders, sendKeyNotFound } from '../../response/envelope.ts';
 import { send } from '../../response/send.ts';
-import { emptyAnswer, operationResponses } from '../responses.ts';
+import { emptyResponse, operationResponses } from '../responses.ts';
 import { KeyParams, type KeyPathBase, NamespaceKeyParams, OptionsQuery, OverwriteHeaders } from '../schemas.ts';
 import { warnOfIgnoredFields } from './ignored-fields.ts';
 import { type WriteCalls, writeRoute } from './result-of.ts';
@@ -24,7 +24,7 @@ export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase)
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: OptionsQuery,
       headers: OverwriteHeaders,
-      response: operationResponses({ 204: emptyAnswer('Deleted.', true) }, [
+      response: operationResponses({ 204: emptyResponse('Deleted.', true) }, [
         'INVALID_KEY',
         'KEY_NOT_FOUND',
         'INVALID_CONTEXT',

@@ -17,8 +17,8 @@ const MERGE_PATCH = { 'content-type': 'application/merge-patch+json' };
 const patch = (url: string, payload: string, headers: Record<string, string> = {}) =>
   opened.call('PATCH', url, { headers: { ...JSON_HEADERS, ...headers }, payload });
 const outcome = async (...sent: Parameters<typeof patch>) => {
-  const answer = await patch(...sent);
-  return [answer.statusCode, answer.json().code ?? answer.json().value];
+  const response = await patch(...sent);
+  return [response.statusCode, response.json().code ?? response.json().value];
 };
 const read = async (url: string) => (await opened.call('GET', url)).json();
 const secondsLeft = async (url: string) => {
@@ -291,8 +291,8 @@ describe('a removal that has lost', () => {
   });
 
   it.each(['alone', 'in a batch'])('is no longer listed once the answer is sent back %s', async (way) => {
-    const answer = await read('/kv/user');
-    await (way === 'alone' ? opened.put('/kv/user', answer) : batch([{ op: 'put', ...answer }]));
+    const response = await read('/kv/user');
+    await (way === 'alone' ? opened.put('/kv/user', response) : batch([{ op: 'put', ...response }]));
     expect(await read('/kv/?conflicts=true')).toEqual({ items: [] });
   });
 });

@@ -15,13 +15,13 @@ describe('GET /kv/{key}', () => {
   it('returns the envelope with its fields in order, and all headers', async () => {
     const written = await opened.put('/kv/cart:7', { value: { items: 3 } });
     const { context, time } = written.json();
-    const answer = await call('GET', '/kv/cart:7');
-    expect(answer.statusCode).toBe(200);
+    const response = await call('GET', '/kv/cart:7');
+    expect(response.statusCode).toBe(200);
     expect(time).toMatch(/^2026-01-01T[^"]+Z$/);
-    expect(answer.payload).toBe(
+    expect(response.payload).toBe(
       `{"key":"cart:7","value":{"items":3},"context":"${context}","time":"${time}","region":"us-east","conflict":false,"expiresAt":null}`,
     );
-    expect(answer.headers).toMatchObject({
+    expect(response.headers).toMatchObject({
       'content-type': 'application/json; charset=utf-8',
       etag: String(written.headers.etag),
       'meridian-context': context,
@@ -30,7 +30,7 @@ describe('GET /kv/{key}', () => {
       'cache-control': 'no-store',
       'x-content-type-options': 'nosniff',
     });
-    expect(answer.headers['access-control-allow-origin']).toBeUndefined();
+    expect(response.headers['access-control-allow-origin']).toBeUndefined();
   });
 
   it('takes a bound on staleness from the query or a header, and only with a unit', async () => {
@@ -45,9 +45,9 @@ describe('GET /kv/{key}', () => {
   it('returns the context of a key without a value', async () => {
     await opened.put('/kv/a', { value: 1 });
     const { headers: deleted } = await call('DELETE', '/kv/a');
-    const answer = await call('GET', '/kv/a');
-    expect([answer.statusCode, answer.json().code]).toEqual([404, 'KEY_NOT_FOUND']);
-    expect(answer.headers).toMatchObject({
+    const response = await call('GET', '/kv/a');
+    expect([response.statusCode, response.json().code]).toEqual([404, 'KEY_NOT_FOUND']);
+    expect(response.headers).toMatchObject({
       'content-type': 'application/problem+json',
       'meridian-context': String(deleted['meridian-context']),
       'meridian-session': String(deleted['meridian-session']),
@@ -74,8 +74,8 @@ describe('GET /kv/{key}', () => {
     const earlier = String((await opened.put('/kv/a', { value: 0 })).headers.etag);
     const etag = String((await opened.put('/kv/a', { value: 1 })).headers.etag);
     for (const tag of [etag, `W/${etag}`, `"x", ${etag}`, '*']) {
-      const answer = await call('GET', '/kv/a', { 'if-none-match': tag });
-      expect([answer.statusCode, answer.payload, answer.headers.etag, answer.headers.vary]).toEqual([
+      const response = await call('GET', '/kv/a', { 'if-none-match': tag });
+      expect([response.statusCode, response.payload, response.headers.etag, response.headers.vary]).toEqual([
         304,
         '',
         etag,
@@ -99,8 +99,8 @@ describe('GET /kv/{key}', () => {
     expect(await statusOf(paths.bytes, { 'if-none-match': tags.envelope })).toBe(200);
     expect(await statusOf('/kv/a', { accept: 'text/plain', 'if-none-match': tags.envelope })).toBe(200);
     for (const form of ['envelope', 'bytes'] as const) {
-      const answer = await call('GET', paths[form], { 'if-none-match': tags[form] });
-      expect([answer.statusCode, answer.headers.etag]).toEqual([304, tags[form]]);
+      const response = await call('GET', paths[form], { 'if-none-match': tags[form] });
+      expect([response.statusCode, response.headers.etag]).toEqual([304, tags[form]]);
       // `If-Match` accepts the tag of either form.
       for (const tag of [tags.envelope, tags.bytes]) expect(await statusOf(paths[form], { 'if-match': tag })).toBe(200);
     }

@@ -3,9 +3,9 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
-import type { AnswerHead, ReadAnswer, SeenValue } from '../../../node/service/key-values.ts';
+import type { KeyReadResult, ResultHead, SeenValue } from '../../../node/service/key-values.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
-import type { WaitedAnswer } from '../../../node/service/watch.ts';
+import type { LongPollResult } from '../../../node/service/watch.ts';
 import { wantedCodings } from '../../codings.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { JsonWriter } from '../../json/writer.ts';
@@ -32,7 +32,7 @@ import {
 } from '../../response/envelope.ts';
 import { commonHeaders, NOT_EMBEDDABLE, send, sendBody, sendFrame, sendRead } from '../../response/send.ts';
 import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
-import { emptyAnswer, operationResponses, valueAnswer } from '../responses.ts';
+import { emptyResponse, operationResponses, valueResponse } from '../responses.ts';
 import {
   ConditionHeaders,
   Envelope,
@@ -84,8 +84,8 @@ export function getValueRoute(app: App, http: HttpContext, base: KeyPathBase): v
       headers: Type.Object({ ...ConditionHeaders.properties, ...StalenessHeader, ...GuessHeader }),
       response: operationResponses(
         {
-          200: valueAnswer('The value.', Envelope),
-          304: emptyAnswer("The value's ETag still matches `If-None-Match`.", true),
+          200: valueResponse('The value.', Envelope),
+          304: emptyResponse("The value's ETag still matches `If-None-Match`.", true),
         },
         ['INVALID_KEY', 'KEY_NOT_FOUND', 'NOT_ACCEPTABLE', 'CONDITION_FAILED', 'RATE_LIMITED', 'TOO_STALE'],
       ),
@@ -107,13 +107,13 @@ function read(
     wantedCodings(codings as string).codings[0] === 'zstd';
   const asked = codings === undefined ? options : { ...options, takesCompressed };
   const { wait } = request.query;
-  const answer =
+  const result =
     wait === undefined
       ? serviceOf(http, request).keyValues.get(namespaceOf(request), key, withGuess(asked, request))
       : readWhenChanged(http, request, key, durationOf('wait', wait, { min: 0, max: WAIT_MS_MAX }), asked);
-  return answer instanceof Promise
-    ? answer.then((later) => sendAnswer(http, request, reply, key, later))
-    : sendAnswer(http, request, reply, key, answer);
+  return result instanceof Promise
+    ? result.then((later) => sendReadResult(http, request, reply, key, later))
+    : sendReadResult(http, request, reply, key, result);
 }
 
 async function readWhenChanged(
@@ -122,7 +122,7 @@ async function readWhenChanged(
   key: string,
   waitMs: number,
   options: RequestOptions,
-): Promise<WaitedAnswer> {
+): Promise<LongPollResult> {
   const known = request.headers['if-none-match'];
   if (options.turn !== undefined && known !== '*' && waitMs > 0)
     throw new MeridianError(
@@ -130,7 +130,7 @@ async function readWhenChanged(
       'With "Meridian-Turn", a read can only wait until the key is free. Send "If-None-Match: *", or leave out "wait".',
       { parameter: 'Meridian-Turn' },
     );
-  const hasChanged = ({ values, head }: ReadAnswer): boolean =>
+  const hasChanged = ({ values, head }: KeyReadResult): boolean =>
     known === undefined ? values.length > 0 : values.length === 0 || !namesVersion(known, head.etag);
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();
   const waiting = {
@@ -150,31 +150,31 @@ async function readWhenChanged(
   }
 }
 
-function sendAnswer(
+function sendReadResult(
   http: HttpContext,
   request: FastifyRequest,
   reply: FastifyReply,
   key: string,
-  answer: WaitedAnswer,
+  result: LongPollResult,
 ): void | Promise<void> {
-  if (answer.isBehind) {
+  if (result.isBehind) {
     // The client keeps what it has, and so gets neither the tag nor the context of the older version.
     const [known = ''] = tagsIn(request.headers['if-none-match'] ?? '');
-    const { session, receipt } = answer.head;
+    const { session, receipt } = result.head;
     const headers = headersWithoutBody(request, known) + VARY + keyHeaders(request, { session, receipt });
     return send(http, reply.raw, 304, headers);
   }
-  const winner = answer.values[0];
+  const winner = result.values[0];
   if (winner === undefined) {
-    sendKeyNotFound(http, request, reply, key, answer.head);
+    sendKeyNotFound(http, request, reply, key, result.head);
     return;
   }
   const wanted = formOf(request, winner.contentType);
-  const etag = wanted === 'bytes' ? rawTag(answer.head.etag) : answer.head.etag;
-  const head = wanted === 'bytes' ? headOfWinner(answer.head, winner) : answer.head;
+  const etag = wanted === 'bytes' ? rawTag(result.head.etag) : result.head.etag;
+  const head = wanted === 'bytes' ? headOfWinner(result.head, winner) : result.head;
   const { plainBytes } = winner;
   let deliver = sendBody;
-  if (isUnchanged(request, answer, etag)) {
+  if (isUnchanged(request, result, etag)) {
     // A 304 needs the `Vary` and the `ETag` of the full answer (RFC 9110, 15.4.5).
     const sendUnchanged = (tag: string): void =>
       send(http, reply.raw, 304, headersWithoutBody(request, tag) + VARY + keyHeaders(request, head));
@@ -184,8 +184,8 @@ function sendAnswer(
   }
   if (wanted === 'envelope') {
     const headers = valueHeaders(request, head) + VARY;
-    if (plainBytes === undefined) return sendRead(http, reply.raw, headers, renderEnvelope(key, answer), deliver);
-    return sendFrame(http, reply.raw, headers, compressedEnvelope(key, answer, winner, plainBytes));
+    if (plainBytes === undefined) return sendRead(http, reply.raw, headers, renderEnvelope(key, result), deliver);
+    return sendFrame(http, reply.raw, headers, compressedEnvelope(key, result, winner, plainBytes));
   }
   const common = commonHeaders(request.id, winner.contentType);
   const forPage = isAllowedPage(http.corsOrigins, request.raw) ? common.replace(NOT_EMBEDDABLE, '') : common;
@@ -214,12 +214,12 @@ function formOf({ query, headers }: FastifyRequest, contentType: string): Return
 }
 
 /** Raw bytes show the winner of a conflict only, so the next write must not replace the other values. */
-function headOfWinner(head: AnswerHead, { context }: SeenValue): AnswerHead {
+function headOfWinner(head: ResultHead, { context }: SeenValue): ResultHead {
   return context === undefined ? head : { context, etag: head.etag, session: head.session, receipt: head.receipt };
 }
 
 /** Whether the client already has this version in this form. @throws CONDITION_FAILED if `If-Match` names another version */
-function isUnchanged(request: FastifyRequest, { head }: ReadAnswer, etag: string): boolean {
+function isUnchanged(request: FastifyRequest, { head }: KeyReadResult, etag: string): boolean {
   const { 'if-match': match, 'if-none-match': noneMatch } = request.headers;
   if (match !== undefined && !namesVersion(match, head.etag)) {
     throw new MeridianError('CONDITION_FAILED', 'The value has changed: its tag is not in "If-Match".');

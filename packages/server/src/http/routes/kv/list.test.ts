@@ -20,10 +20,10 @@ describe('GET /kv/', () => {
   });
 
   it('lists envelopes in key order', async () => {
-    const answer = await opened.call('GET', '/kv');
-    expect(keysOf(answer.json())).toEqual(['a', 'b/1', 'b/2', 'c', 'ü', '\uffff', '😀']);
-    expect(answer.json().cursor).toBeUndefined();
-    expect(answer.json().items[0]).toEqual({
+    const response = await opened.call('GET', '/kv');
+    expect(keysOf(response.json())).toEqual(['a', 'b/1', 'b/2', 'c', 'ü', '\uffff', '😀']);
+    expect(response.json().cursor).toBeUndefined();
+    expect(response.json().items[0]).toEqual({
       key: 'a',
       value: { at: 'a' },
       context: (await opened.call('GET', '/kv/a')).json().context,
@@ -32,7 +32,7 @@ describe('GET /kv/', () => {
       conflict: false,
       expiresAt: null,
     });
-    expect(answer.headers).toMatchObject({
+    expect(response.headers).toMatchObject({
       'meridian-session': String(
         (await opened.call('GET', `/kv/${encodeURIComponent('😀')}`)).headers['meridian-session'],
       ),
@@ -111,8 +111,8 @@ describe('GET /kv/', () => {
     ['cursor=forged', 'INVALID_CURSOR'],
     ['cursor=', 'INVALID_CURSOR'],
   ])('refuses %s', async (query, code) => {
-    const answer = await opened.call('GET', `/kv/?${query}`);
-    expect([answer.statusCode, answer.json().code]).toEqual([400, code]);
+    const response = await opened.call('GET', `/kv/?${query}`);
+    expect([response.statusCode, response.json().code]).toEqual([400, code]);
   });
 
   it('lists only its namespace', async () => {

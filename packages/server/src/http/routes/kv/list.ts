@@ -6,7 +6,7 @@ import { checkBound, namespaceOf, readOptionsOf, serviceOf } from '../../request
 import { keyHeaders, renderList } from '../../response/envelope.ts';
 import { commonHeaders, JSON_TYPE, sendRead } from '../../response/send.ts';
 import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
-import { headedAnswer, operationResponses } from '../responses.ts';
+import { operationResponses, responseWithHeaders } from '../responses.ts';
 import {
   Envelope,
   type KeyPathBase,
@@ -73,7 +73,7 @@ export function listKeysRoute(app: App, http: HttpContext, base: KeyPathBase): v
       params: base === '' ? NoParams : NamespaceParams,
       querystring: ListQuery,
       headers: Type.Object({ ...OptionsHeaders.properties, ...StalenessHeader }),
-      response: operationResponses({ 200: headedAnswer('One page.', Page) }, [
+      response: operationResponses({ 200: responseWithHeaders('One page.', Page) }, [
         'INVALID_CURSOR',
         'TOO_STALE',
         'RATE_LIMITED',
@@ -103,11 +103,11 @@ async function list(
     withSizes: query.sizes,
     isOnlyConflicts: query.conflicts,
   };
-  const answer = await serviceOf(http, request).listing.list(
+  const page = await serviceOf(http, request).listing.list(
     namespaceOf(request),
     range,
     readOptionsOf(http, request, reply.raw),
   );
-  const headers = `${commonHeaders(request.id, JSON_TYPE)}${keyHeaders(request, answer)}Vary: Accept-Encoding\r\n`;
-  await sendRead(http, reply.raw, headers, renderList(answer.items, answer.cursor, range.withBodies, range.withSizes));
+  const headers = `${commonHeaders(request.id, JSON_TYPE)}${keyHeaders(request, page)}Vary: Accept-Encoding\r\n`;
+  await sendRead(http, reply.raw, headers, renderList(page.items, page.cursor, range.withBodies, range.withSizes));
 }

@@ -16,8 +16,8 @@ const patch = (payload: string | undefined, headers: Record<string, string> = {}
     ...(payload === undefined ? {} : { payload }),
   });
 const outcome = async (...sent: Parameters<typeof patch>) => {
-  const answer = await patch(...sent);
-  return [answer.statusCode, answer.json().code ?? answer.json().value];
+  const response = await patch(...sent);
+  return [response.statusCode, response.json().code ?? response.json().value];
 };
 const valueAt = async (url: string) => (await opened.call('GET', url)).json().value;
 
@@ -47,9 +47,9 @@ describe('PATCH /kv/{key}', () => {
     'refuses the bound %s, and says why',
     async (number) => {
       for (const field of ['min', 'max']) {
-        const answer = await patch(`{"increment":1,"${field}":${number}}`);
-        expect([answer.statusCode, answer.json().code]).toEqual([400, 'INVALID_BODY']);
-        expect(answer.json().detail).toContain(
+        const response = await patch(`{"increment":1,"${field}":${number}}`);
+        expect([response.statusCode, response.json().code]).toEqual([400, 'INVALID_BODY']);
+        expect(response.json().detail).toContain(
           `"${field}" must be a whole number from -9007199254740991 to 9007199254740991`,
         );
       }
@@ -103,9 +103,9 @@ describe('PATCH /kv/{key}', () => {
     ['{"increment":1,"increment":2}', 'twice'],
     ['[]', 'The body must be a JSON object'],
   ])('refuses %s', async (body, detail) => {
-    const answer = await patch(body);
-    expect([answer.statusCode, answer.json().code]).toEqual([400, 'INVALID_BODY']);
-    expect(answer.json().detail).toContain(detail);
+    const response = await patch(body);
+    expect([response.statusCode, response.json().code]).toEqual([400, 'INVALID_BODY']);
+    expect(response.json().detail).toContain(detail);
     expect(opened.node.calls).toEqual([]);
   });
 
@@ -126,9 +126,9 @@ describe('PATCH /kv/{key}', () => {
 
   it('says which types it takes', async () => {
     const types = ['application/json-patch+json', 'text/plain', 'application/merge-patch+json;charset=latin1'];
-    const answers = await Promise.all(types.map((type) => patch('[]', { 'content-type': type })));
-    expect(answers.map(({ statusCode }) => statusCode)).toEqual([415, 415, 415]);
-    const [jsonPatch] = answers;
+    const responses = await Promise.all(types.map((type) => patch('[]', { 'content-type': type })));
+    expect(responses.map(({ statusCode }) => statusCode)).toEqual([415, 415, 415]);
+    const [jsonPatch] = responses;
     expect(jsonPatch?.json().detail).toContain('"Content-Type: application/merge-patch+json"');
     const accepted = 'application/json, application/merge-patch+json';
     expect(jsonPatch?.headers['accept-patch']).toBe(accepted);

@@ -3,7 +3,7 @@ import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
-import type { WriteAnswer } from '../../../node/service/key-values.ts';
+import type { KeyWriteResult } from '../../../node/service/key-values.ts';
 import { type Outcome, resultOf } from '../../../node/service/outcome.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { App, HttpContext } from '../../http-context.ts';
@@ -11,7 +11,7 @@ import { contextOf, keyOf, namespaceOf, overwriteOptionsOf } from '../../request
 import { type CheckedEdit, editOf } from '../../request/edit.ts';
 import { MERGE_PATCH_MEDIA } from '../../request/media.ts';
 import { sendWritten } from '../../response/envelope.ts';
-import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
+import { operationResponses, responseWithHeaders, WRITE_ERRORS } from '../responses.ts';
 import {
   KeyParams,
   type KeyPathBase,
@@ -89,8 +89,11 @@ export function patchValueRoute(app: App, http: HttpContext, base: KeyPathBase):
       body: { content: { [JSON_MEDIA]: { schema: EditBody }, [MERGE_PATCH_MEDIA]: { schema: Merge } } },
       response: operationResponses(
         {
-          200: headedAnswer('Changed.', Edited),
-          201: headedAnswer('Created by an increment, or by a merge with `create`. The key had no value.', Edited),
+          200: responseWithHeaders('Changed.', Edited),
+          201: responseWithHeaders(
+            'Created by an increment, or by a merge with `create`. The key had no value.',
+            Edited,
+          ),
         },
         [
           'INVALID_KEY',
@@ -123,7 +126,7 @@ async function patch(
   if (!options.refusesOverlap) refuseContext(request, edit);
   // Programs may send `refuse` with every write, and releases up to 0.5.0 ignored it beside an increment or a TTL.
   const isChecked = options.refusesOverlap === true ? edit.kind === 'merge' : options.refusesOverlap;
-  const answer = await (isChecked
+  const result = await (isChecked
     ? editIfUnchanged(writes, request, edit, options)
     : writes.edit(
         namespaceOf(request),
@@ -131,7 +134,7 @@ async function patch(
         edit,
         options.refusesOverlap ? { ...options, refusesOverlap: false } : options,
       ));
-  sendWritten(http, request, reply, answer.existed ? 200 : 201, key, answer);
+  sendWritten(http, request, reply, result.existed ? 200 : 201, key, result);
 }
 
 async function editIfUnchanged(
@@ -139,14 +142,14 @@ async function editIfUnchanged(
   request: FastifyRequest,
   edit: Edit,
   options: RequestOptions,
-): Promise<WriteAnswer> {
+): Promise<KeyWriteResult> {
   const mutation = { key: keyOf(request), action: { kind: 'edit', edit }, context: contextOf(request) } as const;
   const refusesOverlap = options.refusesOverlap === 'all' ? 'all' : 'region';
   const [outcome] = await writes.writeEach(namespaceOf(request), [mutation], {
     ...options,
     refusesOverlap,
   });
-  return resultOf(outcome as Outcome<WriteAnswer>);
+  return resultOf(outcome as Outcome<KeyWriteResult>);
 }
 
 /** The change in the body, with the options of the query. A merge patch has no other place for them. @throws INVALID_PARAMETER */

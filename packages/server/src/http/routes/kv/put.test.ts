@@ -15,15 +15,15 @@ describe('PUT /kv/{key}', () => {
   it('creates, then replaces', async () => {
     const first = await opened.put('/kv/a', { value: 1 });
     expect(first.statusCode).toBe(201);
-    const answer = await opened.put('/kv/a', { value: 2 });
-    expect(answer.statusCode).toBe(200);
+    const response = await opened.put('/kv/a', { value: 2 });
+    expect(response.statusCode).toBe(200);
     const read = await call('GET', '/kv/a');
     for (const name of ['etag', 'meridian-context', 'meridian-session']) {
-      expect(answer.headers[name], name).toBe(read.headers[name]);
-      expect(answer.headers[name], name).not.toBe(first.headers[name]);
+      expect(response.headers[name], name).toBe(read.headers[name]);
+      expect(response.headers[name], name).not.toBe(first.headers[name]);
     }
-    expect(answer.headers['meridian-region']).toBe('us-east');
-    expect(answer.headers['meridian-receipt']).toBeUndefined();
+    expect(response.headers['meridian-region']).toBe('us-east');
+    expect(response.headers['meridian-receipt']).toBeUndefined();
   });
 
   it.each([
@@ -102,8 +102,8 @@ describe('PUT /kv/{key}', () => {
 
   it('accepts a ttl in the envelope and in the query', async () => {
     const before = opened.node.nowMs;
-    const inSeconds = (answer: { json(): { expiresAt: string } }) =>
-      (Date.parse(answer.json().expiresAt) - before) / 1000;
+    const inSeconds = (response: { json(): { expiresAt: string } }) =>
+      (Date.parse(response.json().expiresAt) - before) / 1000;
     expect(inSeconds(await opened.put('/kv/a', { value: 1, ttl: 100 }))).toBeCloseTo(100, -1);
     expect(inSeconds(await call('PUT', '/kv/b?ttl=50', { 'content-type': 'text/plain' }, 'x'))).toBeCloseTo(50, -1);
     expect((await opened.put('/kv/a?ttl=7', { value: 1, ttl: 100 })).json().code).toBe('INVALID_PARAMETER');
@@ -176,8 +176,8 @@ describe('PUT /kv/{key}', () => {
   it('refuses part of a value', async () => {
     await call('PUT', '/kv/part', { 'content-type': 'text/plain' }, 'hello');
     const resumed = { 'content-type': 'text/plain', 'content-range': 'bytes 5-10/11' };
-    const answer = await call('PUT', '/kv/part', resumed, ' world');
-    expect([answer.statusCode, answer.json().code]).toEqual([400, 'INVALID_REQUEST']);
+    const response = await call('PUT', '/kv/part', resumed, ' world');
+    expect([response.statusCode, response.json().code]).toEqual([400, 'INVALID_REQUEST']);
     expect((await bytesOf('/kv/part')).toString()).toBe('hello');
   });
 });

@@ -9,7 +9,7 @@ import { contextOfEnvelope, type SentEnvelope, valueOfEnvelope } from '../../req
 import { storedType } from '../../request/media.ts';
 import { sendWritten } from '../../response/envelope.ts';
 import type { RequestWith } from '../../response/typed-route.ts';
-import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
+import { operationResponses, responseWithHeaders, WRITE_ERRORS } from '../responses.ts';
 import {
   KeyParams,
   type KeyPathBase,
@@ -56,8 +56,8 @@ export function putValueRoute(app: App, http: HttpContext, base: KeyPathBase): v
       },
       response: operationResponses(
         {
-          200: headedAnswer('Replaced.', Written),
-          201: headedAnswer('Created. The key had no value.', Written),
+          200: responseWithHeaders('Replaced.', Written),
+          201: responseWithHeaders('Created. The key had no value.', Written),
         },
         [
           'INVALID_KEY',
@@ -91,8 +91,8 @@ async function put(http: HttpContext, request: Request, reply: FastifyReply, wri
   const value = sent instanceof Promise ? await sent : sent;
   const context = contextOf(request) ?? contextOfEnvelope((request.body as SentEnvelope | undefined) ?? {});
   warnOfIgnoredFields(request, reply, [request.body]);
-  const answer = await writes.put(namespace, key, value, context, options);
-  sendWritten(http, request, reply, answer.existed ? 200 : 201, key, answer);
+  const result = await writes.put(namespace, key, value, context, options);
+  sendWritten(http, request, reply, result.existed ? 200 : 201, key, result);
 }
 
 function putValueOf(http: HttpContext, request: Request, key: string): PutValue | Promise<PutValue> {

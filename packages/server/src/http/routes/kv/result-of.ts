@@ -5,7 +5,7 @@ import { RESULT_OF } from '@meridian/core/base/write-id';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { DELETE } from '@meridian/core/record/mutation';
 import type { FastifyReply, FastifyRequest, FastifySchema } from 'fastify';
-import type { KeyMutation, KeyValueService, PutValue, WriteAnswer } from '../../../node/service/key-values.ts';
+import type { KeyMutation, KeyValueService, KeyWriteResult, PutValue } from '../../../node/service/key-values.ts';
 import { type Outcome, resultOf } from '../../../node/service/outcome.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { App, HttpContext } from '../../http-context.ts';
@@ -90,9 +90,9 @@ export class ResultLookup implements WriteCalls {
     addHeader(this.#reply.raw, 'Meridian-Replayed', '1');
   }
 
-  async #findOne(namespace: string, mutation: KeyMutation, options: RequestOptions): Promise<WriteAnswer> {
+  async #findOne(namespace: string, mutation: KeyMutation, options: RequestOptions): Promise<KeyWriteResult> {
     const [outcome] = await this.writeEach(namespace, [mutation], options);
-    return resultOf(outcome as Outcome<WriteAnswer>);
+    return resultOf(outcome as Outcome<KeyWriteResult>);
   }
 }
 

@@ -11,10 +11,14 @@ it('keeps an older version, its tag and its context from a read that waits', asy
   const headers = { 'content-type': 'application/json' };
   await opened.call('PUT', '/namespaces/exact', { headers, payload: '{"mode":"strong"}' });
   const later = String((await opened.put('/namespaces/exact/kv/k', { value: 1 })).headers.etag).replace('"v', '"v9');
-  const answer = await opened.call('GET', '/namespaces/exact/kv/k?wait=0ms&consistency=eventual', {
+  const response = await opened.call('GET', '/namespaces/exact/kv/k?wait=0ms&consistency=eventual', {
     headers: { 'if-none-match': later },
   });
-  expect([answer.statusCode, answer.headers.etag, answer.headers['meridian-context']]).toEqual([304, later, undefined]);
+  expect([response.statusCode, response.headers.etag, response.headers['meridian-context']]).toEqual([
+    304,
+    later,
+    undefined,
+  ]);
 });
 
 it('knows the tags that release 0.4.0 gave out', async () => {

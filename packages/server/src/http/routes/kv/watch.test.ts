@@ -30,9 +30,9 @@ async function watching(query: string, headers: Record<string, string> = {}) {
     sink.send([{ type: 'moved' }], undefined);
     return { close };
   });
-  const answer = await fetch(`${url}/watch${query}`, { headers: { authorization: 'Bearer secret', ...headers } });
+  const response = await fetch(`${url}/watch${query}`, { headers: { authorization: 'Bearer secret', ...headers } });
   const [, asked, sink] = open.mock.lastCall as Parameters<WatchService['open']>;
-  return { answer, asked, sink };
+  return { answer: response, asked, sink };
 }
 
 const OF_KEY = { key: 'é', context: 'whole', bareContext: 'bare', version: 3 };
@@ -58,18 +58,18 @@ it.each([
     { scope: { text: 'k', isPrefix: false }, cursor: 'later', withValues: false, progressMs: 1_000, reachAbove: 0.5 },
   ],
 ])('watches what %s asks for, until its client leaves', async (query, headers, expected) => {
-  const { answer, asked } = await watching(query, headers);
+  const { answer: response, asked } = await watching(query, headers);
   expect(asked).toEqual(expected);
-  await answer.body?.cancel();
+  await response.body?.cancel();
   await expect.poll(() => close).toHaveBeenCalled();
 });
 
 it('sends each event on one line, the cursor only with the last, and no detail of an unexpected failure', async () => {
-  const { answer, sink } = await watching('');
+  const { answer: response, sink } = await watching('');
   sink.send([put('[1,\r\n2]'), put(`"${'x'.repeat(17_000)}"`), { ...OF_KEY, type: 'delete', isExpired: true }], 'c1');
   sink.fail(new Error('/var/lib'));
   sink.send([put('"late"')], 'c2');
-  expect((await answer.text()).split('\n\n')).toEqual([
+  expect((await response.text()).split('\n\n')).toEqual([
     'event: moved\ndata: {}',
     expect.stringMatching(/^event: put\ndata: \{"key":"é","value":\[1, {2}2\],.*\}$/),
     expect.stringMatching(/^event: put\ndata: \{"key":"é","value":"x{17000}",.*\}$/),
@@ -83,20 +83,20 @@ it('sends each event on one line, the cursor only with the last, and no detail o
 it('shows neither the value nor its context to a watcher without values, although another has got them', async () => {
   const event = put('"private"');
   const shownTo = async (query: string) => {
-    const { answer, sink } = await watching(query);
+    const { answer: response, sink } = await watching(query);
     sink.send([event], undefined);
     sink.fail(new Error('enough'));
-    return (await answer.text()).match(/"(?:private|whole|bare)"/g);
+    return (await response.text()).match(/"(?:private|whole|bare)"/g);
   };
   expect([await shownTo(''), await shownTo('?values=false')]).toEqual([['"private"', '"whole"'], ['"bare"']]);
 });
 
 it('holds the watch back until a slow client has received what was sent', async () => {
-  const { answer, sink } = await watching('');
+  const { answer: response, sink } = await watching('');
   const large = put(`"${'x'.repeat(100_000)}"`);
   for (let sent = 0; sent < 500 && sink.hasRoom(); sent++) sink.send([large], undefined);
   expect(sink.hasRoom()).toBe(false);
-  const received = answer.arrayBuffer();
+  const received = response.arrayBuffer();
   await new Promise<void>((resolve) => sink.onRoom(resolve));
   expect(sink.hasRoom()).toBe(true);
   sink.fail(new Error('enough'));
@@ -104,10 +104,10 @@ it('holds the watch back until a slow client has received what was sent', async 
 });
 
 it('goes on after a page without events', async () => {
-  const { answer, sink } = await watching('');
+  const { answer: response, sink } = await watching('');
   sink.send([], undefined);
   sink.fail(new Error('enough'));
-  expect(await answer.text()).toContain('event: error');
+  expect(await response.text()).toContain('event: error');
 });
 
 it('lets the node find out that the token of a watcher was revoked', async () => {
@@ -118,7 +118,7 @@ it('lets the node find out that the token of a watcher was revoked', async () =>
 });
 
 it('tells its client when the node stops', async () => {
-  const { answer } = await watching('');
+  const { answer: response } = await watching('');
   await opened.http.drainClients(1, AbortSignal.abort());
-  expect(await answer.text()).toContain('"SHUTTING_DOWN"');
+  expect(await response.text()).toContain('"SHUTTING_DOWN"');
 });

@@ -31,8 +31,8 @@ describe('an answer', () => {
     for (const envelope of envelopes) {
       // Like the first one, no write has seen the others.
       const current = envelope.replace(/"context":"[^"]+"/, `"context":"${(await get()).context}"`);
-      const answer = await opened.call('PUT', '/kv/a', { headers: JSON_HEADERS, payload: current });
-      expect(answer.statusCode, answer.payload).toBe(200);
+      const response = await opened.call('PUT', '/kv/a', { headers: JSON_HEADERS, payload: current });
+      expect(response.statusCode, response.payload).toBe(200);
       const after = await opened.call('GET', '/kv/a?raw');
       expect(after.rawPayload.equals(before.rawPayload)).toBe(true);
       expect(after.headers['content-type']).toBe(before.headers['content-type']);
@@ -138,8 +138,8 @@ describe('an answer', () => {
 
   it('is not written to another key by mistake', async () => {
     await opened.put('/kv/a', { value: 1 });
-    const answer = await opened.put('/kv/b', await get());
-    expect(answer.json()).toMatchObject({
+    const response = await opened.put('/kv/b', await get());
+    expect(response.json()).toMatchObject({
       status: 400,
       code: 'INVALID_BODY',
       detail: expect.stringContaining('"key"'),
@@ -147,8 +147,8 @@ describe('an answer', () => {
   });
 
   it.each(['etag', 'valeu', 'ttlSeconds'])('has no field %s', async (field) => {
-    const answer = await opened.put('/kv/a', { value: 1, [field]: 1 });
-    expect(answer.json()).toMatchObject({ code: 'INVALID_BODY', field });
+    const response = await opened.put('/kv/a', { value: 1, [field]: 1 });
+    expect(response.json()).toMatchObject({ code: 'INVALID_BODY', field });
   });
 });
 
@@ -168,22 +168,22 @@ describe('the TTL of a value', () => {
 
   it('is unlimited with null, even if the namespace has a default', async () => {
     const raw = { headers: { 'content-type': 'text/plain' }, payload: 'x' };
-    const answers = [
+    const responses = [
       await opened.put(path, { value: 1, ttl: null }),
       await opened.put(path, { value: 1, expiresAt: null }),
       await opened.put(`${path}?ttl=null`, { value: 1 }),
       await opened.call('PUT', `${path}?ttl=null`, raw),
       await post(`${SPACE}/kv/`, { key: 'b', value: 1, ttl: null }),
     ];
-    for (const answer of answers) expect(answer.json().expiresAt, answer.payload).toBeNull();
+    for (const response of responses) expect(response.json().expiresAt, response.payload).toBeNull();
     const operations = [{ op: 'put', key: 'a', value: 1, ttl: null }];
     expect((await post(`${SPACE}/kv/batch`, { operations })).json().results[0].expiresAt).toBeNull();
     expect((await opened.put(path, { value: 1 })).json().expiresAt).not.toBeNull();
   });
 
   it.each(['', '0', '-1', 'never', '1.5', '0x10', ' 1'])('cannot be %j in a query', async (ttl) => {
-    const answer = await opened.put(`${path}?ttl=${encodeURIComponent(ttl)}`, { value: 1 });
-    expect([answer.json().code, answer.json().parameter]).toEqual(['INVALID_PARAMETER', 'ttl']);
+    const response = await opened.put(`${path}?ttl=${encodeURIComponent(ttl)}`, { value: 1 });
+    expect([response.json().code, response.json().parameter]).toEqual(['INVALID_PARAMETER', 'ttl']);
   });
 
   it('must be the same in the query and the envelope', async () => {

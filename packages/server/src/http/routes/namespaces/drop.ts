@@ -7,7 +7,7 @@ import { namespaceOf, refuseRewrittenKey } from '../../request/call.ts';
 import { timeText } from '../../response/envelope.ts';
 import { headerLine } from '../../response/send.ts';
 import { type JsonResponse, jsonRoute, type RequestWith } from '../../response/typed-route.ts';
-import { emptyAnswer, jsonAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
+import { emptyResponse, jsonResponse, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import { NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } from '../schemas.ts';
 import { NamespaceJson, renderNamespace } from './render-namespace.ts';
 
@@ -52,7 +52,7 @@ export function dropRoutes(app: App, http: HttpContext): void {
       params: NamespaceParams,
       querystring: DropQuery,
       headers: OptionsHeaders,
-      response: operationResponses({ 204: droppedAnswer() }, [
+      response: operationResponses({ 204: droppedResponse() }, [
         'NAMESPACE_CONFLICT',
         'OUTCOME_UNKNOWN',
         'RATE_LIMITED',
@@ -75,7 +75,7 @@ export function dropRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: RestoreBody,
-      response: operationResponses({ 200: jsonAnswer('Restored.', NamespaceJson) }, [
+      response: operationResponses({ 200: jsonResponse('Restored.', NamespaceJson) }, [
         'NAMESPACE_CONFLICT',
         ...WRITE_ERRORS,
       ]),
@@ -88,9 +88,9 @@ export function dropRoutes(app: App, http: HttpContext): void {
   });
 }
 
-function droppedAnswer(): object {
+function droppedResponse(): object {
   const description = 'When the data will be deleted. Omitted if it is deleted immediately.';
-  return { ...emptyAnswer('Dropped.', false), headers: { [UNTIL]: { type: 'string', description } } };
+  return { ...emptyResponse('Dropped.', false), headers: { [UNTIL]: { type: 'string', description } } };
 }
 
 async function drop(

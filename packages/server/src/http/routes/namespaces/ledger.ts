@@ -5,7 +5,7 @@ import { namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
 import { renderLedger, sendWritten, sessionHeader } from '../../response/envelope.ts';
 import { commonHeaders, JSON_TYPE, sendRead } from '../../response/send.ts';
 import { rawRoute } from '../../response/typed-route.ts';
-import { headedAnswer, jsonAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
+import { jsonResponse, operationResponses, responseWithHeaders, WRITE_ERRORS } from '../responses.ts';
 import {
   AnyValue,
   model,
@@ -49,7 +49,7 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
       params: NamespaceParams,
       querystring: strictObject({ ...OptionsQuery.properties, key: Type.String() }),
       headers: OptionsHeaders,
-      response: operationResponses({ 200: jsonAnswer("The key's hidden values, newest first.", LedgerPage) }, [
+      response: operationResponses({ 200: jsonResponse("The key's hidden values, newest first.", LedgerPage) }, [
         'INVALID_KEY',
         'RATE_LIMITED',
       ]),
@@ -77,7 +77,7 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
       querystring: OptionsQuery,
       headers: OptionsHeaders,
       body: strictModel('LedgerEntryId', { key: Type.String(), id: Type.String({ minLength: 1, maxLength: 300 }) }),
-      response: operationResponses({ 200: headedAnswer('Restored.', Written) }, [
+      response: operationResponses({ 200: responseWithHeaders('Restored.', Written) }, [
         'INVALID_KEY',
         'LEDGER_ENTRY_NOT_FOUND',
         'QUOTA_EXCEEDED',
@@ -86,13 +86,13 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
     },
     respond: async (_, request, reply) => {
       const { key, id } = request.body;
-      const answer = await serviceOf(http, request).ledger.restore(
+      const result = await serviceOf(http, request).ledger.restore(
         namespaceOf(request),
         checkKey(key),
         id,
         optionsOf(http, request),
       );
-      sendWritten(http, request, reply, 200, key, answer);
+      sendWritten(http, request, reply, 200, key, result);
     },
   });
 }

@@ -53,8 +53,8 @@ describe('/namespaces', () => {
   it('can be written back as they were read, under the same name', async () => {
     await put('/namespaces/shop', { conflict: 'lww', defaultTtl: 60 });
     const { payload } = await opened.call('GET', '/namespaces/shop');
-    const answer = await put('/namespaces/shop', payload);
-    expect([answer.statusCode, answer.payload]).toEqual([200, payload]);
+    const response = await put('/namespaces/shop', payload);
+    expect([response.statusCode, response.payload]).toEqual([200, payload]);
     expect((await put('/namespaces/other', payload)).json()).toMatchObject({ code: 'INVALID_BODY', name: 'other' });
   });
 
@@ -118,8 +118,8 @@ describe('/namespaces', () => {
   });
 
   it('can have the mode strong', async () => {
-    const answer = await put('/namespaces/a', { mode: 'strong' });
-    expect([answer.statusCode, answer.json().mode]).toEqual([201, 'strong']);
+    const response = await put('/namespaces/a', { mode: 'strong' });
+    expect([response.statusCode, response.json().mode]).toEqual([201, 'strong']);
     expect((await opened.call('GET', '/namespaces/a')).json().mode).toBe('strong');
   });
 
@@ -156,8 +156,13 @@ describe('/namespaces', () => {
       ['GET', '/unknown/ledger?key=a', undefined],
     ] as const) {
       const sent = body && { headers: JSON_HEADERS, payload: JSON.stringify(body) };
-      const answer = await opened.call(method, `/namespaces${path}`, sent);
-      expect([method, path, answer.statusCode, answer.json().code]).toEqual([method, path, 404, 'NAMESPACE_NOT_FOUND']);
+      const response = await opened.call(method, `/namespaces${path}`, sent);
+      expect([method, path, response.statusCode, response.json().code]).toEqual([
+        method,
+        path,
+        404,
+        'NAMESPACE_NOT_FOUND',
+      ]);
     }
   });
 });

@@ -8,7 +8,7 @@ import type { App, HttpContext } from '../../http-context.ts';
 import { allowNoBody } from '../../request/body-parser.ts';
 import { namespaceOf, refuseRewrittenKey } from '../../request/call.ts';
 import { type JsonOf, type JsonResponse, jsonRoute, type RequestWith } from '../../response/typed-route.ts';
-import { jsonAnswer, operationResponses, responses, WRITE_ERRORS } from '../responses.ts';
+import { jsonResponse, operationResponses, responses, WRITE_ERRORS } from '../responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } from '../schemas.ts';
 import { DroppedJson, NamespaceJson, renderDropped, renderNamespace, SETTING_FIELDS } from './render-namespace.ts';
 
@@ -45,7 +45,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
       operationId: 'listNamespaces',
       summary: 'List namespaces',
       querystring: ListQuery,
-      response: responses({ 200: jsonAnswer('All namespaces.', NamespaceList) }),
+      response: responses({ 200: jsonResponse('All namespaces.', NamespaceList) }),
     },
     respond: (service, _options, request) => {
       const namespaces = service.namespaces.all().map(renderNamespace);
@@ -64,7 +64,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
       params: NamespaceParams,
       querystring: NoQuery,
       headers: OptionsHeaders,
-      response: operationResponses({ 200: jsonAnswer('The namespace.', NamespaceJson) }, []),
+      response: operationResponses({ 200: jsonResponse('The namespace.', NamespaceJson) }, []),
     },
     respond: async (service, options, request) => ({
       body: renderNamespace(await service.namespaces.find(namespaceOf(request), options)),
@@ -89,7 +89,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
       headers: PutHeaders,
       body: NamespaceBody,
       response: operationResponses(
-        { 200: jsonAnswer('Changed.', NamespaceJson), 201: jsonAnswer('Created.', NamespaceJson) },
+        { 200: jsonResponse('Changed.', NamespaceJson), 201: jsonResponse('Created.', NamespaceJson) },
         [
           ...(['INVALID_NAMESPACE', 'NAMESPACE_CONFLICT', 'LAYOUT_CONFLICT', 'UPGRADE_NOT_READY'] as const),
           'CONDITION_FAILED',

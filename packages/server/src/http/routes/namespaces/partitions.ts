@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';
 import { namespaceOf } from '../../request/call.ts';
 import { jsonRoute } from '../../response/typed-route.ts';
-import { jsonAnswer, responses } from '../responses.ts';
+import { jsonResponse, responses } from '../responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders } from '../schemas.ts';
 import { PartitionBy } from './render-namespace.ts';
 
@@ -31,7 +31,7 @@ export function partitionsRoute(app: App, http: HttpContext): void {
       params: NamespaceParams,
       querystring: NoQuery,
       headers: OptionsHeaders,
-      response: responses({ 200: jsonAnswer('The partitions of this node.', Partitions) }, ['NAMESPACE_NOT_FOUND']),
+      response: responses({ 200: jsonResponse('The partitions of this node.', Partitions) }, ['NAMESPACE_NOT_FOUND']),
     },
     respond: async (service, options, request) => {
       const { id, partitionBy, region, held } = await service.status.partitions(namespaceOf(request), options);

@@ -2,7 +2,7 @@ import type { Sequence } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { EMPTY_RECORD } from '@meridian/core/record/entries/record';
-import { type AnswerHead, NO_VALUES, type ReadAnswer, type UpdateMutation } from '../../service/key-values.ts';
+import { type KeyReadResult, NO_VALUES, type ResultHead, type UpdateMutation } from '../../service/key-values.ts';
 import { seenWithFields, type ValueReader } from '../seen-values.ts';
 import { plainValueOfPut } from '../whole-mutation.ts';
 
@@ -10,14 +10,14 @@ import { plainValueOfPut } from '../whole-mutation.ts';
 const UNCOMMITTED = { etag: 'uncommitted', context: '', session: '' };
 
 /** What a read of a strong key would return after `mutation`, for the next update of a batch. */
-export function answerAfter(
+export function readResultAfter(
   reader: ValueReader,
   namespace: Namespace,
-  before: ReadAnswer,
+  before: KeyReadResult,
   mutation: UpdateMutation,
-): ReadAnswer {
+): KeyReadResult {
   const { receipt } = before.head;
-  const head: AnswerHead = { ...UNCOMMITTED, receipt };
+  const head: ResultHead = { ...UNCOMMITTED, receipt };
   if (mutation.kind === 'delete') return { head, values: NO_VALUES };
   const timeMs = Math.floor(reader.clusterClock.wallMs());
   const sibling = {

@@ -3,7 +3,7 @@ import { recordKey } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { Deadline } from '../../runtime/deadline.ts';
-import { Conflict, type ReadAnswer, type UpdateMutation, type Updater } from '../../service/key-values.ts';
+import { Conflict, type KeyReadResult, type UpdateMutation, type Updater } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import { GuessDeclined, type KeysUpdated, type KeysUpdater, type KeyUpdated } from '../../service/several-keys.ts';
 import type { NodeContext } from '../../store/context.ts';
@@ -11,7 +11,7 @@ import { isRefusal } from '../commit.ts';
 import type { QuotaCheck } from '../quota-check.ts';
 import type { ValueReader } from '../seen-values.ts';
 import { wholeMutationOf } from '../whole-mutation.ts';
-import { answerAfter } from './uncommitted-answer.ts';
+import { readResultAfter } from './uncommitted-answer.ts';
 
 export interface ScheduledUpdater<Result> extends KeysUpdater<Result>, Pick<Updater<Result>, 'schedule'> {
   /** Called before each read of the keys. */
@@ -45,7 +45,7 @@ interface Write {
 }
 
 /** What a read of each key returns. */
-type Answers = ReadonlyMap<string, ReadAnswer>;
+type ReadResults = ReadonlyMap<string, KeyReadResult>;
 
 /** How one update has ended in the present attempt. Its caller learns that only if the attempt succeeds. */
 type UpdateOutcome = { readonly result: unknown; readonly writes: readonly Write[] } | { readonly error: unknown };
@@ -102,12 +102,12 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   };
 
   readonly decide = async (
-    answers: readonly ReadAnswer[],
+    readResults: readonly KeyReadResult[],
     _namespace: Namespace,
     isGuess = false,
   ): Promise<KeysUpdated<undefined>> => {
     if (this.#lastOutcomes) this.#rejectOverdue();
-    const read: Answers = new Map(this.read.map((key, at) => [key, answers[at] as ReadAnswer]));
+    const read: ReadResults = new Map(this.read.map((key, at) => [key, readResults[at] as KeyReadResult]));
     const deciding = new Deadline(this.#dependencies.context.clock, DECIDING_MS_MAX);
     const outcomes: UpdateOutcome[] = [];
     const found = new Map(read);
@@ -116,7 +116,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     for (const update of this.#updates) {
       const isFirst = outcomes.length === 0;
       if (!isFirst && (deciding.isOver || writtenBytes > WRITTEN_BYTES_MAX)) break;
-      if ([...lastWrites.keys()].some((key) => this.#expiresSoon(found.get(key) as ReadAnswer))) break;
+      if ([...lastWrites.keys()].some((key) => this.#expiresSoon(found.get(key) as KeyReadResult))) break;
       const outcome = await this.#run(update, found, isFirst, isGuess);
       if ('error' in outcome && outcome.error instanceof GuessDeclined) {
         if (isFirst) throw outcome.error;
@@ -126,11 +126,11 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
       // A key that is created and deleted in one commit would keep its version, so WATCH would miss both writes.
       if (writes.some(({ key, mutation }) => mutation.kind === 'delete' && !hasValue(read, key))) break;
       const next = writes.map(({ key, mutation }) =>
-        answerAfter(this.#dependencies.context, this.namespace, found.get(key) as ReadAnswer, mutation),
+        readResultAfter(this.#dependencies.context, this.namespace, found.get(key) as KeyReadResult, mutation),
       );
-      if (!isFirst && next.some((answer) => this.#expiresSoon(answer))) break;
+      if (!isFirst && next.some((readResult) => this.#expiresSoon(readResult))) break;
       for (const [at, write] of writes.entries()) {
-        found.set(write.key, next[at] as ReadAnswer);
+        found.set(write.key, next[at] as KeyReadResult);
         lastWrites.set(write.key, write);
         writtenBytes += bytesOf(write);
       }
@@ -184,12 +184,12 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
    * The updater checks its own caller's permissions. For all but the first, the values count as a guess, so that a slow script gives up
    * early and does not delay the updates before it.
    */
-  async #run(update: QueuedUpdate, found: Answers, isFirst: boolean, isGuess: boolean): Promise<UpdateOutcome> {
+  async #run(update: QueuedUpdate, found: ReadResults, isFirst: boolean, isGuess: boolean): Promise<UpdateOutcome> {
     const { namespace, read, updater, options } = update;
-    const answers = read.map((key) => found.get(key) as ReadAnswer);
+    const readResults = read.map((key) => found.get(key) as KeyReadResult);
     try {
-      if (!isFirst) await updater.schedule?.(() => answers[0] as ReadAnswer);
-      const decided = await updater.decide(answers, namespace, isGuess || !isFirst);
+      if (!isFirst) await updater.schedule?.(() => readResults[0] as KeyReadResult);
+      const decided = await updater.decide(readResults, namespace, isGuess || !isFirst);
       const writes = decided.writes.flatMap((write) => this.#asWhole(write, found));
       const refusal = await this.#quotaRefusal(writes, options);
       return refusal ? { error: refusal } : { result: decided.result, writes };
@@ -199,12 +199,12 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   /** Returns one put or delete, or nothing if the key stays as it is. @throws what a refused edit throws */
-  #asWhole(write: KeyUpdated, found: Answers): readonly Write[] {
+  #asWhole(write: KeyUpdated, found: ReadResults): readonly Write[] {
     const { key } = write;
-    const answer = found.get(key);
-    invariant(answer !== undefined, 'an update of a batch writes only the keys that it has read');
+    const readResult = found.get(key);
+    invariant(readResult !== undefined, 'an update of a batch writes only the keys that it has read');
     if (!(write.mutation || write.edits?.length)) return [];
-    const before = { namespace: this.namespace, key, found: answer.values[0] };
+    const before = { namespace: this.namespace, key, found: readResult.values[0] };
     const mutation = wholeMutationOf(this.#dependencies.context, before, write);
     return mutation.kind === 'delete' && !hasValue(found, key) ? [] : [{ key, mutation }];
   }
@@ -220,7 +220,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     return this.#dependencies.quotaCheck.refusalOf(this.namespace, planned, options);
   }
 
-  #expiresSoon({ values: [value] }: ReadAnswer): boolean {
+  #expiresSoon({ values: [value] }: KeyReadResult): boolean {
     return (
       (value?.expiresAtMs ?? Number.POSITIVE_INFINITY) <
       this.#dependencies.context.clusterClock.wallMs() + SHORT_LIFE_MS
@@ -250,8 +250,8 @@ function writesOf(outcome: UpdateOutcome): readonly Write[] {
   return 'writes' in outcome ? outcome.writes : [];
 }
 
-function hasValue(answers: Answers, key: string): boolean {
-  return (answers.get(key) as ReadAnswer).values.length > 0;
+function hasValue(readResults: ReadResults, key: string): boolean {
+  return (readResults.get(key) as KeyReadResult).values.length > 0;
 }
 
 function bytesOf({ mutation }: Write): number {

@@ -233,8 +233,8 @@ export class ListingPages {
       ...(options.level === 'quorum' ? [] : [[EXTRA.takesReferrals, true] as const]),
     ];
     try {
-      const answer = await calls.call(peer.node, requestId, timeoutMs, call, referringListedResult, extras);
-      const [, rows, isComplete, isCounted, behindMs, [covered, seen] = [null, []], referrals = []] = answer;
+      const response = await calls.call(peer.node, requestId, timeoutMs, call, referringListedResult, extras);
+      const [, rows, isComplete, isCounted, behindMs, [covered, seen] = [null, []], referrals = []] = response;
       const last = rows.at(-1)?.[ROW_FIELD.key];
       const until = isComplete ? undefined : (covered ?? (last === undefined ? from : edgeBeyond(last, isReverse)));
       const ms = roundMs(clock.monotonicMs() - askedAtMs);

@@ -28,8 +28,8 @@ import { roundMs, yieldToOthers } from '../../runtime/timing.ts';
 import type {
   DeletedPage,
   KeyRange,
-  ListAnswer,
   ListingService,
+  ListResult,
   Receipt,
   SeenValue,
 } from '../../service/key-values.ts';
@@ -127,7 +127,7 @@ export class Listing implements ListingService {
    * If the time runs out or too few replicas are left after the first keys, the answer has what was read, and its cursor leads to the
    * rest.
    */
-  async list(namespaceName: string, range: KeyRange, asked: RequestOptions): Promise<ListAnswer> {
+  async list(namespaceName: string, range: KeyRange, asked: RequestOptions): Promise<ListResult> {
     const namespace = await this.#namespaces.find(namespaceName, asked);
     if (namespace.mode !== 'strong') refuseBoundOnMajority(asked);
     // In a strong namespace, a listing with a bound on staleness is served at level strong. One store alone could not guarantee the bound,
@@ -244,13 +244,13 @@ export class Listing implements ListingService {
   }
 
   #receiptOf(progress: ListingProgress, replicasAsked: number): Receipt {
-    const { options, answered, rounds, hops, stalenessMs } = progress;
+    const { options, answered: responded, rounds, hops, stalenessMs } = progress;
     const { self } = this.#context;
     return {
       ...self.whoAmI(),
       level: options.level,
       replicasAsked,
-      replicasAnswered: answered.size,
+      replicasAnswered: responded.size,
       rounds,
       // Copy the hops (the list of messages to other nodes), because late answers are still appended to the original list.
       hops: [...hops],
@@ -310,8 +310,8 @@ export class Listing implements ListingService {
 
   /** Adds items from the stores' merged pages to the listing's answer, until the answer is full. */
   async #take(progress: ListingProgress, pages: MergedPages): Promise<void> {
-    const { rows, answered, until, stalenessMs } = pages;
-    for (const store of answered) progress.answered.add(store);
+    const { rows, answered: responded, until, stalenessMs } = pages;
+    for (const store of responded) progress.answered.add(store);
     progress.rounds += pages.rounds;
     if (stalenessMs === null) progress.stalenessMs = null;
     else if (progress.stalenessMs !== null) progress.stalenessMs = Math.max(progress.stalenessMs, stalenessMs);
@@ -397,9 +397,12 @@ export class Listing implements ListingService {
  * deleted. A replica that does not know it yet, as after a restart, still sends them, and each such key then needs a strong read of its
  * own. If there are many, rereading the page is cheaper.
  */
-function shouldRereadWithTombstones({ rows, answered }: MergedPages, proofs: readonly (Proven | undefined)[]): boolean {
+function shouldRereadWithTombstones(
+  { rows, answered: responded }: MergedPages,
+  proofs: readonly (Proven | undefined)[],
+): boolean {
   return (
-    rows.filter(([, rowsByReplica], at) => !proofs[at] && rowsByReplica.size < answered.length).length >
+    rows.filter(([, rowsByReplica], at) => !proofs[at] && rowsByReplica.size < responded.length).length >
     CONCURRENT_READS
   );
 }

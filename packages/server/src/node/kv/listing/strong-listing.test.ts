@@ -4,7 +4,7 @@ import { type Message, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/me
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../../test/simulation/ports/seeded-random.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
-import type { KeyRange, ListAnswer } from '../../service/key-values.ts';
+import type { KeyRange, ListResult } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import { isAccept, isChosenNotice } from '../../strong/registers/register-messages.testing.ts';
 import {
@@ -69,8 +69,8 @@ function countCalls(cluster: TestCluster, node: string): { scans: number; questi
 
 async function timed(
   cluster: TestCluster,
-  listing: Promise<ListAnswer>,
-): Promise<{ page: ListAnswer; tookMs: number }> {
+  listing: Promise<ListResult>,
+): Promise<{ page: ListResult; tookMs: number }> {
   const startedAtMs = cluster.time.nowMs;
   const page = await listing;
   return { page, tookMs: cluster.time.nowMs - startedAtMs };

@@ -9,9 +9,9 @@ import { isDoneWithin } from '../../runtime/timing.ts';
 import type {
   AcceptedLoss,
   LayoutAction,
-  LayoutAnswer,
   LayoutChangeStatus,
-  LayoutPlanAnswer,
+  LayoutPlanResult,
+  LayoutResult,
   LayoutService,
   LoneStart,
   RequestedRegion,
@@ -58,12 +58,12 @@ export class LayoutRequests implements LayoutService {
     this.#definitions = definitions;
   }
 
-  async agreed(options: RequestOptions): Promise<LayoutAnswer> {
-    return this.#answerOf(await this.#agreement.agreed(options));
+  async agreed(options: RequestOptions): Promise<LayoutResult> {
+    return this.#resultOf(await this.#agreement.agreed(options));
   }
 
-  async retire(store: string, options: RequestOptions): Promise<LayoutAnswer> {
-    return this.#answerOf(await retireStore(this.#context, this.#agreement, this.#knownStores, store, options));
+  async retire(store: string, options: RequestOptions): Promise<LayoutResult> {
+    return this.#resultOf(await retireStore(this.#context, this.#agreement, this.#knownStores, store, options));
   }
 
   acceptLoss(options: RequestOptions): Promise<AcceptedLoss> {
@@ -80,7 +80,7 @@ export class LayoutRequests implements LayoutService {
     for (const { id, mode } of catalog.held()) if (mode === 'strong') losses.refuseNamespace(id);
   }
 
-  #answerOf(definition: LayoutDefinition): LayoutAnswer {
+  #resultOf(definition: LayoutDefinition): LayoutResult {
     const { placement } = this.#context;
     const regions = definition.regions.map((region) => ({
       ...region,
@@ -90,7 +90,7 @@ export class LayoutRequests implements LayoutService {
     return { ...definition, regions, phase, differingNodes: this.#agreement.differingNodes() };
   }
 
-  plan(regions: readonly PlacedRegion[] | undefined, options: RequestOptions): Promise<LayoutPlanAnswer> {
+  plan(regions: readonly PlacedRegion[] | undefined, options: RequestOptions): Promise<LayoutPlanResult> {
     return planChange(this.#context, this.#agreement, regions, options);
   }
 

@@ -12,7 +12,7 @@ it.each([
 ])('knows that its store is %s, and how its last write ended: %s', (store, lastWrite, localStore) => {
   const [embedded, away] = [
     factsOf({ localStore }),
-    factsOf({ localStore, store: { shared: { isAnswering: false } } }),
+    factsOf({ localStore, store: { shared: { isResponding: false } } }),
   ];
   expect([embedded.store, embedded.lastWrite]).toEqual([store, lastWrite]);
   expect([away.store, away.lastWrite]).toEqual(['unreachable', lastWrite]);

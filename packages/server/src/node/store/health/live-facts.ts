@@ -122,7 +122,7 @@ export class LiveFacts implements NodeFacts {
 
   get store(): NodeFacts['store'] {
     const { store, localStore, peers } = this.#from;
-    if (store.shared?.isAnswering === false) return 'unreachable';
+    if (store.shared?.isResponding === false) return 'unreachable';
     if (!localStore.isStalled) return 'answering';
     // Nothing can replace a cluster's only database, and probe writes would compete with clients for its lock.
     return store.shared && peers.otherStores().length === 0 ? 'answering' : 'stalled';

@@ -33,8 +33,8 @@ describe('a store that was restored from an older disk', () => {
       const former = cluster.storeId('us-1');
       await restoreOlderDisk(cluster, 'us-1');
       await cluster.start('us-1');
-      const answer = await cluster.put('us-1', 'new', 'value', { timeoutMs: 5_000 });
-      expect(answer.head.receipt.store).not.toBe(former);
+      const response = await cluster.put('us-1', 'new', 'value', { timeoutMs: 5_000 });
+      expect(response.head.receipt.store).not.toBe(former);
       await cluster.settle();
       for (const node of ['us-1', 'eu-1', 'ap-1']) {
         expect(await cluster.get(node, 'young')).toEqual(['two']);
@@ -152,8 +152,8 @@ describe('a store that was restored from an older disk', () => {
       // After a restart it must still know that its disk may be a copy.
       cluster.crash('us-1');
       await cluster.start('us-1');
-      const answer = await cluster.put('us-1', 'new', 'value', { timeoutMs: 10_000 });
-      expect(answer.head.receipt.store).not.toBe(former);
+      const response = await cluster.put('us-1', 'new', 'value', { timeoutMs: 10_000 });
+      expect(response.head.receipt.store).not.toBe(former);
       await cluster.settle();
       expect(cluster.node('us-1').metrics().isFilled).toBe(false);
       cluster.heal();
@@ -196,8 +196,8 @@ describe('a store that was restored from an older disk', () => {
       cluster.split('us-1', 'eu-1');
       cluster.split('us-1', 'ap-1');
       await cluster.start('us-1');
-      const answer = await cluster.put('us-1', 'alone', 'value', { timeoutMs: 5_000 });
-      expect(answer.head.receipt.store).not.toBe(former);
+      const response = await cluster.put('us-1', 'alone', 'value', { timeoutMs: 5_000 });
+      expect(response.head.receipt.store).not.toBe(former);
       cluster.heal();
       await cluster.settle();
       await cluster.settle();
@@ -220,8 +220,8 @@ describe('a store that was restored from an older disk', () => {
       expect(cluster.time.nowMs - startedAtMs).toBeLessThan(1_100);
       // The disk has room again, but the store has no new id yet: the next write must wait for it.
       disk.isFull = false;
-      const answer = await cluster.put('us-1', 'key', 'in time', { timeoutMs: 5_000 });
-      expect(answer.head.receipt.store).not.toBe(former);
+      const response = await cluster.put('us-1', 'key', 'in time', { timeoutMs: 5_000 });
+      expect(response.head.receipt.store).not.toBe(former);
       await cluster.settle();
       for (const node of ['us-1', 'eu-1', 'ap-1']) {
         expect(await cluster.get(node, 'key')).toEqual(['in time']);

@@ -49,7 +49,7 @@ export class SplitStore {
   #usesOtherDatabase(peer: Peer): boolean {
     const { clock, peers, store } = this.#context;
     if (peer.storeId === store.id) this.#agreed.add(peer);
-    if (peer.storeId === store.id || !peer.isServing || !peers.isLive(peer) || !store.shared?.isAnswering) {
+    if (peer.storeId === store.id || !peer.isServing || !peers.isLive(peer) || !store.shared?.isResponding) {
       this.#differing.delete(peer);
       return false;
     }

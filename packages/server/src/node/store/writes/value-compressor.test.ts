@@ -88,9 +88,9 @@ describe('a large value', () => {
       await keyValues.edit(namespace, 'key', { kind: 'merge', patch: encoder.encode('{"paid":true}') }, options);
       await keyValues.edit(namespace, 'key', { kind: 'touch', ttlMs: 99_000 }, options);
       expect(await codeOf(keyValues.edit(namespace, 'key', { kind: 'increment', by: 1 }, options))).toBe('WRONG_TYPE');
-      const answer = await keyValues.get(namespace, 'key', options);
-      expect(JSON.parse(valuesOf(answer).join())).toEqual({ ...JSON.parse(SMALL), paid: true });
-      expect(answer.values).toMatchObject([{ contentType: 'application/json', expiresAtMs: expect.any(Number) }]);
+      const response = await keyValues.get(namespace, 'key', options);
+      expect(JSON.parse(valuesOf(response).join())).toEqual({ ...JSON.parse(SMALL), paid: true });
+      expect(response.values).toMatchObject([{ contentType: 'application/json', expiresAtMs: expect.any(Number) }]);
       expect(rowOf(cluster, 'eu-1', 'key').bytes.length).toBeLessThan(SMALL.length / 2);
     }),
   );

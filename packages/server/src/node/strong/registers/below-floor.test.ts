@@ -22,7 +22,7 @@ it('a read proposes a value again that the rest of its majority lacks, by the fl
     }));
     // The query, a write-back that the floor refuses, and both phases. Afterwards the majority has the value.
     for (const rounds of [4, 1]) {
-      const answer = await read();
-      expect([valuesOf(answer), answer.head.receipt.rounds]).toEqual([['value'], rounds]);
+      const reply = await read();
+      expect([valuesOf(reply), reply.head.receipt.rounds]).toEqual([['value'], rounds]);
     }
   }));

@@ -184,7 +184,11 @@ describe('an acceptor', () => {
       await acceptor.answer(prepare(9), key('b'));
       const { sequence } = acceptor.store;
       const keys = [key('a'), key('b'), key('c'), key('a'), key('a')];
-      const replies = await acceptor.acceptor.answer(keys, [prepare(3), accept(4), query(), accept(3), query()], 100);
+      const replies = await acceptor.acceptor.handleQuestions(
+        keys,
+        [prepare(3), accept(4), query(), accept(3), query()],
+        100,
+      );
       expect(replies).toMatchObject([
         { kind: 'promised', ballot: ballot(3) },
         { kind: 'refused', promised: ballot(9) },
@@ -201,7 +205,7 @@ describe('an acceptor', () => {
       const key = (name: string) => `${KEY}-${name}` as typeof KEY;
       const unwritable = { ...accept(3), value: { ...writtenValue(3), version: 0 } };
       acceptor.node.isHeld = (asked) => asked !== key('b');
-      const replies = await acceptor.acceptor.answer(
+      const replies = await acceptor.acceptor.handleQuestions(
         [key('a'), key('b'), key('c')],
         [unwritable, accept(3), accept(3)],
         100,

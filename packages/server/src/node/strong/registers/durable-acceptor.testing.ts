@@ -99,7 +99,7 @@ export function onAcceptor(play: (acceptor: AcceptorAlone) => Promise<void>): Pr
         known,
         peers,
         node,
-        answer: async (question, key = KEY) => (await acceptor.answer([key], [question], 100))[0],
+        answer: async (question, key = KEY) => (await acceptor.handleQuestions([key], [question], 100))[0],
         durable: (key = KEY) => {
           const bytes = its.durableRecord(key);
           return bytes && decodeRegister(bytes);

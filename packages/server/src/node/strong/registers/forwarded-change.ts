@@ -12,10 +12,10 @@ import { EXTRA, type Extras, extraOf, otherRequestIds, sentClientWrite } from '@
 import type { Request } from '@meridian/core/protocol/messages';
 import { mutationEntries, mutationOf } from '@meridian/core/protocol/mutation-entries';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
-import type { RegisterAnswer } from './proposer.ts';
+import type { RegisterOutcome } from './proposer.ts';
 
 /** How a request was decided. */
-export type DecisionCounts = Pick<RegisterAnswer, 'store' | 'rounds' | 'asked' | 'answered'>;
+export type DecisionCounts = Pick<RegisterOutcome, 'store' | 'rounds' | 'asked' | 'answered'>;
 
 export function changeCall(
   key: RecordKey,
@@ -69,21 +69,21 @@ function clientWriteIn(message: Request): ClientWrite | undefined {
 
 export function sentVerdict(
   verdict: Verdict,
-  { store, rounds, asked, answered }: DecisionCounts,
+  { store, rounds, asked, answered: responded }: DecisionCounts,
   isEdit: boolean,
 ): EditedChangeResult {
   const { kind, version, timeMs, expiresAtMs, existed, writer, counter } = verdict;
   const seen = vectorEntries(verdict.seen);
-  const result = [store, kind, version, timeMs, expiresAtMs, existed, writer, rounds, asked, answered, seen] as const;
+  const result = [store, kind, version, timeMs, expiresAtMs, existed, writer, rounds, asked, responded, seen] as const;
   return isEdit ? [...result, counter ?? null] : result;
 }
 
 export function verdictIn(result: EditedChangeResult): readonly [Verdict, DecisionCounts] {
-  const [store, sent, version, timeMs, expiresAtMs, existed, writer, rounds, asked, answered, seen, counter] = result;
+  const [store, sent, version, timeMs, expiresAtMs, existed, writer, rounds, asked, responded, seen, counter] = result;
   const kind = sent as VerdictKind;
   return [
     { kind, version, timeMs, expiresAtMs, existed, writer, seen: vectorOf(seen), counter: counter ?? undefined },
-    { store, rounds, asked, answered },
+    { store, rounds, asked, answered: responded },
   ];
 }
 

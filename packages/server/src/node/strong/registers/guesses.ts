@@ -100,8 +100,16 @@ export class Guesses {
     const soon = { ...request, deadline: request.deadline.share(FORWARDED_SHARE) };
     const extras = [[EXTRA.mayGuess, true]] as const;
     const { result, hop } = await forwardRead(this.#context, key, [CONSULT, key], consultResult, soon, extras);
-    const [store, value, rounds, asked, answered] = result;
-    const served = { node: hop.node, region: hop.region, store, asked, answered, hops: [hop], rounds: rounds + 1 };
+    const [store, value, rounds, asked, responded] = result;
+    const served = {
+      node: hop.node,
+      region: hop.region,
+      store,
+      asked,
+      answered: responded,
+      hops: [hop],
+      rounds: rounds + 1,
+    };
     return { value: decodeRegisterValue(value), served: rounds > 0 ? served : { ...served, isGuess: true } };
   }
 

@@ -74,7 +74,7 @@ interface Collaborators {
   readonly onConflict: (key: RecordKey, rival: ProposerId | undefined) => void;
 }
 
-export interface RegisterAnswer {
+export interface RegisterOutcome {
   readonly value: RegisterValue | null;
   readonly store: StoreId;
   readonly rounds: number;
@@ -85,7 +85,7 @@ export interface RegisterAnswer {
   readonly isByLease?: true;
 }
 
-export interface ChangeAnswer extends RegisterAnswer {
+export interface RegisterChangeOutcome extends RegisterOutcome {
   readonly verdict: Verdict;
   /** The ballot with which `value` was chosen; `null` for a register that was never written. */
   readonly chosen: Ballot | null;
@@ -181,8 +181,8 @@ export class Proposer {
    * Reads a register from a quorum. The read is linearizable.
    * @throws QUORUM_UNAVAILABLE
    */
-  async read(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterAnswer> {
-    return this.#answerOf(await this.#read({ key, requestId, deadline }));
+  async read(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterOutcome> {
+    return this.#registerOutcomeOf(await this.#read({ key, requestId, deadline }));
   }
 
   /**
@@ -346,7 +346,7 @@ export class Proposer {
    * condition fails. Queued changes share one proposal, because otherwise a busy key could take only one for each round trip.
    * @throws QUORUM_UNAVAILABLE if nothing can have happened, OUTCOME_UNKNOWN, RATE_LIMITED
    */
-  change(call: OperationCall, request: ChangeRequest): Promise<ChangeAnswer> {
+  change(call: OperationCall, request: ChangeRequest): Promise<RegisterChangeOutcome> {
     const { key, deadline } = call;
     const bytes = bytesOf(request);
     // Whoever changes a definition needs the very value that it has made.
@@ -355,23 +355,23 @@ export class Proposer {
     return this.#queues.run(key, deadline, work, { bytes, change: mayShare ? request : undefined });
   }
 
-  #changeWithOthers(call: OperationCall, request: ChangeRequest): Promise<ChangeAnswer> {
+  #changeWithOthers(call: OperationCall, request: ChangeRequest): Promise<RegisterChangeOutcome> {
     const { key, deadline } = call;
     const countMax = Math.min(CHANGES_PER_PROPOSAL_MAX - 1, Math.floor(EDITED_BYTES_MAX / this.#cache.bytesOf(key)));
-    const others = this.#queues.companions<ChangeRequest, ChangeAnswer>(key, deadline, countMax);
+    const others = this.#queues.companions<ChangeRequest, RegisterChangeOutcome>(key, deadline, countMax);
     const requests = [request, ...others.map(({ change }) => change)];
-    const answers = this.#change({ ...call, companions: others }, requests);
+    const outcomes = this.#change({ ...call, companions: others }, requests);
     for (const [at, other] of others.entries()) {
-      const answer = answers.then((all) => all[at + 1] as ChangeAnswer);
+      const changeOutcome = outcomes.then((all) => all[at + 1] as RegisterChangeOutcome);
       const late = () =>
         outcomeUnknown('It was sent together with other changes of this key, and no response arrived in time.', {});
-      other.settle(other.deadline.race(answer, late));
+      other.settle(other.deadline.race(changeOutcome, late));
     }
-    return answers.then(firstOf);
+    return outcomes.then(firstOf);
   }
 
   /** Proposes a batch of changes of one key as a single value, and returns one answer for each request. */
-  async #change(call: OperationCall, requests: readonly ChangeRequest[]): Promise<readonly ChangeAnswer[]> {
+  async #change(call: OperationCall, requests: readonly ChangeRequest[]): Promise<readonly RegisterChangeOutcome[]> {
     const { key, deadline } = call;
     const replicas = this.#replicasOf(key);
     this.#context.losses.refuse(key);
@@ -397,8 +397,17 @@ export class Proposer {
     if (cache) this.#cache.put(key, cache);
     if (result.kind !== 'change') throw new Error('a change ended with the result of a read');
     const chosen = outcome.done.chosen ?? outcome.chosenButNotHere ?? null;
-    const { value, store, rounds, asked, answered, hops } = this.#answerOf(outcome);
-    return result.verdicts.map((verdict) => ({ value, store, rounds, asked, answered, hops, verdict, chosen }));
+    const { value, store, rounds, asked, answered: responded, hops } = this.#registerOutcomeOf(outcome);
+    return result.verdicts.map((verdict) => ({
+      value,
+      store,
+      rounds,
+      asked,
+      answered: responded,
+      hops,
+      verdict,
+      chosen,
+    }));
   }
 
   #withVersionBase(key: RecordKey, requests: readonly ChangeRequest[]): readonly ChangeRequest[] {
@@ -438,7 +447,7 @@ export class Proposer {
     return this.#context.store.shared ? promised.catch(() => 0) : promised;
   }
 
-  #answerOf({ done, hops, asked, answered }: RunOutcome): RegisterAnswer {
+  #registerOutcomeOf({ done, hops, asked, answered: responded }: RunOutcome): RegisterOutcome {
     const { result } = done;
     const isKnown = result.kind === 'read' || result.kind === 'change';
     return {
@@ -447,7 +456,7 @@ export class Proposer {
       // With a single replica no messages are exchanged, so no rounds are reported.
       rounds: isKnown && asked > 1 ? result.rounds : 0,
       asked,
-      answered,
+      answered: responded,
       hops,
       found: done.found,
     };
@@ -458,6 +467,6 @@ function bytesOf({ mutation }: ChangeRequest): number {
   return valueIn(mutation)?.body.length ?? 0;
 }
 
-function firstOf(answers: readonly ChangeAnswer[]): ChangeAnswer {
-  return answers[0] as ChangeAnswer;
+function firstOf(outcomes: readonly RegisterChangeOutcome[]): RegisterChangeOutcome {
+  return outcomes[0] as RegisterChangeOutcome;
 }

@@ -3,12 +3,12 @@ import type { Question } from '@meridian/core/consensus/paxos/messages';
 import { type Call, REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import {
-  ANSWER,
   CHOSEN,
   type Message,
   REPLICATION_BATCH,
   REQUEST,
   REQUEST_FIELD,
+  RESPONSE,
 } from '@meridian/core/protocol/messages';
 
 export function isPrepare(message: Message): boolean {
@@ -29,8 +29,8 @@ export function asks(call: Call, kind: Question['kind']): boolean {
   );
 }
 
-export function isAnswer(message: Message): boolean {
-  return message[KIND] === ANSWER;
+export function isReadResult(message: Message): boolean {
+  return message[KIND] === RESPONSE;
 }
 
 /** Whether a replica learns from this message what was chosen. */

@@ -28,7 +28,7 @@ type Dependencies = ClusterView &
     | 'sleeps'
   >;
 
-export interface RelaxedAnswer {
+export interface RelaxedReadResult {
   readonly value: RegisterValue | null;
   readonly served: Served;
   readonly stalenessMs: number | null;
@@ -57,7 +57,7 @@ export class RelaxedReads {
     this.#unfinished = unfinished;
   }
 
-  async read(key: RecordKey, request: RunningRequest): Promise<RelaxedAnswer> {
+  async read(key: RecordKey, request: RunningRequest): Promise<RelaxedReadResult> {
     const { catalog, localStore, bootstrap } = this.#context;
     const read = { key, token: null, request };
     const isHeldHere = catalog.isReplicaHere(key);
@@ -68,15 +68,15 @@ export class RelaxedReads {
       : bootstrap.isBootstrapped()
         ? undefined
         : await readBootstrapped(this.#context, read);
-    if (elsewhere) return answerOf(elsewhere);
+    if (elsewhere) return relaxedResultOf(elsewhere);
     const before = { flag: this.#flags.of(key), behindMs: stalenessMs(this.#context, namespaceIdOf(key)) };
     try {
       const reading = localStore.readBytes(key);
-      if (!(reading instanceof Promise)) return this.#answerHere(key, reading, before);
-      const here = reading.then((bytes) => this.#answerHere(key, bytes, before));
-      return await readLocalFirst(this.#context, read, here, answerOf);
+      if (!(reading instanceof Promise)) return this.#resultHere(key, reading, before);
+      const here = reading.then((bytes) => this.#resultHere(key, bytes, before));
+      return await readLocalFirst(this.#context, read, here, relaxedResultOf);
     } catch (error) {
-      return answerOf(await readUndamaged(this.#context, read, error));
+      return relaxedResultOf(await readUndamaged(this.#context, read, error));
     }
   }
 
@@ -85,19 +85,19 @@ export class RelaxedReads {
    * read is not forwarded to another single replica, because that replica could not state its staleness exactly, and asking a majority
    * takes about as long.
    */
-  async readFresh(key: RecordKey, request: RunningRequest): Promise<RelaxedAnswer | undefined> {
+  async readFresh(key: RecordKey, request: RunningRequest): Promise<RelaxedReadResult | undefined> {
     const { catalog, bootstrap } = this.#context;
     const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
     if (!catalog.isReplicaHere(key) || !bootstrap.isBootstrapped() || !isFreshEnough(behindMs, request))
       return undefined;
-    const answer = await this.read(key, request);
+    const result = await this.read(key, request);
     // The staleness is unknown if this store may have missed a value of the key, or has accepted one that it does not know to be
     // chosen. Such a value may have been chosen long ago.
-    const isSure = answer.served.rounds === 0 && !this.#unfinished.mayHave(key);
-    return isSure && isFreshEnough(answer.stalenessMs, request) ? answer : undefined;
+    const isSure = result.served.rounds === 0 && !this.#unfinished.mayHave(key);
+    return isSure && isFreshEnough(result.stalenessMs, request) ? result : undefined;
   }
 
-  #answerHere(key: RecordKey, bytes: Uint8Array | undefined, before: KnownBefore): RelaxedAnswer {
+  #resultHere(key: RecordKey, bytes: Uint8Array | undefined, before: KnownBefore): RelaxedReadResult {
     const { self, metrics } = this.#context;
     metrics.readsLocal += 1;
     const served = { ...self.whoAmI(), asked: 1, answered: 1, hops: [], rounds: 0 };
@@ -127,7 +127,7 @@ export class RelaxedReads {
 }
 
 /** Converts the answer of another replica, which sends the chosen value as a record with one sibling. */
-function answerOf({ record, stalenessMs: behindMs, ...served }: ReadOutcome): RelaxedAnswer {
+function relaxedResultOf({ record, stalenessMs: behindMs, ...served }: ReadOutcome): RelaxedReadResult {
   const sibling = record?.siblings[0];
   const value = sibling ? { ...sibling, version: sibling.dot.sequence, writer: sibling.dot.store, requests: [] } : null;
   return { value, served, stalenessMs: behindMs };

@@ -1,7 +1,7 @@
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { expect } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, valuesOf } from '../../cluster.testing.ts';
-import type { ReadAnswer, WriteAnswer } from '../../service/key-values.ts';
+import type { KeyReadResult, KeyWriteResult } from '../../service/key-values.ts';
 import type { NamespaceChange } from '../../service/namespaces.ts';
 import type { RequestOptions, WriteConditions } from '../../service/request.ts';
 import { isAccept } from './register-messages.testing.ts';
@@ -24,7 +24,7 @@ export class StrongClients {
     this.cluster = cluster;
   }
 
-  async read(node: string, key: string, more: Partial<RequestOptions> = {}): Promise<ReadAnswer> {
+  async read(node: string, key: string, more: Partial<RequestOptions> = {}): Promise<KeyReadResult> {
     return this.cluster.node(node).service.keyValues.get(EXACT, key, strongOptions(more));
   }
 
@@ -44,7 +44,7 @@ export class StrongClients {
     value: string,
     conditions?: WriteConditions,
     more: Partial<RequestOptions> & { ttlSeconds?: number; context?: string } = {},
-  ): Promise<WriteAnswer> {
+  ): Promise<KeyWriteResult> {
     const { ttlSeconds, context, ...rest } = more;
     const body = { body: encoder.encode(value), contentType: 'text/plain', ttlSeconds };
     return this.cluster
@@ -58,12 +58,12 @@ export class StrongClients {
     value: string,
     conditions?: WriteConditions,
     context?: string,
-  ): Promise<WriteAnswer> {
+  ): Promise<KeyWriteResult> {
     const body = { body: encoder.encode(value), contentType: 'text/plain' };
     return this.cluster.node(node).service.keyValues.create(EXACT, key, body, context, strongOptions({ conditions }));
   }
 
-  edit(node: string, key: string, edit: Edit, conditions?: WriteConditions): Promise<WriteAnswer> {
+  edit(node: string, key: string, edit: Edit, conditions?: WriteConditions): Promise<KeyWriteResult> {
     return this.cluster.node(node).service.keyValues.edit(EXACT, key, edit, strongOptions({ conditions }));
   }
 
@@ -73,11 +73,11 @@ export class StrongClients {
     by: number,
     bounds: { readonly min?: number; readonly max?: number } = {},
     conditions?: WriteConditions,
-  ): Promise<WriteAnswer> {
+  ): Promise<KeyWriteResult> {
     return this.edit(node, key, { kind: 'increment', by, ...bounds }, conditions);
   }
 
-  delete(node: string, key: string, conditions?: WriteConditions): Promise<WriteAnswer> {
+  delete(node: string, key: string, conditions?: WriteConditions): Promise<KeyWriteResult> {
     return this.cluster.node(node).service.keyValues.delete(EXACT, key, undefined, strongOptions({ conditions }));
   }
 }

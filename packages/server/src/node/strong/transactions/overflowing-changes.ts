@@ -9,7 +9,7 @@ import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import type { NodeContext } from '../../store/context.ts';
-import type { RegisterChangeAnswer, RegisterRequests } from '../registers/register-requests.ts';
+import type { RegisterChangeResult, RegisterRequests } from '../registers/register-requests.ts';
 import type { TransactionRouting } from './transaction-routing.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'hashes' | 'self'>;
@@ -31,14 +31,14 @@ export class OverflowingChanges {
     this.#routing = routing;
   }
 
-  change(key: RecordKey, proposed: ChangeRequest, request: RunningRequest): Promise<RegisterChangeAnswer> {
+  change(key: RecordKey, proposed: ChangeRequest, request: RunningRequest): Promise<RegisterChangeResult> {
     const { idempotencyId } = proposed;
     return idempotencyId === null
       ? this.#requests.change(key, proposed, request)
       : this.#changeOnce(key, { ...proposed, idempotencyId }, request);
   }
 
-  async #changeOnce(key: RecordKey, proposed: Idempotent, request: RunningRequest): Promise<RegisterChangeAnswer> {
+  async #changeOnce(key: RecordKey, proposed: Idempotent, request: RunningRequest): Promise<RegisterChangeResult> {
     const nowMs = this.#context.clock.monotonicMs();
     const isKnownFull = nowMs - (this.#fullAtMs.get(key) ?? Number.NEGATIVE_INFINITY) < FULL_MS;
     const first = isKnownFull ? undefined : await this.#requests.change(key, proposed, request);
@@ -52,7 +52,7 @@ export class OverflowingChanges {
     key: RecordKey,
     proposed: Idempotent,
     request: RunningRequest,
-  ): Promise<RegisterChangeAnswer | undefined> {
+  ): Promise<RegisterChangeResult | undefined> {
     const call = { namespace: namespaceIdOf(key), requestId: request.requestId, deadline: request.deadline };
     const { outcome } = await this.#routing.run(this.#transactionOf(plainKeyOf(key), proposed), call);
     const served = { ...this.#context.self.whoAmI(), asked: 1, answered: 1, hops: [], rounds: 0 };

@@ -33,14 +33,14 @@ export interface Queued {
 /** Runs a batch of transactions in one attempt. Returns an outcome for each, or `undefined` if another node should run the batch. */
 type Run = (group: readonly Queued[], call: NamespaceCall) => Promise<FinishedAttempt | undefined>;
 
-export interface Answered extends Pick<FinishedAttempt, 'values'> {
+export interface QueuedResult extends Pick<FinishedAttempt, 'values'> {
   readonly outcome: TransactionOutcome;
 }
 
 interface Job extends Queued, QueuedRequest {
   readonly keys: readonly RecordKey[];
   readonly bytes: number;
-  readonly outcome: PromiseWithResolvers<Answered | undefined>;
+  readonly outcome: PromiseWithResolvers<QueuedResult | undefined>;
   cancelTimer?: CancelTimer | undefined;
 }
 
@@ -75,7 +75,7 @@ export class TransactionQueue {
   }
 
   /** @throws RATE_LIMITED, and what `run` throws */
-  async add(queued: Queued): Promise<Answered | undefined> {
+  async add(queued: Queued): Promise<QueuedResult | undefined> {
     const { transaction, call } = queued;
     const bytes = transaction.steps.reduce((sum, step) => sum + bytesOfStep(step), 0);
     if (this.#isFull || this.#bytes + bytes > CHANGE_BYTES_PENDING_MAX)

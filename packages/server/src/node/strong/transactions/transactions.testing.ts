@@ -3,7 +3,7 @@ import { onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from 
 import type { KeyOperation } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { Service } from '../../service/service.ts';
-import type { TransactionAnswer } from '../../service/transactions.ts';
+import type { TransactionResult } from '../../service/transactions.ts';
 
 const PLACES: Readonly<Record<string, string>> = {
   us: 'us-east',
@@ -45,7 +45,7 @@ export function transact(
   node: string,
   operations: readonly KeyOperation[],
   options: Partial<RequestOptions> = {},
-): Promise<TransactionAnswer> {
+): Promise<TransactionResult> {
   return cluster
     .node(node)
     .service.transactions.run('bank', { operations }, optionsOf({ timeoutMs: 5_000, ...options }));

@@ -12,7 +12,7 @@ import { describe, expect, it } from 'vitest';
 import type { Process } from '../../../../../../../test/simulation/cluster/member.ts';
 import { until } from '../../../../../../../test/simulation/scenarios/staging.testing.ts';
 import { codeOf, type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
-import { isAccept, isAnswer, isChosenNotice } from '../register-messages.testing.ts';
+import { isAccept, isChosenNotice, isReadResult } from '../register-messages.testing.ts';
 import { EXACT, onStrongCluster, type StrongClients } from '../strong-cluster.testing.ts';
 
 /** Three far replicas answer together: of five, those three are a majority. */
@@ -29,7 +29,9 @@ async function dieProposing(
 ): Promise<void> {
   cluster.passes = (from, to, message) => {
     if (from === 'us-1' && isAccept(message)) return reached.includes(to);
-    return !(to === 'us-1' && isAnswer(message) && reached.length > 0) && !(from === 'us-1' && isChosenNotice(message));
+    return (
+      !(to === 'us-1' && isReadResult(message) && reached.length > 0) && !(from === 'us-1' && isChosenNotice(message))
+    );
   };
   const change = clients.put('us-1', key, value, undefined, { timeoutMs: 200 });
   expect(await codeOf(change)).toBe('OUTCOME_UNKNOWN');
@@ -128,7 +130,7 @@ describe('the last proposal of a dead proposer', () => {
         const ballot = { round, proposer: proposerIdFor('eu-1.lost' as StoreId, 'gone') };
         return change(cluster, 'us-1', 'key', { ...EMPTY_REGISTER, promised: ballot, accepted: { ballot, value } });
       };
-      cluster.passes = (_from, to, message) => to !== 'us-1' || !isAnswer(message);
+      cluster.passes = (_from, to, message) => to !== 'us-1' || !isReadResult(message);
       await acceptAlone(100);
       await until(cluster, 'us-1 tries to finish it', () => cluster.node('us-1').metrics().unsettled === 0);
       await cluster.time.sleep(4_000);
@@ -312,7 +314,7 @@ it('brings a value to a proposer that lacks it, if the others stop before they h
     cluster.disk('us-1').isFull = false;
     // A read tells both that the value is chosen, and their rows say so before a new proposal gets through.
     await clients.get('eu-1', 'key');
-    cluster.passes = (_from, _to, message) => !isAnswer(message);
+    cluster.passes = (_from, _to, message) => !isReadResult(message);
     await cluster.time.sleep(7_000);
     for (const node of ['eu-1', 'ap-1']) {
       expect(heldBy(cluster, node, 'key')?.committed?.value?.version).toBe(2);

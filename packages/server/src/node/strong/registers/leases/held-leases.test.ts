@@ -9,7 +9,7 @@ import { onStore, type StoreAlone } from '../../../store/store.testing.ts';
 import { HeldLeases } from './held-leases.ts';
 
 const SHOP = 'shop.1' as NamespaceId;
-const ANSWER_MS = 100;
+const REPLY_MS = 100;
 
 /** The store us-1, which eu-1 grants each lease that it asks for. The namespace has no replica in ap. */
 function readerOn({ clock, store, time }: StoreAlone) {
@@ -32,7 +32,7 @@ function readerOn({ clock, store, time }: StoreAlone) {
       sharesStore: () => false,
       all: () => ['eu', 'ap'].map((region) => ({ region, storeName: `${region}-1` })),
     },
-    calls: { call: () => time.sleep(ANSWER_MS).then(() => [facts.number]) },
+    calls: { call: () => time.sleep(REPLY_MS).then(() => [facts.number]) },
   };
   const held = new HeldLeases(context as never, { fingerprint: () => facts.view } as never, new SeededRandom(1));
   const afterTick = async () => {

@@ -11,9 +11,9 @@ it('takes a failure of its own database for a call that has failed', async () =>
 });
 
 it.each(['us-1', 'ap-1'])('takes a lease of %s for ended only if the disk that granted it says so', async (name) => {
-  const answer = async () => `${name}.new`;
-  const context = { self: { store: 'us-1' }, peers: { ofStore: () => ({ node: name }) }, calls: { call: answer } };
-  const ends = new LeaseEnds(context as never, { onEnd: answer } as never);
+  const respond = async () => `${name}.new`;
+  const context = { self: { store: 'us-1' }, peers: { ofStore: () => ({ node: name }) }, calls: { call: respond } };
+  const ends = new LeaseEnds(context as never, { onEnd: respond } as never);
   const end = (id: string) =>
     ends.end(recordKey('shop.1' as NamespaceId, 'key'), { grantor: { name, id }, reader: 'eu-1.a' } as never, 'test');
   expect([await end(`${name}.old`), await end(`${name}.new`)]).toEqual([false, true]);

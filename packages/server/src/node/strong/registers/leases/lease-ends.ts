@@ -71,7 +71,8 @@ export class LeaseEnds {
       throw error;
     }
     const node = peers.ofStore(grantor.name)?.node;
-    const answer = node && calls.call(node, requestId, 2 * LEASE_KEPT_MS, call, endLeaseResult).catch(() => undefined);
-    return (await answer) === grantor.id;
+    const response =
+      node && calls.call(node, requestId, 2 * LEASE_KEPT_MS, call, endLeaseResult).catch(() => undefined);
+    return (await response) === grantor.id;
   }
 }

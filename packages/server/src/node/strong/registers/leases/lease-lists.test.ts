@@ -98,10 +98,10 @@ it('does not take "unchanged" for an older answer that has arrived late', async 
 
 it('forgets a list after a minute without renewals, and then gets it again', async () => {
   const { state, lists, ask } = pair();
-  const answers = [];
+  const replies = [];
   for (state.nowMs of [0, 60_000, 120_001, 120_500]) {
     lists.onTick();
-    answers.push((await ask(listOf(['a']))).length);
+    replies.push((await ask(listOf(['a']))).length);
   }
-  expect(answers).toEqual([2, 2, 0, 2]);
+  expect(replies).toEqual([2, 2, 0, 2]);
 });

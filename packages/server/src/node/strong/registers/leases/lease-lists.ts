@@ -17,7 +17,7 @@ export const RENEWAL_ID_LENGTH = 12;
 /** A list outlasts a short outage of its reader, whose first call after it then gets leases at once. */
 const LIST_KEPT_MS = 60_000;
 
-export interface LeaseAnswer {
+export interface LeaseResponse {
   readonly id: string;
   readonly numbers: LeaseResult;
 }
@@ -25,7 +25,7 @@ export interface LeaseAnswer {
 interface KeptList {
   readonly id: string;
   readonly list: LeaseList;
-  answer: LeaseAnswer | undefined;
+  answer: LeaseResponse | undefined;
   usedAtMs: number;
 }
 
@@ -47,7 +47,7 @@ export class LeaseLists {
     this.#random = random;
   }
 
-  async onRenew(from: NodeName, [, listId, answerId, list]: RenewLeasesCall): Promise<RenewLeasesResult> {
+  async onRenew(from: NodeName, [, listId, responseId, list]: RenewLeasesCall): Promise<RenewLeasesResult> {
     if (list && this.#kept.get(from)?.id !== listId)
       this.#kept.set(from, { id: listId, list, answer: undefined, usedAtMs: 0 });
     const kept = this.#kept.get(from);
@@ -56,7 +56,7 @@ export class LeaseLists {
     const numbers = await numbersFor(kept.list, (call, scope) => this.#grants.onLease(from, call, scope));
     if (!kept.answer || !areEqual(kept.answer.numbers, numbers))
       kept.answer = { id: this.#random.id(RENEWAL_ID_LENGTH), numbers };
-    return kept.answer.id === answerId ? null : [kept.answer.id, numbers];
+    return kept.answer.id === responseId ? null : [kept.answer.id, numbers];
   }
 
   onTick(): void {

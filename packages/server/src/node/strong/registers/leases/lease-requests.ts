@@ -13,13 +13,13 @@ import type { Random } from '../../../../ports/random.ts';
 import type { Peer } from '../../../cluster/peer.ts';
 import { LEASE_HELD_MS } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { areEqual, type LeaseAnswer, numbersFor, RENEWAL_ID_LENGTH } from './lease-lists.ts';
+import { areEqual, type LeaseResponse, numbersFor, RENEWAL_ID_LENGTH } from './lease-lists.ts';
 
 interface Sent {
   readonly id: string;
   readonly list: LeaseList;
   /** The grantor's latest answer to this list. Until there is one, each call carries the list. */
-  answer: LeaseAnswer | undefined;
+  answer: LeaseResponse | undefined;
 }
 
 /** The reader's side of asking for leases. While nothing changes, a call and its result have a constant size (see `LeaseLists`). */

@@ -1,10 +1,10 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { isAnswer, witnessesOf } from '@meridian/core/consensus/paxos/local-read';
+import { canServeRead, witnessesOf } from '@meridian/core/consensus/paxos/local-read';
 import type { ReadEvidence } from '@meridian/core/consensus/paxos/operation';
 import type { Deadline } from '../../../runtime/deadline.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
-import type { Proposer, RegisterAnswer } from '../proposer.ts';
+import type { Proposer, RegisterOutcome } from '../proposer.ts';
 import type { ConfirmedKeys } from './confirmed-keys.ts';
 import type { HeldLeases, Lease } from './held-leases.ts';
 
@@ -31,19 +31,19 @@ export class LeasedReads {
    * Reads a register linearizably, from the local row if a lease allows it.
    * @throws QUORUM_UNAVAILABLE
    */
-  read(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterAnswer> {
+  read(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterOutcome> {
     const { held, proposer } = this.#collaborators;
     held.onRead(key);
     return held.isReader ? this.#readLeased(key, requestId, deadline) : proposer.read(key, requestId, deadline);
   }
 
-  async #readLeased(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterAnswer> {
+  async #readLeased(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterOutcome> {
     const { acceptor, confirmed, proposer } = this.#collaborators;
     const { clusterClock, metrics, store } = this.#context;
     const leases = confirmed.leasesFor(key);
     const confirmation = confirmed.under(key, leases);
     const row = confirmation && (await acceptor.held(key).catch(() => undefined));
-    if (row && isAnswer(row, confirmation.ballot, clusterClock.wallMs())) {
+    if (row && canServeRead(row, confirmation.ballot, clusterClock.wallMs())) {
       const value = row.accepted?.value ?? null;
       if (confirmed.cover(key, confirmation.leases, value)) {
         confirmed.keep(key);
@@ -51,10 +51,10 @@ export class LeasedReads {
         return { value, store: store.id, rounds: 0, asked: 1, answered: 1, hops: [], isByLease: true };
       }
     }
-    const answer = await proposer.read(key, requestId, deadline);
-    if (answer.found && confirmed.cover(key, leases, answer.value))
-      void this.#confirm(key, answer.found, leases, requestId);
-    return answer;
+    const result = await proposer.read(key, requestId, deadline);
+    if (result.found && confirmed.cover(key, leases, result.value))
+      void this.#confirm(key, result.found, leases, requestId);
+    return result;
   }
 
   /**

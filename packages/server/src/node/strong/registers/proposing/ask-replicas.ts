@@ -71,7 +71,7 @@ export class AskReplicas {
     try {
       // The local call has a timeout too, because a shared store's database can be down. The round then continues without this replica.
       if (to === this.#context.self.store)
-        return await storeWithin(this.#context, timeoutMs, this.#acceptor.answer(keys, questions, timeoutMs));
+        return await storeWithin(this.#context, timeoutMs, this.#acceptor.handleQuestions(keys, questions, timeoutMs));
       if (this.#pending >= CALLS_PENDING_MAX) return undefined;
       this.#pending += keys.length;
       try {

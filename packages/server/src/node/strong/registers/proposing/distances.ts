@@ -16,9 +16,9 @@ const NEAR_MS = 5;
  */
 const KEPT_MS = 10;
 
-interface Cached<Answer> {
+interface Cached<Value> {
   readonly atMs: number;
-  readonly answer: Answer;
+  readonly answer: Value;
 }
 
 interface Rtts {
@@ -92,12 +92,12 @@ export class Distances {
   }
 
   /** Caches the result of `find` for `KEPT_MS`. The cache key is the array of replicas, which all keys with the same replicas share. */
-  #cached<Of extends object, Answer>(known: WeakMap<Of, Cached<Answer>>, of: Of, find: () => Answer): Answer {
+  #cached<Of extends object, Value>(known: WeakMap<Of, Cached<Value>>, of: Of, find: () => Value): Value {
     const nowMs = this.#context.clock.monotonicMs();
     const before = known.get(of);
     if (before && nowMs - before.atMs < KEPT_MS) return before.answer;
-    const answer = find();
-    known.set(of, { atMs: nowMs, answer });
-    return answer;
+    const value = find();
+    known.set(of, { atMs: nowMs, answer: value });
+    return value;
   }
 }

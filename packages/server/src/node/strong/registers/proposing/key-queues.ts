@@ -9,10 +9,10 @@ import { hasWaitedTooLong, type QueuedRequest } from '../../../runtime/waiting.t
 export const WAITING_MAX = 1_000;
 
 /** A queued change that is taken out of the queue and proposed in one batch with the running change of its key. */
-export interface Companion<Change, Answer> {
+export interface Companion<Change, Result> {
   readonly change: Change;
   readonly deadline: Deadline;
-  readonly settle: (answer: Promise<Answer>) => void;
+  readonly settle: (batchResult: Promise<Result>) => void;
 }
 
 interface Waiting extends QueuedRequest {
@@ -20,7 +20,7 @@ interface Waiting extends QueuedRequest {
   /** The change, if it may be batched with an earlier one. `undefined` if it must run alone. */
   readonly change: unknown;
   /** Completes this queued change with the answer of the batch that it has joined. */
-  readonly settle: (answer: Promise<unknown>) => void;
+  readonly settle: (batchResult: Promise<unknown>) => void;
 }
 
 /** What the queue needs to know about the replicas of a key. */
@@ -122,11 +122,11 @@ export class KeyQueues {
    * does not qualify. A change qualifies if it may be batched and has time left for a Paxos round. It must also have at most twice as
    * much time left as the running change, because the whole batch fails at the running change's deadline.
    */
-  companions<Change, Answer>(
+  companions<Change, Result>(
     key: RecordKey,
     { leftMs }: Deadline,
     countMax: number,
-  ): readonly Companion<Change, Answer>[] {
+  ): readonly Companion<Change, Result>[] {
     const waiting = this.#waiting.get(key) ?? EMPTY_QUEUE;
     const { roundMs } = this.#replicasOf(key);
     const isFit = (next: Waiting | undefined): boolean =>
@@ -161,7 +161,7 @@ export class KeyQueues {
           const begin = () => (isLate() ? Promise.reject(late()) : work());
           deliver(this.#work(key, begin, bytes));
         },
-        settle: (answer) => deliver((answer as Promise<Result>).finally(() => this.#leave(bytes))),
+        settle: (batchResult) => deliver((batchResult as Promise<Result>).finally(() => this.#leave(bytes))),
       };
       const cancelTimer = this.#clock.timer(deadline.leftMs, () => {
         this.#waiting.set(

@@ -12,8 +12,8 @@ function failure(away: readonly string[], answered: readonly string[]): string {
     quorum: majorityOf(STORES.length),
     size: STORES.length,
     isEnoughWithout: (missing: readonly unknown[]) => STORES.length - missing.length >= 2,
-    missing: (hasAnswered = (_store: string) => true) =>
-      STORES.filter((store) => away.includes(store) || !hasAnswered(store)).map((store) => ({
+    missing: (hasResponded = (_store: string) => true) =>
+      STORES.filter((store) => away.includes(store) || !hasResponded(store)).map((store) => ({
         store: store as StoreName,
         region: store as RegionName,
       })),

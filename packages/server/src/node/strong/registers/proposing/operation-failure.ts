@@ -20,17 +20,17 @@ interface FailedOperation {
  * if competing changes kept winning, and QUORUM_UNAVAILABLE if too few replicas answered.
  */
 export function operationFailure(operation: FailedOperation): MeridianError {
-  const { replicas, answered, isRead, isDoubtful, isWritableHere } = operation;
+  const { replicas, answered: responded, isRead, isDoubtful, isWritableHere } = operation;
   const { quorum } = replicas;
   const unreachable = replicas.missing();
   const isReachable = replicas.isEnoughWithout(unreachable);
-  const haveAnswered = isEnough(quorum, new Set(answered));
-  const missing = haveAnswered ? unreachable : replicas.missing((store) => answered.includes(store));
-  const reached = Math.min(replicas.size - missing.length, answered.length);
+  const hasQuorumResponded = isEnough(quorum, new Set(responded));
+  const missing = hasQuorumResponded ? unreachable : replicas.missing((store) => responded.includes(store));
+  const reached = Math.min(replicas.size - missing.length, responded.length);
   const figures = { required: quorum.required, reached, missingRegions: regionsOf(missing) };
   if (isDoubtful) return outcomeUnknown('The replicas that responded did not reach consensus on the change.', figures);
   const outcome = isRead ? 'Nothing was read.' : 'Nothing was written.';
-  if (haveAnswered && isReachable) {
+  if (hasQuorumResponded && isReachable) {
     const detail = `The request timed out because of contention on this key. ${outcome} Try again later.`;
     return new MeridianError('RATE_LIMITED', detail, figures);
   }

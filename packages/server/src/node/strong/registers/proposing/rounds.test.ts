@@ -75,7 +75,7 @@ class TurnClock implements Clock {
   }
 }
 
-type Answers = (name: string, key: RecordKey, question: Question) => PaxosReply | undefined;
+type Replies = (name: string, key: RecordKey, question: Question) => PaxosReply | undefined;
 
 /** A node whose replicas answer by `answers`, each a turn of the event loop after it was asked. */
 class Bench {
@@ -96,7 +96,7 @@ class Bench {
   readonly clock = new TurnClock();
   readonly #context: RunContext;
 
-  constructor(answers: Answers, near = 2) {
+  constructor(replies: Replies, near = 2) {
     const isLive = (store: StoreName) => MEMBERS.findIndex(({ name }) => name === store) < this.live;
     const { clock } = this;
     const context = {
@@ -140,7 +140,7 @@ class Bench {
         if (this.away.has(name)) return undefined;
         await new Promise(this.silent.has(name) ? () => {} : setImmediate);
         if (this.late.has(name)) await new Promise<void>((resolve) => clock.timer(20, resolve));
-        return questions.map((question, at) => answers(name, keys[at] as RecordKey, question));
+        return questions.map((question, at) => replies(name, keys[at] as RecordKey, question));
       },
     };
     const rounds = new Rounds({
@@ -337,7 +337,7 @@ describe('changes that begin in one turn of the event loop', () => {
   });
 
   const refusedOnceBy =
-    (refuser: string): Answers =>
+    (refuser: string): Replies =>
     (name, _key, question) =>
       name === refuser && (question as Accept).ballot.round === 4
         ? { kind: 'refused', ballot: ballot(4), promised: ballot(50) }
@@ -371,7 +371,7 @@ describe('changes that begin in one turn of the event loop', () => {
     expect(outcomes[0]?.done.result).toMatchObject({ kind: 'change', verdicts: [{ kind: 'changed', version: 4 }] });
   });
 
-  const accepting: Answers = (_name, _key, question) => acceptance(question);
+  const accepting: Replies = (_name, _key, question) => acceptance(question);
 
   it('do not wait for a near replica beyond the quorum, which gets its accepts paced', async () => {
     const bench = new Bench(accepting);
