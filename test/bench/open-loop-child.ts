@@ -24,7 +24,7 @@ interface Connection {
 
 const free: Connection[] = [];
 const acceptedMs: number[] = [];
-let refused = 0;
+let rejected = 0;
 let measuredFromMs = Number.POSITIVE_INFINITY;
 
 function open(): Promise<void> {
@@ -41,7 +41,7 @@ function open(): Promise<void> {
       free.push(connection);
       if (connection.sentAtMs < measuredFromMs) return;
       if (response.toString('latin1', 9, 10) === '2') acceptedMs.push(performance.now() - connection.sentAtMs);
-      else refused += 1;
+      else rejected += 1;
     });
   });
 }
@@ -64,7 +64,7 @@ const deadlineMs = performance.now() + RESPONSE_MS_MAX;
 while (free.length < connections && performance.now() < deadlineMs) await sleep(10);
 const result: OpenLoadResult = {
   acceptedPerSecond: acceptedMs.length / seconds,
-  refusedPerSecond: refused / seconds,
+  rejectedPerSecond: rejected / seconds,
   p99Ms: percentile(acceptedMs, 0.99),
 };
 process.send?.(result, () => process.exit());

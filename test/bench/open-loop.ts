@@ -16,7 +16,7 @@ export interface OpenLoad {
 export interface OpenLoadResult {
   readonly acceptedPerSecond: number;
   /** Answers with an error. */
-  readonly refusedPerSecond: number;
+  readonly rejectedPerSecond: number;
   /** Of accepted requests, in milliseconds. */
   readonly p99Ms: number;
 }

@@ -91,8 +91,8 @@ export async function writeKeys(http: HttpClient, url: string, prefix: string, c
       const { results } = await http.json<{ results: readonly { status: number }[] }>('POST', `${url}/kv/batch`, {
         operations,
       });
-      const refused = results.find(({ status }) => status >= 300);
-      if (refused) throw new Error(`A write in a batch was refused: ${JSON.stringify(refused)}`);
+      const rejected = results.find(({ status }) => status >= 300);
+      if (rejected) throw new Error(`A write in a batch was refused: ${JSON.stringify(rejected)}`);
     }
   };
   await Promise.all(Array.from({ length: BATCHES_IN_FLIGHT }, work));

@@ -18,7 +18,7 @@ export interface Passage {
   /** The longest time from the acknowledgement of a write until the other node returned it, or a later one. */
   readonly longestDelayMs: number;
   /** The number of refusals by error code. */
-  readonly refusals: ReadonlyMap<string, number>;
+  readonly rejections: ReadonlyMap<string, number>;
 }
 
 /**
@@ -31,7 +31,7 @@ export class LinkProbe {
   readonly #startedMs = performance.now();
   /** When each number was acknowledged. Numbers are removed when the reader has seen them. */
   readonly #unseen = new Map<number, number>();
-  readonly #refusals = new Map<string, number>();
+  readonly #rejections = new Map<string, number>();
   readonly #writing: Promise<void>;
   readonly #watching: Promise<void>;
   #written = 0;
@@ -77,7 +77,7 @@ export class LinkProbe {
       written: this.#written,
       longestGapMs: Math.round(this.#longestGapMs),
       longestDelayMs: Math.round(this.#longestDelayMs),
-      refusals: this.#refusals,
+      rejections: this.#rejections,
     };
   }
 
@@ -86,7 +86,7 @@ export class LinkProbe {
       const number = ++this.#number;
       const code = await this.#put(number);
       if (code === undefined) this.#acknowledged(number);
-      else this.#refusals.set(code, (this.#refusals.get(code) ?? 0) + 1);
+      else this.#rejections.set(code, (this.#rejections.get(code) ?? 0) + 1);
       await sleep(WRITE_EVERY_MS);
     }
     this.#noteGap();

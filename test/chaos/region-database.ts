@@ -76,8 +76,8 @@ export class RegionDatabase {
   }
 
   /** Breaks all connections, and refuses new ones. */
-  refuse(): void {
-    this.#proxy.refuse();
+  reject(): void {
+    this.#proxy.reject();
   }
 
   breakNextCommit(fault: CommitFault): void {

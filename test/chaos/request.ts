@@ -1,4 +1,4 @@
-import { ask, type HttpResponse, wasRefused } from '../support/http.ts';
+import { ask, type HttpResponse, wasRejected } from '../support/http.ts';
 
 export interface ChaosRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
@@ -55,7 +55,7 @@ export async function send(
     }
     return { ...head, type: 'ok', body: result.body };
   } catch (error) {
-    return { type: wasRefused(error) ? 'fail' : 'info', error: wasRefused(error) ? 'REFUSED' : 'NO_ANSWER' };
+    return { type: wasRejected(error) ? 'fail' : 'info', error: wasRejected(error) ? 'REFUSED' : 'NO_ANSWER' };
   }
 }
 

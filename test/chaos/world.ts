@@ -268,10 +268,10 @@ export class World {
   }
 
   /** Breaks all connections to the database of a region. With `isRefusing`, also refuses new ones. */
-  cutDatabase(region: string, isRefusing: boolean): void {
-    this.#fault(`${isRefusing ? 'refuse' : 'cut'} the database of ${region}`);
+  cutDatabase(region: string, isRejecting: boolean): void {
+    this.#fault(`${isRejecting ? 'refuse' : 'cut'} the database of ${region}`);
     const database = this.#databases.get(region);
-    if (isRefusing) database?.refuse();
+    if (isRejecting) database?.reject();
     else database?.cut();
   }
 

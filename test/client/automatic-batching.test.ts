@@ -159,8 +159,8 @@ describe('the calls of one turn', () => {
   });
 
   it('do not wait for an offer while no node can be reached', async () => {
-    const refused = () => Promise.reject(Object.assign(new Error('refused'), { code: 'ECONNREFUSED' }));
-    const client = new MeridianClient({ endpoint: node.endpoint, autoBatch: true, fetch: refused });
+    const rejected = () => Promise.reject(Object.assign(new Error('refused'), { code: 'ECONNREFUSED' }));
+    const client = new MeridianClient({ endpoint: node.endpoint, autoBatch: true, fetch: rejected });
     vi.useFakeTimers({ toFake: ['setTimeout'] });
     for (const key of keys(310)) await expect(client.get(key)).rejects.toHaveProperty('wasSent', false);
   });

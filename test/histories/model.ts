@@ -154,20 +154,20 @@ function registerStep(operation: Operation): Step | undefined {
 function casRegisterStep(operation: Operation): Step | undefined {
   const { f, input, output, outcome } = operation;
   if (outcome === 'failed') return undefined;
-  const isRefused = outcome === 'refused';
+  const isRejected = outcome === 'refused';
   switch (f) {
     case 'relaxed-read':
       return outcome === 'ok' ? onlyIf(is(textOf(output))) : undefined;
     case 'cas': {
       const [expected, value] = input as readonly [unknown, unknown];
       const condition = is(textOf(expected));
-      return isRefused ? onlyIf(not(condition)) : onlyIf(condition, textOf(value));
+      return isRejected ? onlyIf(not(condition)) : onlyIf(condition, textOf(value));
     }
     case 'create':
-      return isRefused ? onlyIf(isPresent) : onlyIf(is(ABSENT), textOf(input));
+      return isRejected ? onlyIf(isPresent) : onlyIf(is(ABSENT), textOf(input));
     case 'cas-delete': {
       const condition = is(textOf(input));
-      return isRefused ? onlyIf(not(condition)) : onlyIf(condition, ABSENT);
+      return isRejected ? onlyIf(not(condition)) : onlyIf(condition, ABSENT);
     }
     default:
       return registerStep(operation);
@@ -217,11 +217,11 @@ function change(state: State, value: State, output: unknown): State | undefined 
 
 function versionedStep({ f, input, output, outcome }: Operation): Step | undefined {
   if (outcome === 'failed') return undefined;
-  const isRefused = outcome === 'refused';
+  const isRejected = outcome === 'refused';
   const changing =
     (condition: Condition, value: State): Step =>
     (state) => {
-      if (isRefused) return condition(state) ? undefined : state;
+      if (isRejected) return condition(state) ? undefined : state;
       return condition(state) ? change(state, value, output) : undefined;
     };
   const holdsValue: Condition = (state) => versioned(state).value !== ABSENT;

@@ -108,16 +108,16 @@ describe('an embedded store in its own process', () => {
       const store = tampered(ROWS, 'fdatasync', 'error=EIO:when=1+', { limits });
       expect(await store.opened).toBe('opened');
       const kept: string[] = [];
-      let refused = 0;
+      let rejected = 0;
       for (let at = 0; at < 30; at++) {
         const key = `k${String(at).padStart(2, '0')}`;
         const { failure } = await store.ask({ do: 'put', key, value: key });
         if (failure === undefined) kept.push(key);
-        else refused += 1;
+        else rejected += 1;
         expect((await store.ask({ do: 'get', key: kept[0] as string })).value).toBe(kept[0]);
       }
       expect(kept.length).toBeGreaterThan(4);
-      expect(refused).toBeGreaterThan(4);
+      expect(rejected).toBeGreaterThan(4);
       await expectKept(store, kept);
     });
 

@@ -34,8 +34,8 @@ describe('a region whose disk is full', () => {
   it('refuses writes with 507 but serves reads, and recovers when there is space', async () => {
     expect((await put('us-1', 'before')).status).toBe(201);
     disk.fill(RESERVE_BYTES / 2);
-    const refused = await put('us-1', 'during');
-    expect(refused.body).toMatchObject({ status: 507, code: 'STORE_FULL' });
+    const rejected = await put('us-1', 'during');
+    expect(rejected.body).toMatchObject({ status: 507, code: 'STORE_FULL' });
     expect((await get('us-1', 'before')).status).toBe(200);
     expect((await get('us-1', 'during')).status).toBe(404);
     expect(await cluster.client('us-1').health()).toMatchObject({ status: 'degraded', store: { isWritable: false } });

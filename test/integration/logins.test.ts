@@ -45,8 +45,8 @@ it('lets the command line log in with a client certificate', async () => {
   const both = join(cluster.folder, 'both.pem');
   writeFileSync(both, readFileSync(cart.certificate, 'utf8') + readFileSync(cart.key, 'utf8'));
   expect(await run('get', 'a', '--certificate-file', both)).toEqual({ code: 0, text: '1' });
-  for (const refused of [[], shown(authority.issue('stock')), shown(authority.issue('cart', undefined, { days: -1 }))])
-    expect(await run('get', 'a', ...refused)).toMatchObject({
+  for (const rejected of [[], shown(authority.issue('stock')), shown(authority.issue('cart', undefined, { days: -1 }))])
+    expect(await run('get', 'a', ...rejected)).toMatchObject({
       code: 1,
       text: expect.stringMatching('UNAUTHENTICATED'),
     });

@@ -93,10 +93,10 @@ describe('namespaces in three regions', () => {
         },
         { what: `a full namespace in ${region}` },
       );
-      const refused = await put(region, 'd');
-      expect(refused.status).toBe(507);
-      expect(refused.body).toMatchObject({ code: 'QUOTA_EXCEEDED', namespace: 'small', quotaBytes });
-      expect(refused.body?.detail).toContain('meridian namespace create small --update --quota');
+      const rejected = await put(region, 'd');
+      expect(rejected.status).toBe(507);
+      expect(rejected.body).toMatchObject({ code: 'QUOTA_EXCEEDED', namespace: 'small', quotaBytes });
+      expect(rejected.body?.detail).toContain('meridian namespace create small --update --quota');
     }
     const { body: health } = await ask(`${demo.urls['us-east']}/health/`);
     expect(health?.nearQuota).toMatchObject([{ name: 'small', quotaBytes }]);
@@ -254,8 +254,8 @@ describe('namespaces in three regions', () => {
   });
 
   it('are restored with all data in every region, also after another one had their name', async () => {
-    const refused = await ask(url('eu-central', '/carts/restore'), { method: 'POST' });
-    expect([refused.status, refused.body?.code]).toEqual([409, 'NAMESPACE_CONFLICT']);
+    const rejected = await ask(url('eu-central', '/carts/restore'), { method: 'POST' });
+    expect([rejected.status, rejected.body?.code]).toEqual([409, 'NAMESPACE_CONFLICT']);
     const dropped = await ask(url('ap-northeast', '/carts'), { method: 'DELETE' });
     expect(Date.parse(dropped.headers.get('meridian-restorable-until') ?? '')).toBeGreaterThan(Date.now());
     const listed = (await ask(url('us-east', '?dropped=true'))).body?.dropped as readonly { id: string }[];

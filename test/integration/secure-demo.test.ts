@@ -59,8 +59,8 @@ describe('demo --secure', () => {
     expect(await run(/put hello world/)).toMatchObject({ code: 0 });
     await eventually(async () => (await run(/get hello/)).out === 'world', { what: 'the value in the other region' });
     expect((await run(/^curl /)).out).toContain('"value":"world"');
-    const refused = await run(/put hello moon/);
-    expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('(FORBIDDEN)') });
+    const rejected = await run(/put hello moon/);
+    expect(rejected).toMatchObject({ code: 1, err: expect.stringContaining('(FORBIDDEN)') });
   });
 
   it('refuses requests without a token or TLS, and certificates that the client does not know', async () => {

@@ -5,7 +5,7 @@ import type { Receipt } from '@meridian/client/types';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Demo, REGIONS, type Region, startDemo } from '../support/demo.ts';
 import { eventually } from '../support/eventually.ts';
-import { ask, type HttpResponse, missingRegions, wasRefused } from '../support/http.ts';
+import { ask, type HttpResponse, missingRegions, wasRejected } from '../support/http.ts';
 
 const ROUNDS = 15;
 const WRITERS_PER_REGION = 3;
@@ -108,11 +108,11 @@ describe('a namespace of mode strong in three regions', () => {
             : ask(url(region, ''), { method: 'POST', body: { key, value: region } }),
         ),
       );
-      const refused = round % 2 === 0 ? [412, 'CONDITION_FAILED'] : [409, 'KEY_EXISTS'];
+      const rejected = round % 2 === 0 ? [412, 'CONDITION_FAILED'] : [409, 'KEY_EXISTS'];
       const winner = tried.findIndex(({ status }) => status === 201);
       expect(winner).toBeGreaterThanOrEqual(0);
       tried.forEach(({ status, body }, at) => {
-        if (at !== winner) expect([status, body?.code]).toEqual(refused);
+        if (at !== winner) expect([status, body?.code]).toEqual(rejected);
       });
       for (const region of REGIONS) expect((await get(region, key)).body?.value).toBe(REGIONS[winner]);
     }
@@ -221,7 +221,7 @@ describe('a namespace of mode strong in three regions', () => {
         } else if (!/UNAVAILABLE|SHUTTING_DOWN/.test(String(body?.code)))
           problems.push(`counter: ${status} ${String(body?.code)}`);
       } catch (error) {
-        if (!wasRefused(error)) counter.unknown += 1;
+        if (!wasRejected(error)) counter.unknown += 1;
       }
     }
 

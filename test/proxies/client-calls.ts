@@ -27,7 +27,7 @@ export function noting(client: MeridianClient, called: Set<string>): MeridianCli
 }
 
 /** For calls that would harm the cluster. Only a node that has understood the request gives this code. */
-const refused = (call: Promise<unknown>, code: string) => expect(call).rejects.toMatchObject({ code });
+const rejected = (call: Promise<unknown>, code: string) => expect(call).rejects.toMatchObject({ code });
 
 export async function callsOnKeys(client: MeridianClient): Promise<void> {
   const prefix = `${freshName()}/`;
@@ -60,7 +60,7 @@ export async function callsOnKeys(client: MeridianClient): Promise<void> {
   expect(listed).toEqual(['a', 'b', 'c', 'd', 'e'].map(key));
   expect((await client.listPage({ prefix })).items).toHaveLength(5);
   expect(await client.ledger(key('a'))).toEqual([]);
-  await refused(client.restore(key('a'), 'none'), 'LEDGER_ENTRY_NOT_FOUND');
+  await rejected(client.restore(key('a'), 'none'), 'LEDGER_ENTRY_NOT_FOUND');
   expect(await client.deletePrefix(prefix, { dryRun: true })).toBe(5);
   expect(await client.deletePrefix(prefix)).toBe(5);
   expect(watching.resets.slice(1)).toEqual([]);
@@ -131,8 +131,8 @@ export async function callsOfOperators(client: MeridianClient, folder: string): 
   expect((await client.planLayout()).moves).toEqual([]);
   expect(await client.changeLayout(undefined, version)).toMatchObject({ phase: 'stable' });
   expect(await client.steerLayoutChange('resume')).toMatchObject({ isPaused: false });
-  await refused(client.refillStore('none'), 'INVALID_BODY');
-  await refused(client.retireStore('none'), 'INVALID_BODY');
+  await rejected(client.refillStore('none'), 'INVALID_BODY');
+  await rejected(client.retireStore('none'), 'INVALID_BODY');
   expect((await client.acceptLoss()).stores).toEqual([]);
   expect((await client.startAlone()).wasWaiting).toBe(false);
   expect(await client.beginErasure('remove')).toHaveProperty('phase');

@@ -19,14 +19,14 @@ export async function goOnFrom({ context, session, cursor, token }: Tokens, url:
   const listed = await ask(`${url}/kv/?prefix=many:&limit=1&cursor=${cursor}`);
   const authorization = token && `Bearer ${token}`;
   const allowed = await ask(`${url}/kv/cart`, { headers: { authorization } });
-  const refused = token ? await ask(`${url}/kv/cart`, { method: 'DELETE', headers: { authorization } }) : FORBIDDEN;
+  const rejected = token ? await ask(`${url}/kv/cart`, { method: 'DELETE', headers: { authorization } }) : FORBIDDEN;
   const headers = { 'meridian-context': context };
   const written = await ask(`${url}/kv/cart`, { method: 'PUT', headers, body: { value: 'resolved' } });
   const { body } = await ask(`${url}/kv/cart`);
   const items = listed.body?.items as readonly { readonly key: string }[] | undefined;
   return {
     allowed: allowed.status,
-    refused: refused.status,
+    refused: rejected.status,
     read: read.status,
     listed: items?.[0]?.key,
     written: written.status,

@@ -35,6 +35,6 @@ export async function kindCalled(name: string): Promise<Kind> {
   const kind = kindOf(name);
   const alone = kind.names?.find((part) => Object.hasOwn(OTHER_KINDS, part));
   if (alone) refuse(`"${alone}" has a script of its own, and cannot be combined.`);
-  const refusal = kind.names && (await import('./runner/plan.ts')).refusalOf(kind.names);
-  return refusal ? refuse(`${refusal} \`npm run sim -- --help\` lists the kinds.`) : kind;
+  const rejection = kind.names && (await import('./runner/plan.ts')).rejectionOf(kind.names);
+  return rejection ? refuse(`${rejection} \`npm run sim -- --help\` lists the kinds.`) : kind;
 }

@@ -33,7 +33,7 @@ export async function ask(
 }
 
 /** Whether `fetch` failed because the connection was refused, so the request was not sent. */
-export function wasRefused(error: unknown): boolean {
+export function wasRejected(error: unknown): boolean {
   const cause = error instanceof Error ? (error.cause as { code?: string } | undefined) : undefined;
   return cause?.code === 'ECONNREFUSED';
 }

@@ -10,7 +10,7 @@ import { keyedSeal } from '@meridian/server/adapters/system/keyed-seal';
 import { readSecret } from '@meridian/server/config/secret-file';
 import { Tokens } from '@meridian/server/node/kv/tokens';
 import { type Demo, REGIONS, type Region } from './demo.ts';
-import { ask, type HttpResponse, wasRefused } from './http.ts';
+import { ask, type HttpResponse, wasRejected } from './http.ts';
 
 export type Outcome = 'acknowledged' | 'refused' | 'unknown';
 
@@ -133,7 +133,7 @@ export class Load {
       const after = response.headers.get('meridian-context');
       return { attempt, response, ...(after === null ? {} : { context: after }) };
     } catch (error) {
-      if (wasRefused(error)) attempt.outcome = 'refused';
+      if (wasRejected(error)) attempt.outcome = 'refused';
       return { attempt };
     }
   }

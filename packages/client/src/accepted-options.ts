@@ -37,7 +37,7 @@ const FILTER: Advice[number] = [
   'Keys are chosen with `prefix`, `start` and `end`. There are no patterns.',
 ];
 
-const REFUSED_BY_WRITES: Advice = [
+const REJECTED_BY_WRITES: Advice = [
   KEY_SPACE,
   SCHEMA,
   [/^(?:nx|ifnotexists|onlyifnew)$/, 'Use `create`, which fails with KEY_EXISTS if the key has a value.'],
@@ -72,13 +72,13 @@ export const HINTS: Advice = [
   [/^metadata$/, 'It is not stored: put it into the value.'],
 ];
 
-function reading(names: readonly OptionName[], ...refused: Advice): Accepted {
-  return { names, isWrite: false, refused: [...refused, KEY_SPACE, SCHEMA] };
+function reading(names: readonly OptionName[], ...rejected: Advice): Accepted {
+  return { names, isWrite: false, refused: [...rejected, KEY_SPACE, SCHEMA] };
 }
 
 /** For a call that changes something. `refused` comes before what all such calls refuse. */
-export function writing(names: readonly OptionName[], ...refused: Advice): Accepted {
-  return { names, isWrite: true, refused: [...refused, ...REFUSED_BY_WRITES] };
+export function writing(names: readonly OptionName[], ...rejected: Advice): Accepted {
+  return { names, isWrite: true, refused: [...rejected, ...REJECTED_BY_WRITES] };
 }
 
 const request = { namespace: true, consistency: true, timeoutMs: true, signal: true } as const;

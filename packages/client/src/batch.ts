@@ -30,7 +30,7 @@ export async function sendBatch(
     among = untried;
   };
   // A node refuses the session for each operation. Its answer has a token if any operation has run.
-  const refusesSession = (response: HttpAnswer): boolean => {
+  const rejectsSession = (response: HttpAnswer): boolean => {
     if (response.status !== 200 || response.headers.has('meridian-session')) return false;
     const results = requests.listIn<BatchResult>(requests.json(response), 'results');
     const isUndone = results.every(({ status }) => Number(status) >= 400 && Number(status) < 500);
@@ -39,7 +39,7 @@ export async function sendBatch(
   const send = async (texts: readonly Json[], waitMs: number): Promise<BatchResult[]> => {
     const body = jsonObject({ operations: jsonArray(texts) });
     const response = await requests.send(
-      { ...request, method: 'POST', headers: JSON_BODY, body, waitMs, among, onServed, refusesSession },
+      { ...request, method: 'POST', headers: JSON_BODY, body, waitMs, among, onServed, refusesSession: rejectsSession },
       options,
     );
     return requests.listIn<BatchResult>(requests.json(response), 'results').map(withText);

@@ -13,7 +13,7 @@ let writes: number;
 let sessions: (string | null)[];
 
 const signed = (key: string, seen: Record<string, number>) => tokenOf(seen).slice(0, -22) + key.repeat(22);
-const refusal = (code: string) => Response.json({ code }, { status: 400 });
+const rejection = (code: string) => Response.json({ code }, { status: 400 });
 
 const fetch: typeof globalThis.fetch = async (input, { method, headers: sent } = {}) => {
   const [{ pathname, searchParams }, headers, key] = [new URL(input as string), new Headers(sent), secret()];
@@ -22,9 +22,9 @@ const fetch: typeof globalThis.fetch = async (input, { method, headers: sent } =
   if (isForeign(headers.get('meridian-session')))
     return pathname.endsWith('batch')
       ? Response.json({ results: [{ status: 400, code: 'INVALID_SESSION' }] })
-      : refusal('INVALID_SESSION');
-  if (isForeign(headers.get('meridian-context'))) return refusal('INVALID_CONTEXT');
-  if (isForeign(searchParams.get('cursor'))) return refusal('INVALID_CURSOR');
+      : rejection('INVALID_SESSION');
+  if (isForeign(headers.get('meridian-context'))) return rejection('INVALID_CONTEXT');
+  if (isForeign(searchParams.get('cursor'))) return rejection('INVALID_CURSOR');
   if (method !== 'GET') writes += 1;
   const token = signed(key, { [pathname]: writes + 1 });
   const body = { value: 1, context: token, results: [{ status: 200 }], ...pageOf(searchParams, key) };
@@ -137,7 +137,7 @@ describe('while the nodes disagree about the secret', () => {
     });
     const slow = client.get('a');
     await client.get('b');
-    held.resolve(refusal('INVALID_SESSION'));
+    held.resolve(rejection('INVALID_SESSION'));
     await slow;
     expect(sessions).toEqual([renewed]);
   });

@@ -19,7 +19,7 @@ let nodes: Record<string, Behaviour>;
 const reply = (status: number, body: object = {}, headers: Record<string, string> = {}): Response =>
   new Response(JSON.stringify(body), { status, headers: { 'meridian-region': 'us-east', ...headers } });
 const fine: Behaviour = ({ node }) => reply(200, { value: node, expiresAt: null });
-const refuses =
+const rejects =
   (status: number, code: string): Behaviour =>
   () =>
     reply(status, { code, detail: `${code} here` });
@@ -165,9 +165,9 @@ describe('a client of several nodes', () => {
   it.each([
     ['gone', gone],
     ['breaking', breaks],
-    ['stopping', refuses(503, 'SHUTTING_DOWN')],
-    ['cut off', refuses(503, 'QUORUM_UNAVAILABLE')],
-    ['failing', refuses(500, 'INTERNAL')],
+    ['stopping', rejects(503, 'SHUTTING_DOWN')],
+    ['cut off', rejects(503, 'QUORUM_UNAVAILABLE')],
+    ['failing', rejects(500, 'INTERNAL')],
     ['behind a broken proxy', () => new Response('<html>', { status: 502 })],
   ])('reads from another node if the first is %s, and stays there', async (_what, behaviour) => {
     nodes.a = forKeys(behaviour);
@@ -231,9 +231,9 @@ describe('a client of several nodes', () => {
 
   it.each([
     ['a refused connection', gone],
-    ['SHUTTING_DOWN', refuses(503, 'SHUTTING_DOWN')],
-    ['QUORUM_UNAVAILABLE', refuses(503, 'QUORUM_UNAVAILABLE')],
-    ['STORE_FULL', refuses(507, 'STORE_FULL')],
+    ['SHUTTING_DOWN', rejects(503, 'SHUTTING_DOWN')],
+    ['QUORUM_UNAVAILABLE', rejects(503, 'QUORUM_UNAVAILABLE')],
+    ['STORE_FULL', rejects(507, 'STORE_FULL')],
   ])('sends a write to another node after %s, because nothing was applied', async (_what, behaviour) => {
     nodes.a = forKeys(behaviour);
     const one = client();
@@ -244,10 +244,10 @@ describe('a client of several nodes', () => {
 
   it.each([
     ['a broken connection', breaks, { name: 'MeridianUnreachableError', wasSent: true, endpoint: 'http://a' }],
-    ['OUTCOME_UNKNOWN', refuses(504, 'OUTCOME_UNKNOWN'), { code: 'OUTCOME_UNKNOWN' }],
-    ['INTERNAL', refuses(500, 'INTERNAL'), { code: 'INTERNAL' }],
+    ['OUTCOME_UNKNOWN', rejects(504, 'OUTCOME_UNKNOWN'), { code: 'OUTCOME_UNKNOWN' }],
+    ['INTERNAL', rejects(500, 'INTERNAL'), { code: 'INTERNAL' }],
     ["a proxy's 503", () => new Response('', { status: 503 }), { code: 'HTTP_503' }],
-    ['a condition that does not hold', refuses(412, 'CONDITION_FAILED'), { code: 'CONDITION_FAILED' }],
+    ['a condition that does not hold', rejects(412, 'CONDITION_FAILED'), { code: 'CONDITION_FAILED' }],
   ])('never sends a write to another node after %s', async (_what, behaviour, error) => {
     nodes.a = forKeys(behaviour);
     const calls = [
@@ -272,7 +272,7 @@ describe('a client of several nodes', () => {
   });
 
   it('sends a write again to the same node after RATE_LIMITED, when the time has come', async () => {
-    nodes.a = forKeys(refuses(429, 'RATE_LIMITED'));
+    nodes.a = forKeys(rejects(429, 'RATE_LIMITED'));
     const written = client().put('k', 1);
     await vi.advanceTimersByTimeAsync(900);
     expect(requests()).toEqual(['a']);
@@ -314,7 +314,7 @@ describe('a client of several nodes', () => {
   });
 
   it('sends a write with an idempotency key to another node after any failure', async () => {
-    for (const behaviour of [breaks, refuses(504, 'OUTCOME_UNKNOWN'), refuses(500, 'INTERNAL'), gone]) {
+    for (const behaviour of [breaks, rejects(504, 'OUTCOME_UNKNOWN'), rejects(500, 'INTERNAL'), gone]) {
       asked = [];
       nodes.a = forKeys(behaviour);
       await client().create('k', 1, { idempotencyKey: 'one' });
@@ -332,12 +332,12 @@ describe('a client of several nodes', () => {
   it('reports an unknown outcome, not a refusal, if another node may have applied the write', async () => {
     const write = () => client().create('k', 1, { idempotencyKey: 'one' });
     for (const code of ['KEY_EXISTS', 'QUORUM_UNAVAILABLE']) {
-      nodes = { a: forKeys(breaks), b: refuses(code === 'KEY_EXISTS' ? 409 : 503, code), c: gone };
+      nodes = { a: forKeys(breaks), b: rejects(code === 'KEY_EXISTS' ? 409 : 503, code), c: gone };
       await expect(write()).rejects.toMatchObject({ wasSent: true, endpoint: 'http://a' });
-      nodes.a = forKeys(refuses(504, 'OUTCOME_UNKNOWN'));
+      nodes.a = forKeys(rejects(504, 'OUTCOME_UNKNOWN'));
       await expect(write()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
     }
-    nodes = { a: forKeys(gone), b: refuses(409, 'KEY_EXISTS'), c: fine };
+    nodes = { a: forKeys(gone), b: rejects(409, 'KEY_EXISTS'), c: fine };
     await expect(write()).rejects.toMatchObject({ code: 'KEY_EXISTS' });
   });
 
@@ -349,7 +349,7 @@ describe('a client of several nodes', () => {
           finish = resolve;
         }),
     );
-    nodes.b = refuses(409, 'KEY_EXISTS');
+    nodes.b = rejects(409, 'KEY_EXISTS');
     const written = client().create('k', 1, { idempotencyKey: 'one' });
     await vi.advanceTimersByTimeAsync(5_000);
     expect(requests()).toEqual(['a', 'b']);
@@ -401,7 +401,7 @@ describe('a client of several nodes', () => {
   });
 
   it('reports the refusal of one node if the others cannot be reached', async () => {
-    nodes = { a: gone, b: refuses(503, 'SESSION_NOT_COVERED'), c: gone };
+    nodes = { a: gone, b: rejects(503, 'SESSION_NOT_COVERED'), c: gone };
     await expect(client().get('k')).rejects.toMatchObject({ code: 'SESSION_NOT_COVERED', retry: 'later' });
   });
 

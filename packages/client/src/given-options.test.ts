@@ -335,14 +335,14 @@ it('stores the bytes of a buffer, a view, a blob or a text as raw values', async
 
 it('does not repeat an update whose own condition has failed', async () => {
   const methods: unknown[] = [];
-  const refusing = new MeridianClient({
+  const rejecting = new MeridianClient({
     endpoint: 'http://a',
     fetch: inUsualForm(async (input, init) => {
       methods.push(init?.method);
       return init?.method === 'PUT' ? Response.json({ code: 'CONDITION_FAILED' }, { status: 412 }) : fetch(input, init);
     }),
   });
-  await expect(refusing.update('k', () => 2, { ifMatch: '"0"' } as never)).rejects.toMatchObject({ status: 412 });
+  await expect(rejecting.update('k', () => 2, { ifMatch: '"0"' } as never)).rejects.toMatchObject({ status: 412 });
   expect(methods).toEqual(['GET', 'PUT']);
 });
 

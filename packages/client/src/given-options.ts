@@ -77,14 +77,14 @@ export function optionsOf<Options extends object>(
   return options as Options;
 }
 
-function withOthersChecked(method: string, given: Given, names: readonly string[], refused: Advice): Given {
+function withOthersChecked(method: string, given: Given, names: readonly string[], rejected: Advice): Given {
   const options = withOwnTtl(given, names);
   const isReadResult = 'value' in options || ('context' in options && names.includes('context'));
   for (const [name, value] of Object.entries(options)) {
     if (value === false && CREATING.test(normalizedName(name)) && !names.includes(name)) warnOfCreating(method, name);
     if (names.includes(name) || isUnset(name, value) || (isReadResult && READ_RESULT_FIELDS.has(name))) continue;
     const meant = names.find((known) => normalizedName(known) === normalizedName(name));
-    const instead = meant === undefined ? adviceFor(name, refused) : `Use \`${meant}\`.`;
+    const instead = meant === undefined ? adviceFor(name, rejected) : `Use \`${meant}\`.`;
     if (instead !== undefined) throw refusal(name, `\`${method}\` has no option \`${name}\`. ${instead}`);
     warnOnce(name, `\`${method}\` ignores the option \`${name}\`. ${adviceFor(name, HINTS) ?? ''}`.trimEnd());
   }

@@ -19,7 +19,7 @@ interface Node {
 }
 
 /** The client of one key, whose version is its number. */
-function clientOf({ guess, now, later = guess, refuses, says = '1', tagPrefix = 'v' }: Node) {
+function clientOf({ guess, now, later = guess, refuses: rejects, says = '1', tagPrefix = 'v' }: Node) {
   const sent: string[] = [];
   const fetch: typeof globalThis.fetch = async (_url, init = {}) => {
     const asked = new Headers(init.headers);
@@ -27,7 +27,7 @@ function clientOf({ guess, now, later = guess, refuses, says = '1', tagPrefix = 
     if (init.method !== 'GET') {
       const { value } = JSON.parse(init.body as string);
       sent.push(`write ${value}`);
-      if (refuses && refuses[0] === value) return Response.json({ code: refuses[2] }, { status: refuses[1] });
+      if (rejects && rejects[0] === value) return Response.json({ code: rejects[2] }, { status: rejects[1] });
       const isCurrent = asked.get('meridian-context') === `c${now}`;
       return isCurrent ? Response.json({}, { headers }) : Response.json({ code: 'CONDITION_FAILED' }, { status: 412 });
     }
@@ -109,9 +109,9 @@ describe('the guess of an update', () => {
     [413, 'VALUE_TOO_LARGE'],
     [507, 'QUOTA_EXCEEDED'],
   ])('is checked if its write is refused with %i', async (status, code) => {
-    const refuses = [2, status, code] as const;
-    expect(await updating({ ...WRONG, refuses }, next)).toBe('8: guess, write 2, read, write 8');
-    expect(await updating({ guess: 1, now: 1, refuses }, next)).toBe(`${code}: guess, write 2, read`);
+    const rejects = [2, status, code] as const;
+    expect(await updating({ ...WRONG, refuses: rejects }, next)).toBe('8: guess, write 2, read, write 8');
+    expect(await updating({ guess: 1, now: 1, refuses: rejects }, next)).toBe(`${code}: guess, write 2, read`);
   });
 
   it.each([

@@ -96,7 +96,7 @@ interface SerializeState {
 function serialize(value: unknown, state: SerializeState): Json {
   check(value, '', 0, state);
   const text = state.isPlain ? JSON.stringify(value) : stringifyExact(value, state);
-  return (text ?? refuse(state, '', 'undefined')) as Json;
+  return (text ?? reject(state, '', 'undefined')) as Json;
 }
 
 function check(value: unknown, path: string, depth: number, state: SerializeState): void {
@@ -105,16 +105,16 @@ function check(value: unknown, path: string, depth: number, state: SerializeStat
   else if (typeof value === 'bigint' || value instanceof BigInt || value instanceof ExactNumber) {
     if (typeof value === 'bigint' && state.isStored) warn(state, path, BIGINT);
     state.isPlain = false;
-  } else if (typeof value !== 'object') refuse(state, path, value === undefined ? 'undefined' : `a ${typeof value}`);
+  } else if (typeof value !== 'object') reject(state, path, value === undefined ? 'undefined' : `a ${typeof value}`);
   else if (depth > DEPTH_MAX) checkDeep(value, path, state);
   else checkObject(value, path, depth, state);
 }
 
 function checkNumber(value: number, path: string, state: SerializeState): void {
-  if (!Number.isFinite(value)) refuse(state, path, String(value));
+  if (!Number.isFinite(value)) reject(state, path, String(value));
   if (Math.abs(value) <= Number.MAX_SAFE_INTEGER || !state.digits?.has(value)) return;
   if (state.digits.get(value) === undefined)
-    refuse(state, path, `${value}, to which several integers of this key were rounded`, ROUNDED);
+    reject(state, path, `${value}, to which several integers of this key were rounded`, ROUNDED);
   state.isPlain = false;
 }
 
@@ -125,13 +125,13 @@ function checkDeep(value: object, path: string, state: SerializeState): void {
     stringifyExact(value, state);
   } catch (error) {
     if (error instanceof MeridianRequestError) throw error;
-    refuse(state, path.replace(/[.[].*/s, ''), 'circular, or nested too deeply');
+    reject(state, path.replace(/[.[].*/s, ''), 'circular, or nested too deeply');
   }
 }
 
 function checkObject(value: object, path: string, depth: number, state: SerializeState): void {
   const lost = describeDroppedContent(value);
-  if (lost !== undefined) refuse(state, path, lost);
+  if (lost !== undefined) reject(state, path, lost);
   const hasOwnForm = typeof (value as { toJSON?: unknown }).toJSON === 'function';
   const change = state.isArgument && hasOwnForm ? undefined : describeAlteration(value);
   if (change !== undefined) warn(state, path, change);
@@ -194,7 +194,7 @@ function warn(state: SerializeState, path: string, what: string): void {
 const BIGINT = 'a bigint, which is read back as a number, and rounded beyond 2^53. Store `toString()` of it.';
 const ROUNDED = 'Read with the option `parse: parseExact` to tell them apart.';
 
-function refuse(state: SerializeState, path: string, what: string, advice = 'JSON cannot hold that.'): never {
+function reject(state: SerializeState, path: string, what: string, advice = 'JSON cannot hold that.'): never {
   throw invalid(state.name, `${placeOf(state, path)} is ${what}. ${advice}`);
 }
 
@@ -214,11 +214,11 @@ function stringifyExact(value: unknown, state: SerializeState): string | undefin
     const original = this[name];
     if (original instanceof ExactNumber) return mark + original.rawJSON;
     if (typeof member === 'bigint' || member instanceof BigInt) return mark + String(member);
-    if (typeof member === 'number' && !Number.isFinite(member)) refuse(state, name, String(member));
-    if (member === null && original instanceof Date) refuse(state, name, 'an invalid date');
+    if (typeof member === 'number' && !Number.isFinite(member)) reject(state, name, String(member));
+    if (member === null && original instanceof Date) reject(state, name, 'an invalid date');
     const isLeftOut = member === undefined || typeof member === 'function' || typeof member === 'symbol';
     if (isLeftOut && (Array.isArray(this) || (state.isArgument && original !== undefined)))
-      refuse(state, name, 'undefined in JSON');
+      reject(state, name, 'undefined in JSON');
     const source = typeof member === 'number' ? digits?.get(member) : undefined;
     return source === undefined ? member : mark + source;
   }) as string | undefined;

@@ -15,13 +15,14 @@ let sent: string[];
 let warnings: string[];
 
 const after = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
-const refusal = (status: number, code: string) => Response.json({ code, detail: 'Refused.' }, { status });
+const rejection = (status: number, code: string) => Response.json({ code, detail: 'Refused.' }, { status });
 const broken = () => Promise.reject(Object.assign(new Error('reset'), { code: 'ECONNRESET' }));
 
 function applied({ method, headers, body }: RequestInit): Response {
   const ifMatch = new Headers(headers).get('if-match');
-  if (method === 'GET' && !stored) return refusal(404, 'KEY_NOT_FOUND');
-  if (method === 'PUT' ? stored : method !== 'GET' && ifMatch !== stored?.etag) return refusal(412, 'CONDITION_FAILED');
+  if (method === 'GET' && !stored) return rejection(404, 'KEY_NOT_FOUND');
+  if (method === 'PUT' ? stored : method !== 'GET' && ifMatch !== stored?.etag)
+    return rejection(412, 'CONDITION_FAILED');
   if (method === 'DELETE') stored = undefined;
   else if (method !== 'GET')
     stored = { value: stored?.value ?? JSON.parse(body as string).value, etag: `"v${++version}.1"` };
@@ -149,14 +150,14 @@ describe('a refusal', () => {
     [501, 'NOT_BUILT'],
     [403, 'FORBIDDEN'],
   ])('with %i %s ends the wait', async (status, code) => {
-    links.PUT = () => refusal(status, code);
+    links.PUT = () => rejection(status, code);
     const call = locking({});
     await vi.advanceTimersByTimeAsync(0);
     expect([call.outcome, sent]).toMatchObject([{ code }, ['PUT']]);
   });
 
   it('that may pass is reported once if it lasts, and the wait goes on', async () => {
-    links.PUT = () => refusal(507, 'STORE_FULL');
+    links.PUT = () => rejection(507, 'STORE_FULL');
     const call = locking({});
     await vi.advanceTimersByTimeAsync(9_000);
     expect(warnings).toEqual([]);
@@ -167,7 +168,7 @@ describe('a refusal', () => {
   });
 
   it('of a renewal is reported at once, and is the cause of the loss', async () => {
-    links.PATCH = () => refusal(401, 'UNAUTHENTICATED');
+    links.PATCH = () => rejection(401, 'UNAUTHENTICATED');
     const call = locking({}, untilLost);
     await vi.advanceTimersByTimeAsync(5_000);
     expect([call, warnings]).toEqual([{}, [expect.stringMatching(/cannot be renewed.*UNAUTHENTICATED/)]]);
@@ -177,14 +178,14 @@ describe('a refusal', () => {
   });
 
   it('of a renewal ends the work at once if the namespace is gone', async () => {
-    links.PATCH = () => refusal(404, 'NAMESPACE_NOT_FOUND');
+    links.PATCH = () => rejection(404, 'NAMESPACE_NOT_FOUND');
     const call = locking({}, untilLost);
     await vi.advanceTimersByTimeAsync(5_000);
     expect(call.outcome).toMatchObject({ code: 'LOCK_LOST', cause: { code: 'NAMESPACE_NOT_FOUND' } });
   });
 
   it('of the release is reported', async () => {
-    links.DELETE = () => refusal(403, 'FORBIDDEN');
+    links.DELETE = () => rejection(403, 'FORBIDDEN');
     const call = locking({});
     await vi.runAllTimersAsync();
     expect([call.outcome, warnings]).toEqual(['done', [expect.stringMatching(/may stay for 15 s.*FORBIDDEN/)]]);
@@ -285,7 +286,7 @@ it("tells the work of the caller's abort, and then releases the lock", async () 
 
 it.each([
   ['a proxy has removed', () => Response.json({}, { headers: { 'meridian-region': 'us-east' } })],
-  ['needs a namespace of mode strong', () => refusal(400, 'CONDITION_NEEDS_STRONG_NAMESPACE')],
+  ['needs a namespace of mode strong', () => rejection(400, 'CONDITION_NEEDS_STRONG_NAMESPACE')],
 ])('begins no work without a fence, and says why: %s', async (why, response) => {
   links.PUT = response;
   const call = locking({ waitMs: 0 });

@@ -190,7 +190,7 @@ class Lock {
       this.#age = age;
     } catch (error) {
       if (mayBeApplied(error)) [this.#age, this.#sinceDoubt] = [this.#age ?? age, stopwatch()];
-      if (!isRefusal(error)) throw error;
+      if (!isConditionFailure(error)) throw error;
       head = wasInDoubt ? await this.#ownHead(this.#optionsOfRequest(signal)) : undefined;
     }
     if (!head) return undefined;
@@ -255,7 +255,9 @@ class Lock {
     const options = this.#optionsOfRequest(signal);
     for (;;) {
       const age = stopwatch();
-      const written = await this.#key.touch(this.#ttlSeconds, { ...options, ifMatch: this.#etag }).catch(unlessRefusal);
+      const written = await this.#key
+        .touch(this.#ttlSeconds, { ...options, ifMatch: this.#etag })
+        .catch(ignoreConditionFailure);
       if (written) this.#age = age;
       this.#etag = (written?.head ?? (await this.#ownHead(options)))?.etag;
       if (written || this.#etag === undefined) return written !== undefined;
@@ -333,7 +335,7 @@ class Lock {
   }
 }
 
-function isRefusal(error: unknown): boolean {
+function isConditionFailure(error: unknown): boolean {
   return error instanceof MeridianRequestError && error.code === 'CONDITION_FAILED';
 }
 
@@ -342,8 +344,8 @@ function wasQueued(error: unknown): boolean {
   return error instanceof MeridianUnreachableError && error.isTimeout && !error.wasSent;
 }
 
-function unlessRefusal(error: unknown): undefined {
-  if (isRefusal(error)) return undefined;
+function ignoreConditionFailure(error: unknown): undefined {
+  if (isConditionFailure(error)) return undefined;
   throw error;
 }
 

@@ -6,7 +6,7 @@ type Reply = () => Response;
 
 const done: Reply = () => Response.json({ value: 1 }, { headers: { 'meridian-region': 'us-east' } });
 const ofProxy: Reply = () => new Response('upstream reset', { status: 503 });
-const refused =
+const rejected =
   (status: number, code: string): Reply =>
   () =>
     Response.json({ code }, { status });
@@ -20,7 +20,7 @@ function answering(...replies: readonly Reply[]) {
   const keys: (string | null)[] = [];
   const fetch: typeof globalThis.fetch = async (url, init) =>
     (url as string).includes('/result-of/')
-      ? refused(404, 'ROUTE_NOT_FOUND')()
+      ? rejected(404, 'ROUTE_NOT_FOUND')()
       : (replies[keys.push(new Headers(init?.headers).get('idempotency-key')) - 1] as Reply)();
   return { client: new MeridianClient({ endpoint: 'http://a', fetch }), keys };
 }
@@ -39,13 +39,13 @@ const WRITES: readonly ((
 
 it.each([
   ['a broken connection', failed('ECONNRESET')],
-  ['OUTCOME_UNKNOWN', refused(504, 'OUTCOME_UNKNOWN')],
+  ['OUTCOME_UNKNOWN', rejected(504, 'OUTCOME_UNKNOWN')],
   ["a proxy's 503", ofProxy],
 ])('after %s, a write is sent again only with an idempotency key, which its error names', async (_what, lost) => {
   for (const write of WRITES) {
     const [finished, unfinished, plain] = [
       answering(lost, done),
-      answering(lost, refused(409, 'KEY_EXISTS')),
+      answering(lost, rejected(409, 'KEY_EXISTS')),
       answering(lost),
     ];
     await write(finished.client, { idempotencyKey: 'mine' });
@@ -62,7 +62,7 @@ it("advises to check after a proxy's 503 only if the call writes", async () => {
   await expect(answering(ofProxy).client.batch([{ op: 'get', key: 'k' }])).rejects.toMatchObject({ retry: 'later' });
 });
 
-it.each([failed('ECONNREFUSED'), refused(503, 'QUORUM_UNAVAILABLE')])(
+it.each([failed('ECONNREFUSED'), rejected(503, 'QUORUM_UNAVAILABLE')])(
   'leaves no doubt if nothing was done',
   async (reply) => {
     const { client, keys } = answering(reply);

@@ -214,13 +214,13 @@ async function node(input: unknown, { method, headers, body }: RequestInit = {})
     },
     content,
   });
-  const [status, response] = method !== 'GET' ? [403, REFUSED] : rest[0] ? [200, FOUND] : [404, MISSING];
+  const [status, response] = method !== 'GET' ? [403, REJECTED] : rest[0] ? [200, FOUND] : [404, MISSING];
   return { status, headers: RESPONSE_HEADERS, arrayBuffer: async () => response } as unknown as Response;
 }
 const RESPONSE_HEADERS = new Headers({ 'meridian-region': 'us', 'meridian-guess': '0', etag: '"v1.1"' });
 const FOUND = Buffer.from('{"value":0,"context":"c"}');
 const MISSING = Buffer.from('{"code":"NAMESPACE_NOT_FOUND","detail":"."}');
-const REFUSED = Buffer.from('{"code":"FORBIDDEN","detail":"."}');
+const REJECTED = Buffer.from('{"code":"FORBIDDEN","detail":"."}');
 
 let client: Untyped;
 const ENDPOINT = { endpoint: '127.0.0.1:1' };
@@ -254,7 +254,7 @@ async function outcomeOf(use: Use, given: unknown): Promise<{ readonly sent: unk
   return { sent, error };
 }
 
-function isRefusalOf(names: string, error: unknown): boolean {
+function isRejectionOf(names: string, error: unknown): boolean {
   const named = new RegExp(`\\b(?:${names}|${OTHER_NAMES[names] ?? names})\\b`);
   if (error instanceof MeridianRequestError) return named.test(`${error.detail} ${String(error.figures.parameter)}`);
   return error instanceof TypeError && !/^Cannot|not a function/.test(error.message) && named.test(error.message);
@@ -277,7 +277,7 @@ async function faultsOf(names: string, sort: Sort, use: Use): Promise<string[]> 
   for (const odd of Odd.ODD_VALUES) {
     if (sort.samples === value.samples && odd instanceof Uint8Array) continue;
     const outcome = await outcomeOf(use, odd);
-    if (outcome.sent.length === 0 && isRefusalOf(names, outcome.error)) continue;
+    if (outcome.sent.length === 0 && isRejectionOf(names, outcome.error)) continue;
     const meant = sort.meaning(odd);
     let isRight =
       meant !== NONSENSE && (meant === odd || isDeepStrictEqual(outcome.sent, (await outcomeOf(use, meant)).sent));

@@ -83,9 +83,9 @@ describe('the token of a client', () => {
     [401, 'UNAUTHENTICATED'],
     [403, 'FORBIDDEN'],
   ])('may be refused with %i %s, which no other node is asked about', async (status, code) => {
-    const refuse = (response: ServerResponse, { url }: IncomingMessage) =>
+    const reject = (response: ServerResponse, { url }: IncomingMessage) =>
       url === '/health/ready' ? end(response) : response.writeHead(status).end(JSON.stringify({ code, detail: 'No.' }));
-    const nodes = [await serverWith(refuse), await serverWith(refuse)];
+    const nodes = [await serverWith(reject), await serverWith(reject)];
     const client = new MeridianClient({ endpoints: nodes.map(({ endpoint }) => endpoint), token: TOKEN });
     const error = await failureOf(client.put('k', 1));
     expect(error).toBeInstanceOf(MeridianRequestError);

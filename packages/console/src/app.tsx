@@ -5,7 +5,7 @@ import { useCallback, useMemo, useState } from 'preact/hooks';
 import { Backups } from './backups.tsx';
 import { BusyKeys } from './busy-keys.tsx';
 import { Connection } from './connection.ts';
-import { failureText, isRefused, needsToken } from './failure.ts';
+import { failureText, isRejected, needsToken } from './failure.ts';
 import { Keys } from './keys/keys.tsx';
 import { Login } from './login.tsx';
 import { Overview } from './overview/overview.tsx';
@@ -27,7 +27,7 @@ export function App({ endpoint }: { readonly endpoint: string }): VNode {
     <>
       {isLocked && (
         <Frame endpoint={endpoint}>
-          <Login isRefused={token !== undefined} onToken={setToken} />
+          <Login isRejected={token !== undefined} onToken={setToken} />
         </Frame>
       )}
       {!isLocked && !access && (
@@ -49,7 +49,7 @@ async function fetchAccess(connection: Connection): Promise<Access> {
   const client = connection.client();
   // During an upgrade, a load balancer may lead to a node of the release before, which refuses by itself what is not allowed.
   const granted = client.grants().catch((error: unknown) => {
-    if (!isRefused(error)) throw error;
+    if (!isRejected(error)) throw error;
     return ALL_GRANTS;
   });
   const [grants, namespaces] = await Promise.all([granted, client.namespaces()]);

@@ -13,6 +13,6 @@ export function needsToken(error: unknown): boolean {
 }
 
 /** Whether the client may not do this, or the node does not offer it. */
-export function isRefused(error: unknown): boolean {
+export function isRejected(error: unknown): boolean {
   return error instanceof MeridianRequestError && (error.status === 403 || error.status === 404);
 }

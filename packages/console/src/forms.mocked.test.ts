@@ -47,7 +47,7 @@ it('takes only a whole number above 0 for a TTL', async () => {
 
 it('stays at the login for a text that cannot be a token', async () => {
   const onToken = vi.fn((token: string) => new Connection('http://127.0.0.1', token).client());
-  const submit = formOf(() => Login({ isRefused: false, onToken }));
+  const submit = formOf(() => Login({ isRejected: false, onToken }));
   for (const input of ODD) await submit({ input });
   expect(onToken.mock.calls).toContainEqual(['60']);
   expect(onToken.mock.results.filter(({ type }) => type === 'throw')).toEqual([]);

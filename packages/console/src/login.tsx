@@ -4,11 +4,11 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 
 interface LoginProps {
   /** Whether the node has refused a token. */
-  readonly isRefused: boolean;
+  readonly isRejected: boolean;
   readonly onToken: (token: string) => void;
 }
 
-export function Login({ isRefused, onToken }: LoginProps): VNode {
+export function Login({ isRejected, onToken }: LoginProps): VNode {
   const [token, setToken] = useState('');
   const input = useRef<HTMLInputElement>(null);
   const text = token.trim();
@@ -33,7 +33,7 @@ export function Login({ isRefused, onToken }: LoginProps): VNode {
         />
       </label>
       {text !== '' && !isBearerToken(text) && <p class="failure">Enter a single token, without other text.</p>}
-      {isRefused && <p class="failure">The node rejected this token.</p>}
+      {isRejected && <p class="failure">The node rejected this token.</p>}
       <p class="buttons">
         <button type="submit" class="main">
           Continue

@@ -74,7 +74,7 @@ function liveFigures(context: PartContext): Promise<readonly Figure[]> {
     const load = async (seconds: number): Promise<number> => {
       const shape = { url: urlOf(region), connections: CONNECTIONS, perSecond: REQUESTS_PER_SECOND, seconds };
       const runs = await Promise.all((['get', 'put'] as const).map((kind) => runOpenLoad(session, { ...shape, kind })));
-      if (runs.some(({ refusedPerSecond }) => refusedPerSecond > 0)) throw new Error('A request was refused.');
+      if (runs.some(({ rejectedPerSecond }) => rejectedPerSecond > 0)) throw new Error('A request was refused.');
       return Math.max(...runs.map(({ p99Ms }) => p99Ms));
     };
     say(`a store more for ${STORES} stores, while clients read and write`);

@@ -11,7 +11,7 @@ export function describeClosing(subject: StoreUnderTest): void {
       const updates = Array.from({ length: 200 }, (_, at) => append(subject.store, 'k', `${at % 10}`));
       await subject.store.close();
       expect((await Promise.all(updates)).at(-1)).toHaveLength(200);
-      const refused = [
+      const rejected = [
         put(subject.store, 'a', '1'),
         subject.store.get(key('a')),
         subject.store.scan(FIRST, LAST, ALL),
@@ -21,7 +21,7 @@ export function describeClosing(subject: StoreUnderTest): void {
         subject.store.forgetPositions(),
         subject.store.metrics(),
       ];
-      for (const call of refused)
+      for (const call of rejected)
         expect(await failureOf(Promise.resolve<unknown>(call))).toBeInstanceOf(StoreFailedError);
       await subject.reopen();
       expect(text(await subject.store.get(key('k')))).toHaveLength(200);

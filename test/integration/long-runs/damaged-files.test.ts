@@ -61,9 +61,9 @@ it('a single node names the damaged file, and goes on only if the operator accep
   expect([(await ask(`/kv/${KEYS[0]}`)).status, (await ask('/health/ready')).status]).toEqual([503, 503]);
   expect(await metric('store_damaged')).toBe('1');
   await node.stop();
-  const refused = cluster.spawn('us-1');
-  expect(await refused.ended).toMatchObject({ code: 1 });
-  expect(refused.tail()).toContain(name);
+  const rejected = cluster.spawn('us-1');
+  expect(await rejected.ended).toMatchObject({ code: 1 });
+  expect(rejected.tail()).toContain(name);
   await writeFile(join(cluster.storeFolder('us-1'), 'accept-loss'), '');
   await cluster.start('us-1');
   const missing = await keysWithoutValue();

@@ -7,7 +7,7 @@ import { contentsOf } from '../../support/changes.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { type Demo, REGIONS, startDemo } from '../../support/demo.ts';
 import { eventually } from '../../support/eventually.ts';
-import { ask, type HttpResponse, wasRefused } from '../../support/http.ts';
+import { ask, type HttpResponse, wasRejected } from '../../support/http.ts';
 import type { MeridianProcess } from '../../support/meridian-process.ts';
 
 /** Only a sanity limit. The test prints how long a start takes. */
@@ -75,7 +75,7 @@ describe('one node', () => {
           (error: unknown) => error,
         );
         if (response instanceof Error) {
-          if (!wasRefused(response)) failures.push(response.cause);
+          if (!wasRejected(response)) failures.push(response.cause);
           return;
         }
         const { status } = response as HttpResponse;
@@ -107,11 +107,11 @@ describe('one node', () => {
     const haveCome = async () => (await contentsOf(url)).records.size >= inFlight.length;
     await eventually(haveCome, { what: 'the requests at their node', everyMs: 5 });
     const ended = node.stop();
-    const isRefused = async () => {
-      const late = await ask(`${url}/kv/late`, { method: 'PUT', body: { value: 1 } }).catch(wasRefused);
+    const isRejected = async () => {
+      const late = await ask(`${url}/kv/late`, { method: 'PUT', body: { value: 1 } }).catch(wasRejected);
       return late === true || (late as HttpResponse).status === 503;
     };
-    await eventually(isRefused, { what: 'a node that takes no more', everyMs: 5 });
+    await eventually(isRejected, { what: 'a node that takes no more', everyMs: 5 });
     const responses = await Promise.all(inFlight);
     expect(responses.map(({ status, body }) => [status, body?.code])).toEqual(responses.map(() => [201, undefined]));
     expect(await ended).toEqual({ code: 0, signal: null });

@@ -288,15 +288,15 @@ describe('a cluster with an embedded region, one with two nodes on PostgreSQL an
     await isolate(region);
     await Promise.all(NODES.map((node) => writeMany(node, `split-${region}`)));
     for (const node of inside) {
-      const refused = await eventually(
+      const rejected = await eventually(
         async () => {
           const response = await put(exact(node, `cut-${region}`), 1);
           return response.status === 503 && response;
         },
         { what: `a refusal at ${node}` },
       );
-      expect(refused.body).toMatchObject({ code: 'QUORUM_UNAVAILABLE', required: 2, reached: 1 });
-      expect(missingRegions(refused)).toEqual(REGIONS.filter((other) => other !== region).toSorted());
+      expect(rejected.body).toMatchObject({ code: 'QUORUM_UNAVAILABLE', required: 2, reached: 1 });
+      expect(missingRegions(rejected)).toEqual(REGIONS.filter((other) => other !== region).toSorted());
     }
     for (const node of outside) expect((await put(exact(node, `cut-${region}`), node)).status).toBeLessThan(300);
     await cluster.changeWan({ heal: true });

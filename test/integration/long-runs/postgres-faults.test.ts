@@ -161,7 +161,7 @@ describe('a connection that breaks', () => {
 
   it('before any commit gives a clear failure within the time limit', async () => {
     const database = await behindProxy({ retryMs: 300 });
-    proxy.refuse();
+    proxy.reject();
     const failures = await Promise.all(
       [put(database, 'k', 'v'), database.get(['k' as RecordKey], NOTHING_SEEN), database.readState(NOTHING_SEEN)].map(
         (asked) =>
@@ -236,7 +236,7 @@ describe('the table of transactions', () => {
     proxy.onNextCommit('answer lost');
     // Refuse connections before the commit. Afterwards, the node might find its transaction first, or the server might
     // never get it.
-    proxy.refuseNew();
+    proxy.rejectNew();
     const turn = append(database, 'list', 'b');
     const failed = turn.catch((failure: unknown) => failure);
     await eventually(async () => (await read(other, 'list')) === 'a b', { what: 'the commit', everyMs: 5 });
@@ -576,7 +576,7 @@ describe('pipelined statements', () => {
 
 describe('opening', () => {
   it('waits until the server is up', async () => {
-    proxy.refuse();
+    proxy.reject();
     const opening = behindProxy();
     await sleep(300);
     proxy.accept();

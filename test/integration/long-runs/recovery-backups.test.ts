@@ -61,9 +61,9 @@ describe.each<Setup>([{ replicas: 1, regions: ONE_NODE }, { replicas: 3 }])('wit
     const page = new Section('operations/runbooks.md', 'A corrupted backup');
     const restore = `${restoring('restore main --namespace', new Date().toISOString())} --as copy`;
     if (setup.replicas === 1) {
-      const refused = await play.attempt(restore.replace('orders', 'default'));
-      expect(refused.code).toBe(1);
-      const [advice] = /--at \d[^"]+|--allow-missing/.exec(refused.err) ?? [];
+      const rejected = await play.attempt(restore.replace('orders', 'default'));
+      expect(rejected.code).toBe(1);
+      const [advice] = /--at \d[^"]+|--allow-missing/.exec(rejected.err) ?? [];
       await play.run(`${restore.replace('orders', 'default')} ${advice}`);
     } else {
       await play.run(restore);

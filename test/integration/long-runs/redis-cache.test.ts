@@ -23,7 +23,7 @@ const [, LOGIN = '', RIGHTS = ''] =
   ) ?? [];
 
 /** Runs all operations of a node with these permissions. Returns what the servers refused. */
-async function refusals(url: (login: string) => string, servers: readonly RedisServerProcess[]): Promise<unknown[]> {
+async function rejections(url: (login: string) => string, servers: readonly RedisServerProcess[]): Promise<unknown[]> {
   for (const server of servers)
     await server.command('ACL', 'SETUSER', LOGIN, 'reset', 'on', '>password', ...RIGHTS.split(' '));
   const cache = await connect(url(`${LOGIN}:password@`));
@@ -85,7 +85,7 @@ describe('one Redis', () => {
   );
 
   it('needs only the permissions of the manual, also in another database', async () => {
-    expect(await refusals((login) => `redis://${login}127.0.0.1:${server.port}/3`, [server])).toEqual([]);
+    expect(await rejections((login) => `redis://${login}127.0.0.1:${server.port}/3`, [server])).toEqual([]);
   });
 
   /** Compares the Lua scripts with the simulated cache in TypeScript, which all simulations use. */
@@ -139,6 +139,6 @@ describe('a Redis Cluster', () => {
 
   it('needs only the permissions of the manual', async () => {
     const url = (login: string) => cluster.url.replace('://', `://${login}`);
-    expect(await refusals(url, cluster.servers)).toEqual([]);
+    expect(await rejections(url, cluster.servers)).toEqual([]);
   });
 });

@@ -52,7 +52,10 @@ function openCache(url: string): RedisCache {
 }
 
 /** A simulated store with this Redis as its cache. */
-async function openBench(url: string, { timeoutMs = LONG_TIMEOUT_MS, refusal }: BenchOptions = {}): Promise<Bench> {
+async function openBench(
+  url: string,
+  { timeoutMs = LONG_TIMEOUT_MS, refusal: rejection }: BenchOptions = {},
+): Promise<Bench> {
   const settings = parseRedisUrl(url);
   const logged: string[] = [];
   const note = (fields: object, event: string): void => void logged.push(`${event} ${JSON.stringify(fields)}`);
@@ -65,8 +68,8 @@ async function openBench(url: string, { timeoutMs = LONG_TIMEOUT_MS, refusal }: 
       (error: Error) => error.message,
     );
   const isTold = async () =>
-    refusal === undefined ? (await outcome()) === undefined : (await outcome())?.includes(refusal);
-  await eventually(isTold, { what: refusal ?? 'a connected cache', everyMs: 10 });
+    rejection === undefined ? (await outcome()) === undefined : (await outcome())?.includes(rejection);
+  await eventually(isTold, { what: rejection ?? 'a connected cache', everyMs: 10 });
   const log = { debug: note, info: note, warn: note, error: note };
   const cached = new CachedStore({ store, cache, clock: systemClock, log, ...settings, timeoutMs });
   cleanUps.push(() => cached.close());

@@ -105,9 +105,9 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
   await done(meridian('render'));
   const squatter = createServer().listen(port + 1_003, '127.0.0.1');
   await once(squatter, 'listening');
-  const refused = await install('us-1');
+  const rejected = await install('us-1');
   squatter.close();
-  expect(refused).toMatchObject({ code: 1, text: expect.stringContaining('another process uses it') });
+  expect(rejected).toMatchObject({ code: 1, text: expect.stringContaining('another process uses it') });
   for (const node of NODES) await done(install(node, '--restart'));
   await untilWell();
   await expectCart();

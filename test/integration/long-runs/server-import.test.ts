@@ -66,10 +66,10 @@ describe('an import from a running Redis', () => {
     const client = await newNamespace('moved');
     const url = `redis://reader:r@127.0.0.1:${source.port}`;
 
-    const refused = await importFrom(url, 'moved');
-    expect(refused.code).toBe(1);
-    expect(refused.stderr.join('\n')).toMatch(/10 keys, of which 3 cannot move.*Nothing was written/s);
-    expect(refused.stderr.join('\n')).toMatch(/lists.*queue/);
+    const rejected = await importFrom(url, 'moved');
+    expect(rejected.code).toBe(1);
+    expect(rejected.stderr.join('\n')).toMatch(/10 keys, of which 3 cannot move.*Nothing was written/s);
+    expect(rejected.stderr.join('\n')).toMatch(/lists.*queue/);
     expect((await client.listPage({})).items).toEqual([]);
 
     await client.put('older', 1);

@@ -56,14 +56,14 @@ async function askWhileDown(
 }
 
 /** A 503 or 429 means that nothing was written, and a 504 that the outcome is unknown. */
-const REFUSED_READS = [
+const REJECTED_READS = [
   'STORE_UNAVAILABLE',
   'QUORUM_UNAVAILABLE',
   'REPLICA_UNAVAILABLE',
   // All requests use the same key at once, and some have a short timeout.
   'RATE_LIMITED',
 ];
-const REFUSED_WRITES = [...REFUSED_READS, 'OUTCOME_UNKNOWN'];
+const REJECTED_WRITES = [...REJECTED_READS, 'OUTCOME_UNKNOWN'];
 
 interface Passages {
   readonly out: readonly Passage[];
@@ -189,10 +189,10 @@ describe('two nodes on one PostgreSQL, under load and faults', () => {
     const of = (name: string, { out, into }: Passages) => {
       const most = (list: readonly Passage[], field: 'longestGapMs' | 'longestDelayMs') =>
         Math.max(...list.map((passage) => passage[field]));
-      const refused = [...new Set([...out, ...into].flatMap(({ refusals }) => [...refusals].map(String)))];
+      const rejected = [...new Set([...out, ...into].flatMap(({ rejections }) => [...rejections].map(String)))];
       return (
         `${name}: writes stood still for ${most(out, 'longestGapMs')} ms, replication out of the region ` +
-        `${most(out, 'longestDelayMs')} ms, into it ${most(into, 'longestDelayMs')} ms; refused ${refused.join(' ') || 'nothing'}`
+        `${most(out, 'longestDelayMs')} ms, into it ${most(into, 'longestDelayMs')} ms; refused ${rejected.join(' ') || 'nothing'}`
       );
     };
     const { ok, fail, info } = result.counts;
@@ -216,7 +216,7 @@ describe('two nodes on one PostgreSQL, under load and faults', () => {
   it('reports that its database is down, and recovers without a restart', () => {
     for (const { what, method, status, code } of responses) {
       const isServed = status < 300 || code === 'KEY_NOT_FOUND';
-      if (!isServed) expect(method === 'PUT' ? REFUSED_WRITES : REFUSED_READS, `${what}: ${status}`).toContain(code);
+      if (!isServed) expect(method === 'PUT' ? REJECTED_WRITES : REJECTED_READS, `${what}: ${status}`).toContain(code);
       if (AWAY_LISTS.some((path) => what === `GET ${path}`)) expect([what, status]).toEqual([what, 200]);
     }
     for (const { written } of [...databaseKilled.into, ...connectionsCut.into]) expect(written).toBeGreaterThan(WRITES);

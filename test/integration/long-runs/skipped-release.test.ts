@@ -32,9 +32,9 @@ async function expectAtAll(cluster: Cluster, value: number): Promise<void> {
 
 async function expectNoStart(cluster: Cluster, node: string, line: string, release?: string): Promise<void> {
   await cluster.process(node).stop();
-  const refused = cluster.spawn(node, release ? { executable: await releasedProgram(release) } : {});
-  expect((await refused.ended).code).not.toBe(0);
-  expect(refused.stderr.filter((text) => text.startsWith('meridian: '))).toEqual([expect.stringContaining(line)]);
+  const rejected = cluster.spawn(node, release ? { executable: await releasedProgram(release) } : {});
+  expect((await rejected.ended).code).not.toBe(0);
+  expect(rejected.stderr.filter((text) => text.startsWith('meridian: '))).toEqual([expect.stringContaining(line)]);
 }
 
 const healthOf = async (cluster: Cluster, node: string) => (await fetch(`${cluster.url(node)}/health/`)).text();

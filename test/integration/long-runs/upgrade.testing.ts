@@ -69,7 +69,7 @@ function itTriesLateRollback(release: Release): void {
     return;
   }
 
-  async function expectRefusal(cluster: Cluster, line: string): Promise<void> {
+  async function expectRejection(cluster: Cluster, line: string): Promise<void> {
     const back = cluster.spawn('us-1', { executable });
     expect((await back.ended).code).not.toBe(0);
     expect(back.stderr.filter((text) => text.startsWith('meridian: '))).toEqual([expect.stringContaining(line)]);
@@ -81,7 +81,7 @@ function itTriesLateRollback(release: Release): void {
     const node = await cluster.start('us-1');
     await cluster.client('us-1').increment('n');
     await node.kill();
-    await expectRefusal(cluster, line);
+    await expectRejection(cluster, line);
   });
 
   it.each(stores)('the release refuses %s in one line', async (_what, line, place) => {
@@ -100,7 +100,7 @@ function itTriesLateRollback(release: Release): void {
       const finished = await runMeridian(['upgrade', 'finish', '--endpoint', cluster.url('us-1')], { folder });
       expect([finished.code, finished.stderr]).toEqual([0, []]);
       await upgraded.stop();
-      await expectRefusal(cluster, line);
+      await expectRejection(cluster, line);
       await cluster.start('us-1');
       expect((await cluster.client('us-1').get('k'))?.value).toBe('written by the release');
     } finally {

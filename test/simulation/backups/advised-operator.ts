@@ -1,6 +1,6 @@
 import { fail } from 'node:assert';
 import { explainBackupErrors, warningText } from '@meridian/server/cli/backup/backup-reports';
-import { RestoreRefused } from '@meridian/server/restore/contract/restore-errors';
+import { RestoreRejected } from '@meridian/server/restore/contract/restore-errors';
 import type { RestoreCluster, Warning } from '@meridian/server/restore/contract/surroundings';
 import { planOrAdvise } from '@meridian/server/restore/plan/alternatives';
 import type { RestorePlan, WantedRestore } from '@meridian/server/restore/plan/restore-plan';
@@ -33,11 +33,11 @@ export async function ask({ source, wanted, cluster }: Command): Promise<Result>
   };
   try {
     return { plan: await planOrAdvise(source, wanted, { cluster, observer: { ...SILENT, warn } }), warnings, notes };
-  } catch (refused) {
-    if (!(refused instanceof RestoreRefused)) throw refused;
+  } catch (rejected) {
+    if (!(rejected instanceof RestoreRejected)) throw rejected;
     if (warnings.includes('cut-behind') || warnings.includes('disks-lost'))
       throw new InvariantBroken(11, `the command says what it restores (${warnings.join()}), and then refuses`);
-    const error = await Promise.reject(refused)
+    const error = await Promise.reject(rejected)
       .catch(explainBackupErrors('main', {}))
       .catch((failure: Error) => failure.message);
     return { error, warnings };

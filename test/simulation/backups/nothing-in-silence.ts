@@ -3,7 +3,7 @@ import { isSamePlacement, type Placement } from '@meridian/core/cluster/placemen
 import { explainBackupErrors } from '@meridian/server/cli/backup/backup-reports';
 import { renderNamespace } from '@meridian/server/http/routes/namespaces/render-namespace';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
-import { RestoreInterrupted, RestoreRefused } from '@meridian/server/restore/contract/restore-errors';
+import { RestoreInterrupted, RestoreRejected } from '@meridian/server/restore/contract/restore-errors';
 import { planRestore } from '@meridian/server/restore/plan/plan-restore';
 import type { RestorePlan, WantedRestore } from '@meridian/server/restore/plan/restore-plan';
 import type { BackupSource } from '@meridian/server/restore/read/read-backup';
@@ -30,7 +30,7 @@ const CHANGES: readonly NamespaceChange[] = [
   { atomicOnly: true },
 ];
 /** An operator gives up if the advice of this many refusals has not helped. */
-const REFUSALS_MAX = 2;
+const REJECTIONS_MAX = 2;
 
 /** Backs a cluster up. Then it is either changed and restored, or lost and rebuilt. */
 export async function playSilentChanges(operator: Operator, seed: number): Promise<void> {
@@ -85,7 +85,7 @@ async function rebuild(former: Operator, source: BackupSource, seed: number): Pr
     });
   }
   if (random.chance(0.8)) await intrude();
-  await followAdvice(operator, source, { kind: 'all', resumes: random.chance(0.3) }, REFUSALS_MAX);
+  await followAdvice(operator, source, { kind: 'all', resumes: random.chance(0.3) }, REJECTIONS_MAX);
   await ensureKeys(operator, NAMES);
   await operator.end();
 }
@@ -99,7 +99,7 @@ async function followAdvice(
 ): Promise<void> {
   try {
     await restoreAndJudge(operator, source, wanted).catch((error: unknown) => {
-      if (error instanceof RestoreRefused) explainBackupErrors('main', {})(error);
+      if (error instanceof RestoreRejected) explainBackupErrors('main', {})(error);
       throw error;
     });
   } catch (error) {

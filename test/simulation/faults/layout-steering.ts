@@ -58,7 +58,7 @@ async function isDone(
     if (error instanceof MeridianError) return error;
     throw error;
   });
-  const isRefused = outcome instanceof MeridianError;
-  tell(`${action} at ${name}: ${isRefused ? outcome.code : (outcome?.phase ?? 'no answer')}`);
-  return isRefused ? outcome.code === 'LAYOUT_CONFLICT' : outcome !== undefined;
+  const isRejected = outcome instanceof MeridianError;
+  tell(`${action} at ${name}: ${isRejected ? outcome.code : (outcome?.phase ?? 'no answer')}`);
+  return isRejected ? outcome.code === 'LAYOUT_CONFLICT' : outcome !== undefined;
 }

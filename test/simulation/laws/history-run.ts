@@ -172,14 +172,14 @@ export class HistoryRun {
   }
 
   /** Writes back what the client has read or last saved, with one field changed. */
-  #save({ at, client, field, value, asksRefusal }: Step): void {
+  #save({ at, client, field, value, asksRefusal: asksRejection }: Step): void {
     const [held, replica] = [this.#clients[client], this.#replicas[at]!];
     if (!held || this.#exempt('no-put-of-expired-value', held.endMs <= replica.nowMs())) return;
     if (this.#exempt('no-put-ahead-of-own-write', held.own && !this.#has[at]!.has(held.own))) return;
     const { saw, endMs, isPart, isOfLoser, context } = held;
     const body = { ...held.body, [field]: value };
-    const name = `client ${client} saves ${brief(body)}${asksRefusal ? ' unless that is a conflict' : ''}`;
-    const own = this.#write(at, name, this.#overwrite(body, endMs, context, asksRefusal), {
+    const name = `client ${client} saves ${brief(body)}${asksRejection ? ' unless that is a conflict' : ''}`;
+    const own = this.#write(at, name, this.#overwrite(body, endMs, context, asksRejection), {
       ...{
         isWhole: true,
         creates: true,
@@ -203,14 +203,14 @@ export class HistoryRun {
         hasLessContext: held.hasLessContext || !saw.isSubsetOf(own.met),
         context: replica.contextAfter(context),
       };
-    else if (!asksRefusal) this.#complain('taken', `${name} is refused`);
+    else if (!asksRejection) this.#complain('taken', `${name} is refused`);
   }
 
-  #overwrite(json: unknown, endMs: number, context?: Context, asksRefusal = false): Act {
+  #overwrite(json: unknown, endMs: number, context?: Context, asksRejection = false): Act {
     const [body, contentType] =
       json === null ? [null, ''] : [this.#bytesOf(json), mediaOf(this.#history.workload.type ?? 'json')];
     const value = { body, contentType, expiresAtMs: endMs === NEVER ? null : endMs, session: EMPTY_VECTOR };
-    return (writer) => writer.overwrite(context, value, asksRefusal);
+    return (writer) => writer.overwrite(context, value, asksRejection);
   }
 
   #write(at: number, name: string, act: Act, about: Partial<Write & Pick<Held, 'hasLessContext'>>): Write | undefined {

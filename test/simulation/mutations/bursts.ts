@@ -108,12 +108,12 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-shares-rejection': {
     rule: 'after a rejected commit, each update of the batch runs alone',
-    edits: [{ file: BATCH, find: 'if (isRefusal(error) || ', replacement: 'if (' }],
+    edits: [{ file: BATCH, find: 'if (isRejection(error) || ', replacement: 'if (' }],
     foundBy: scenario('bursts', 'aRejectedCommitFailsOnlyItsCause'),
   },
   'batch-checks-quota-once': {
     rule: 'each update of a batch must fit into the quota',
-    edits: [{ file: BATCH, find: 'refusal ? { error: refusal } : ', replacement: '' }],
+    edits: [{ file: BATCH, find: 'rejection ? { error: rejection } : ', replacement: '' }],
     foundBy: scenario('bursts', 'failuresStayWithTheirCallers'),
   },
   'batch-keeps-etag': {

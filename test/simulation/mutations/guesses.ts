@@ -14,13 +14,13 @@ export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'guess-trusted-after-throw': {
     rule: 'an update whose function throws checks its guess',
     edits: [
-      { file: UPDATE, find: 'if (isSent && !isRefusal(error))', replacement: 'if (!isSent || !isRefusal(error))' },
+      { file: UPDATE, find: 'if (isSent && !isRejection(error))', replacement: 'if (!isSent || !isRejection(error))' },
     ],
     foundBy: scenario('guesses', 'anUpdateThatThrows'),
   },
   'guess-trusted-after-refusal': {
     rule: 'an update whose commit is refused checks its guess',
-    edits: [{ file: UPDATE, find: 'if (isSent && !isRefusal(error))', replacement: 'if (isSent)' }],
+    edits: [{ file: UPDATE, find: 'if (isSent && !isRejection(error))', replacement: 'if (isSent)' }],
     foundBy: scenario('guesses', 'anUpdateBeyondTheQuota'),
   },
   'guess-compared-without-version': {

@@ -274,7 +274,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/writes/next-record.ts',
-        find: 'Boolean(refusesOverlap)',
+        find: 'Boolean(rejectsOverlap)',
         replacement: '!update',
       },
     ],

@@ -57,7 +57,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/acceptor.ts',
-        find: 'if (!isRepeat && compareBallots(ballot, state.promised) < 0) return unchanged(state, refusal(ballot, state));',
+        find: 'if (!isRepeat && compareBallots(ballot, state.promised) < 0) return unchanged(state, rejection(ballot, state));',
         replacement: '',
       },
     ],

@@ -14,7 +14,7 @@ import { createNamespace, NAMESPACE, tripsOf } from './measure.ts';
 
 type Write = (db: MeridianClient, key: string, outdatedTag: string) => Promise<unknown>;
 
-const refused = (write: Promise<unknown>) => expect(write).rejects.toMatchObject({ code: 'CONDITION_FAILED' });
+const rejected = (write: Promise<unknown>) => expect(write).rejects.toMatchObject({ code: 'CONDITION_FAILED' });
 
 const WRITES = {
   increment: (db, key) => db.increment(key),
@@ -24,8 +24,8 @@ const WRITES = {
       { op: 'check', key, ifMatch: '*' },
       { op: 'increment', key: `${key} too`, increment: 1 },
     ]),
-  'put, refused': (db, key, ifMatch) => refused(db.put(key, 0, { ifMatch })),
-  'transact, refused': (db, key, ifMatch) => refused(db.transact([{ op: 'put', key, value: 0, ifMatch }])),
+  'put, refused': (db, key, ifMatch) => rejected(db.put(key, 0, { ifMatch })),
+  'transact, refused': (db, key, ifMatch) => rejected(db.transact([{ op: 'put', key, value: 0, ifMatch }])),
 } satisfies Record<string, Write>;
 
 /** How long before Tokyo's write Frankfurt's has returned, and what it was. */

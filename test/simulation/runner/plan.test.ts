@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { FAULTS } from '../faults/table.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
-import { drawPlan, PARTS, refusalOf } from './plan.ts';
+import { drawPlan, PARTS, rejectionOf } from './plan.ts';
 
 const plans = (...names: readonly string[]) =>
   Array.from({ length: 500 }, (_none, seed) => [...drawPlan(names, new SeededRandom(seed))]);
@@ -18,7 +18,7 @@ describe('the plan of a run', () => {
     ];
     const drawn = kinds.flatMap((names) => plans(...names));
     expect(new Set(drawn.flat())).toEqual(new Set(Object.keys(PARTS)));
-    expect(drawn.flatMap((plan) => refusalOf(plan) ?? [])).toEqual([]);
+    expect(drawn.flatMap((plan) => rejectionOf(plan) ?? [])).toEqual([]);
   });
 
   it('has the named workloads and faults with what they need, and no others', () => {
@@ -33,9 +33,9 @@ describe('the plan of a run', () => {
   });
 
   it('is refused with the reason', () => {
-    expect(refusalOf(['mixed', 'upgrade'])).toBe('"mixed" and "upgrade" cannot be in one run.');
-    expect(refusalOf(['calm', 'crashes'])).toBe('"calm" and "crashes" cannot be in one run.');
-    expect(refusalOf(['split'])).toBe('There is no workload, fault or setting called "split".');
+    expect(rejectionOf(['mixed', 'upgrade'])).toBe('"mixed" and "upgrade" cannot be in one run.');
+    expect(rejectionOf(['calm', 'crashes'])).toBe('"calm" and "crashes" cannot be in one run.');
+    expect(rejectionOf(['split'])).toBe('There is no workload, fault or setting called "split".');
   });
 
   it('has rules that name only parts', () => {

@@ -21,7 +21,7 @@ export const GROUPS: Readonly<Record<string, { readonly about: string; readonly 
 const CALM_SHARE = 0.08;
 
 /** Says why these names make no run, if they do not. */
-export function refusalOf(names: readonly string[]): string | undefined {
+export function rejectionOf(names: readonly string[]): string | undefined {
   const fault = names.includes('calm') && [...withNeeds(names)].find((name) => name in FAULTS);
   if (fault) return `"calm" and "${fault}" cannot be in one run.`;
   const unknown = names.find((name) => !Object.hasOwn(PARTS, name) && !Object.hasOwn(GROUPS, name));
@@ -32,8 +32,8 @@ export function refusalOf(names: readonly string[]): string | undefined {
 
 /** Completes the given names. The seed draws the workloads unless one is named, the faults likewise, and further settings. */
 export function drawPlan(names: readonly string[], random: SeededRandom): Plan {
-  const refusal = refusalOf(names);
-  if (refusal) throw new Error(refusal);
+  const rejection = rejectionOf(names);
+  if (rejection) throw new Error(rejection);
   let plan = withNeeds(names);
   const hasOneOf = (table: object): boolean => [...plan].some((name) => name in table);
   const drawFrom = (table: Readonly<Record<string, PartSpec>>, drawn = 1): void => {

@@ -5,7 +5,7 @@ import {
   type Regions,
   type TestCluster,
 } from '../../../packages/server/src/node/cluster.testing.ts';
-import { LOCKS, removeSoon, unlessRefused } from './staging.testing.ts';
+import { LOCKS, removeSoon, unlessRejected } from './staging.testing.ts';
 
 export const MB = 1_000_000;
 
@@ -27,7 +27,7 @@ export function onLinks(
 export function putBytes(cluster: TestCluster, namespace: string, key: string, body: Uint8Array, timeoutMs = 20_000) {
   const options = optionsOf({ level: namespace === LOCKS.in ? 'strong' : 'eventual', timeoutMs });
   const value = { body, contentType: 'application/octet-stream' };
-  return unlessRefused(cluster.node('us-1').service.keyValues.put(namespace, key, value, undefined, options));
+  return unlessRejected(cluster.node('us-1').service.keyValues.put(namespace, key, value, undefined, options));
 }
 
 /** The bytes that cross for some work and its consequences, beyond those of an idle cluster. */

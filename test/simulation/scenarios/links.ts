@@ -14,7 +14,7 @@ import {
 } from '../../../packages/server/src/node/cluster.testing.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { bytesOf, MB, onLinks, putBytes } from './links.testing.ts';
-import { createLocks, createNamespace, deleteKey, LOCKS, unlessRefused, untilRemoved } from './staging.testing.ts';
+import { createLocks, createNamespace, deleteKey, LOCKS, unlessRejected, untilRemoved } from './staging.testing.ts';
 
 async function shows(
   cluster: TestCluster,
@@ -135,7 +135,7 @@ export function importHoldsUpNobodyElse(): Promise<void> {
     await createNamespace(cluster, 'bulk', {});
     const msOfLock = async (key: string): Promise<number> => {
       const beganAtMs = time.nowMs;
-      ok(await unlessRefused(cluster.put('us-1', key, 'mine', LOCKS)), 'a small strong write has failed');
+      ok(await unlessRejected(cluster.put('us-1', key, 'mine', LOCKS)), 'a small strong write has failed');
       return time.nowMs - beganAtMs;
     };
     const isFull = async () =>
@@ -249,7 +249,7 @@ export function newDiskGetsDataOnceFromEachRegion(): Promise<void> {
 export function stalledDiskIsAvoidedUntilItRecovers(): Promise<void> {
   return onCluster({ us: 2, eu: 1, ap: 1 }, async (cluster) => {
     const putAll = () =>
-      Promise.all(Array.from({ length: 12 }, (_none, at) => unlessRefused(cluster.put('us-1', `key-${at}`, 'value'))));
+      Promise.all(Array.from({ length: 12 }, (_none, at) => unlessRejected(cluster.put('us-1', `key-${at}`, 'value'))));
     const problems = async () => (await cluster.node('us-2').service.status.health()).problems.join();
     await createNamespace(cluster, 'pair', { mode: 'strong', placement: { us: 2 } });
     cluster.disk('us-2').slowness = 8_000;

@@ -1,7 +1,7 @@
 import { deepStrictEqual, match } from 'node:assert';
 import { optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
 
-export const REFUSAL = { code: 'QUORUM_UNAVAILABLE', message: /accept-loss/ };
+export const REJECTION = { code: 'QUORUM_UNAVAILABLE', message: /accept-loss/ };
 
 export async function expectHealth(cluster: TestCluster, expected: 'ok' | 'degraded'): Promise<void> {
   for (const { name } of cluster.simulated.members) {

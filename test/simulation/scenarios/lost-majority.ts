@@ -11,7 +11,7 @@ import {
   type StrongClients,
   strongOptions,
 } from '@meridian/server/node/strong/registers/strong-cluster.testing';
-import { acceptLoss, expectHealth, REFUSAL } from './losses.testing.ts';
+import { acceptLoss, expectHealth, REJECTION } from './losses.testing.ts';
 import { isolate, until } from './staging.testing.ts';
 
 const LARGER = ['us-1', 'us-2'];
@@ -41,8 +41,8 @@ export function largerRegionComesBackEmpty(): Promise<void> {
       await cluster.settle();
       await startEmpty(cluster, ['us-2']);
       for (const node of NODES) {
-        await rejects(clients.get(node, order), REFUSAL);
-        await rejects(clients.put(node, order, 'cancelled'), REFUSAL);
+        await rejects(clients.get(node, order), REJECTION);
+        await rejects(clients.put(node, order, 'cancelled'), REJECTION);
         deepStrictEqual(await clients.relaxed(node, order), 'open');
         await cluster.put(node, 'eventual', 'works');
       }
@@ -73,7 +73,7 @@ export function emptyStoresFillInTurn(): Promise<void> {
     for (const node of NODES) cluster.crash(node);
     for (const node of ['us-2', 'eu-1']) await cluster.start(node);
     await cluster.settle();
-    await rejects(clients.create('eu-1', 'lock', 'second'), REFUSAL);
+    await rejects(clients.create('eu-1', 'lock', 'second'), REJECTION);
   });
 }
 
@@ -88,7 +88,7 @@ export function survivorForgetsLostDisks(): Promise<void> {
     await cluster.start('eu-1');
     await startEmpty(cluster, LARGER);
     await cluster.settle();
-    await rejects(clients.create('eu-1', 'lock', 'second'), REFUSAL);
+    await rejects(clients.create('eu-1', 'lock', 'second'), REJECTION);
   });
 }
 
@@ -110,9 +110,9 @@ export function onlyReplicaComesBackEmpty(): Promise<void> {
     for (const key of keys) await clients.create('us-1', key, 'first');
     await startEmpty(cluster, ['us-3']);
     const takeAll = () => Promise.all(keys.map((key) => codeOf(clients.create('us-1', key, 'second'))));
-    deepStrictEqual(new Set(await takeAll()), new Set(['KEY_EXISTS', REFUSAL.code]));
+    deepStrictEqual(new Set(await takeAll()), new Set(['KEY_EXISTS', REJECTION.code]));
     const list = () => cluster.node('us-1').service.listing.list(EXACT, { prefix: '', limit: 50 }, strongOptions());
-    await rejects(list(), REFUSAL);
+    await rejects(list(), REJECTION);
     await expectHealth(cluster, 'degraded');
     deepStrictEqual(await acceptLoss(cluster, 'us-1'), { stores: ['us-3'], namespaces: ['exact'] });
     ok((await takeAll()).includes('no error'));

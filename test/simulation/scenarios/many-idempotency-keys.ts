@@ -5,7 +5,7 @@ import { REQUESTS_MAX } from '@meridian/core/consensus/paxos/applied-requests';
 import { codeOf, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { inBank } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
 
-import { unlessRefused } from './staging.testing.ts';
+import { unlessRejected } from './staging.testing.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 
@@ -55,7 +55,7 @@ export function conditionalRetryIsRecognized(): Promise<void> {
     deepStrictEqual(await codeOf(remove('us-1', 'outdated', `"${etag}"`)), 'CONDITION_FAILED');
     const removed = await remove('us-1', 'removal');
     await cluster.settle();
-    const again = await unlessRefused(remove('ap-1', 'removal'));
+    const again = await unlessRejected(remove('ap-1', 'removal'));
     ok(removed.existed && again?.existed, 'a retry is not recognized');
     deepStrictEqual(again.head.etag, removed.head.etag);
   });

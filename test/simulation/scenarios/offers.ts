@@ -31,7 +31,7 @@ import {
   LOCKS,
   REMOVAL_MS,
   removeSoon,
-  unlessRefused,
+  unlessRejected,
   untilRemoved,
 } from './staging.testing.ts';
 
@@ -91,7 +91,7 @@ export function writerBuildsOnOutdatedValue(): Promise<void> {
     await increment(cluster, 'ap-1', 'a');
     await transact(cluster, 'ap-1', [add('b', 1), add('d', 1)]);
     // This is refused, and leaves a ballot unused that only ap-1 has promised.
-    await unlessRefused(transact(cluster, 'ap-1', [add('c', -5, 0), add('e', 1)]));
+    await unlessRejected(transact(cluster, 'ap-1', [add('c', -5, 0), add('e', 1)]));
     await increment(cluster, 'ap-1', 'c');
     deepStrictEqual(await numbersIn(cluster, 'eu-1', [...keys, 'd']), [4, 4, 4, 1]);
   });
@@ -163,7 +163,7 @@ export function lateOfferMeetsRemovedKey(): Promise<void> {
     };
     const { keyValues } = cluster.node('ap-1').service;
     const hasty = optionsOf({ ...BANK, timeoutMs: 200 });
-    await unlessRefused(keyValues.edit('bank', 'key', { kind: 'increment', by: 1 }, hasty));
+    await unlessRejected(keyValues.edit('bank', 'key', { kind: 'increment', by: 1 }, hasty));
     await cluster.node('us-1').service.keyValues.delete('bank', 'key', undefined, optionsOf(BANK));
     await untilRemoved(cluster, ['us-1', 'eu-1'], 'key');
     cluster.simulated.network.send('ap-1' as NodeName, 'us-1' as NodeName, offer as Message);

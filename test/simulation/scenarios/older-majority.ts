@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok, rejects } from 'node:assert';
 import { optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { onStrongCluster, type StrongClients } from '@meridian/server/node/strong/registers/strong-cluster.testing';
-import { acceptLoss, expectHealth, REFUSAL } from './losses.testing.ts';
+import { acceptLoss, expectHealth, REJECTION } from './losses.testing.ts';
 import { isolate } from './staging.testing.ts';
 
 const MOST = ['us-1', 'eu-1'];
@@ -46,7 +46,7 @@ function onOlderMajority(comeBack: (cluster: TestCluster, clients: StrongClients
     await comeBack(cluster, clients);
     cluster.heal();
     await cluster.time.sleep(WAIT_MS);
-    for (const node of ALL) await rejects(nextToken(clients, node), REFUSAL);
+    for (const node of ALL) await rejects(nextToken(clients, node), REJECTION);
     await expectHealth(cluster, 'degraded');
     deepStrictEqual((await acceptLoss(cluster, SURVIVOR)).stores, MOST.toSorted());
     ok((await nextToken(clients)) > lost, 'a fencing token has come twice');
@@ -72,7 +72,7 @@ export function survivorComesLate(): Promise<void> {
     cluster.heal();
     cluster.split('eu-1', SURVIVOR);
     await cluster.time.sleep(WAIT_MS);
-    await rejects(nextToken(clients), REFUSAL);
+    await rejects(nextToken(clients), REJECTION);
   });
 }
 
@@ -106,7 +106,7 @@ export function idsHaveChangedSinceTheCopies(): Promise<void> {
     await cluster.settle();
     putBack();
     await restart(cluster, MOST);
-    await rejects(nextToken(clients), REFUSAL);
+    await rejects(nextToken(clients), REJECTION);
   });
 }
 
@@ -136,7 +136,7 @@ export function onlyReplicaComesBackOlder(): Promise<void> {
     await cluster.settle();
     putBack();
     await restart(cluster, ['us-1']);
-    await rejects(nextToken(clients), REFUSAL);
+    await rejects(nextToken(clients), REJECTION);
     deepStrictEqual((await acceptLoss(cluster, 'eu-1')).namespaces, ['exact']);
     ok((await nextToken(clients)) > lost, 'a fencing token has come twice');
   });

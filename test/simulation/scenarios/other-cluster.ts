@@ -19,7 +19,7 @@ import {
   WITH_DATABASE,
   withData,
 } from './mistakes.testing.ts';
-import { isolate, LOCKS, unlessRefused } from './staging.testing.ts';
+import { isolate, LOCKS, unlessRejected } from './staging.testing.ts';
 
 async function otherDisks({ simulated, time }: TestCluster, name: string, protocol?: number) {
   const layout = { ...simulated.layout, cluster: name };
@@ -154,7 +154,7 @@ export function databaseIsSwappedWhileRunning(): Promise<void> {
     const before = contentOf(wrong);
     server.swapWith(wrong);
     // Another region may take the write.
-    await unlessRefused(cluster.put('eu-1', 'meanwhile', 'real'));
+    await unlessRejected(cluster.put('eu-1', 'meanwhile', 'real'));
     await cluster.settle();
     equal((await healthOf(cluster, 'eu-2')).state, 'no-database');
     server.swapWith(wrong);

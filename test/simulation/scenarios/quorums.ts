@@ -4,7 +4,7 @@ import { deepStrictEqual } from 'node:assert';
 import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { onCluster, optionsOf, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
-import { createLocks, LOCKS, unlessRefused } from './staging.testing.ts';
+import { createLocks, LOCKS, unlessRejected } from './staging.testing.ts';
 
 const QUORUM = { level: 'quorum' } as const;
 const STRONG = { level: 'strong' } as const;
@@ -14,7 +14,7 @@ export function quorumWriteReachesTwoOfFive(): Promise<void> {
   return onCluster({ us: 1, eu: 1, ap: 1, sa: 1, af: 1 }, async (cluster) => {
     cluster.passes = (from, to, [kind]) =>
       from !== 'us-1' || to === 'eu-1' || (kind !== REPLICATION_BATCH && kind !== REQUEST);
-    const response = await unlessRefused(cluster.put('us-1', 'key', 'value', QUORUM));
+    const response = await unlessRejected(cluster.put('us-1', 'key', 'value', QUORUM));
     for (const node of ['us-1', 'eu-1']) cluster.crash(node);
     const found = await cluster.get('ap-1', 'key', QUORUM);
     if (response) deepStrictEqual(found, ['value'], 'an acknowledged write is lost with a minority of its replicas');

@@ -13,7 +13,7 @@ import {
   LOCKS,
   REMOVAL_MS,
   removeSoon,
-  unlessRefused,
+  unlessRejected,
   untilRemoved,
 } from './staging.testing.ts';
 
@@ -44,7 +44,7 @@ export function emptyDiskMeetsOutdatedReplica(): Promise<void> {
     await cluster.start('us-1');
     await cluster.settle();
     for (const node of ['us-1', 'ap-1']) {
-      const found = await unlessRefused(cluster.get(node, 'key', LOCKS));
+      const found = await unlessRejected(cluster.get(node, 'key', LOCKS));
       if (found) deepStrictEqual(found, ['new'], `${node} reads past an acknowledged write`);
     }
     await cluster.start('eu-1');

@@ -20,7 +20,7 @@ import {
   isolate,
   LOCKS,
   removeSoon,
-  unlessRefused,
+  unlessRejected,
   until,
   untilRemoved,
 } from './staging.testing.ts';
@@ -73,7 +73,7 @@ export function onlyRetiredStoreAnswersRead(): Promise<void> {
     };
     cluster.heal();
     await cluster.time.sleep(1_500);
-    const found = await unlessRefused(cluster.get('us-1', 'key', LOCKS));
+    const found = await unlessRejected(cluster.get('us-1', 'key', LOCKS));
     deepStrictEqual(found ?? [], [], 'a deleted key is back');
   });
 }

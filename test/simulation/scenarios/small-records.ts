@@ -11,7 +11,7 @@ import {
   KEYS,
   REMOVAL_MS,
   removeSoon,
-  unlessRefused,
+  unlessRejected,
   until,
   untilRemoved,
   withoutStream,
@@ -121,7 +121,7 @@ async function readEffect(cluster: TestCluster): Promise<string> {
 
 async function assertShowsCause(cluster: TestCluster, session: string): Promise<void> {
   const options = optionsOf({ level: 'session', session });
-  const read = await unlessRefused(
+  const read = await unlessRejected(
     Promise.resolve(cluster.node('eu-1').service.keyValues.get(SHOP.in, 'cause', options)),
   );
   if (read) deepStrictEqual(valuesOf(read), ['new'], 'a session has read an effect, and misses its cause');

@@ -82,7 +82,7 @@ export function untilRemoved(cluster: TestCluster, nodes: readonly string[], key
 }
 
 /** The answer to a request, or `undefined` if the cluster has answered with an error. */
-export async function unlessRefused<Result>(request: Promise<Result>): Promise<Result | undefined> {
+export async function unlessRejected<Result>(request: Promise<Result>): Promise<Result | undefined> {
   try {
     return await request;
   } catch (error) {

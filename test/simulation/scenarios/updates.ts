@@ -27,7 +27,7 @@ function staysSmall(conflict: 'siblings' | 'lww'): Promise<void> {
         const patch = Buffer.from(JSON.stringify({ [node]: round + 1, shared: fieldOf(2) }));
         const action = { kind: 'edit', edit: { kind: 'merge', patch, create: round === 0 } } as const;
         const mutation = { key: 'key', action, context: read.head.context };
-        const [outcome] = await keyValues.writeEach('profiles', [mutation], optionsOf({ refusesOverlap: 'region' }));
+        const [outcome] = await keyValues.writeEach('profiles', [mutation], optionsOf({ rejectsOverlap: 'region' }));
         ok(!(outcome instanceof Error), 'another region has held up an update');
       }
     };

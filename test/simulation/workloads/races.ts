@@ -34,19 +34,19 @@ const readAndPut: Way = async ({ keyValues }, namespace, key, field, options) =>
 };
 
 /** As the client's `update` does. */
-function readAndMerge(refusesOverlap: 'region' | 'all'): Way {
+function readAndMerge(rejectsOverlap: 'region' | 'all'): Way {
   return async ({ keyValues }, namespace, key, field, options) => {
     const { head, values } = await keyValues.get(namespace, key, options);
     const edit = { kind: 'merge', patch: jsonOf({ [field]: true }).body, create: values.length === 0 } as const;
     const mutation = { key, action: { kind: 'edit', edit }, context: head.context } as const;
-    return (await keyValues.writeEach(namespace, [mutation], { ...options, refusesOverlap })).map(resultOf);
+    return (await keyValues.writeEach(namespace, [mutation], { ...options, rejectsOverlap })).map(resultOf);
   };
 }
 
 const WAYS: Readonly<Record<string, Way>> = {
   put: readAndPut,
   'put unless it overlaps': (service, namespace, key, field, options) =>
-    readAndPut(service, namespace, key, field, { ...options, refusesOverlap: true }),
+    readAndPut(service, namespace, key, field, { ...options, rejectsOverlap: true }),
   'put in its turn': (service, namespace, key, field, options) =>
     readAndPut(service, namespace, key, field, { ...options, turn: field }),
   update: ({ keyValues }, namespace, key, field, options) => {
@@ -139,14 +139,14 @@ export class RaceWorkload implements Workload {
     await Promise.all(this.#keys.map((raced) => this.#check(raced)));
   }
 
-  async #check({ namespace: { name, mode }, key, acknowledged, refused, story }: Raced): Promise<void> {
+  async #check({ namespace: { name, mode }, key, acknowledged, refused: rejected, story }: Raced): Promise<void> {
     for (const member of this.#run.cluster.members) {
       const options = this.#requests.options(mode === 'strong' ? 'strong' : 'quorum');
       const read = await this.#requests.ask(member, async ({ service }) => service.keyValues.get(name, key, options));
       if (read.kind !== 'answered') throw new InvariantBroken(11, `${member.name} cannot read ${key} of ${name}`);
       const shown = new Set(Object.keys(fieldsIn(read.answer)));
       const [lost] = acknowledged.difference(shown);
-      const [invented] = refused.intersection(shown);
+      const [invented] = rejected.intersection(shown);
       if (lost)
         throw new InvariantBroken(1, `${key} of ${name} lacks the acknowledged field ${lost} at ${member.name}`, story);
       if (invented)

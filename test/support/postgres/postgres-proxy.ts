@@ -22,7 +22,7 @@ export class PostgresProxy {
   serverPort: number;
   readonly #server: Server;
   readonly #links = new Set<Link>();
-  #isRefusing = false;
+  #isRejecting = false;
   #next: CommitFault[] = [];
 
   private constructor(server: Server, port: number, serverPort: number, rewrite: Rewrite) {
@@ -52,18 +52,18 @@ export class PostgresProxy {
   }
 
   /** Breaks all connections, and refuses new ones until `accept`. */
-  refuse(): void {
-    this.refuseNew();
+  reject(): void {
+    this.rejectNew();
     this.cut();
   }
 
   /** Refuses new connections until `accept`, and keeps existing ones. */
-  refuseNew(): void {
-    this.#isRefusing = true;
+  rejectNew(): void {
+    this.#isRejecting = true;
   }
 
   accept(): void {
-    this.#isRefusing = false;
+    this.#isRejecting = false;
   }
 
   cut(): void {
@@ -81,13 +81,13 @@ export class PostgresProxy {
   }
 
   async close(): Promise<void> {
-    this.refuse();
+    this.reject();
     this.#server.close();
     await once(this.#server, 'close');
   }
 
   #take(client: Socket, rewrite: Rewrite): void {
-    if (this.#isRefusing) {
+    if (this.#isRejecting) {
       client.destroy();
       return;
     }
@@ -95,7 +95,7 @@ export class PostgresProxy {
       client,
       connect({ host: '127.0.0.1', port: this.serverPort }),
       () => this.#next.shift(),
-      () => this.refuse(),
+      () => this.reject(),
     );
     link.rewrite = rewrite;
     this.#links.add(link);
@@ -112,18 +112,18 @@ class Link {
   readonly #client: Socket;
   readonly #server: Socket;
   readonly #nextFault: () => CommitFault | undefined;
-  readonly #refuse: () => void;
+  readonly #reject: () => void;
   readonly #fromClient = new Messages(true);
   readonly #fromServer = new Messages(false);
   #fault: CommitFault | undefined;
   #isFrozen = false;
   #hasStoppedReading = false;
 
-  constructor(client: Socket, server: Socket, nextFault: () => CommitFault | undefined, refuse: () => void) {
+  constructor(client: Socket, server: Socket, nextFault: () => CommitFault | undefined, reject: () => void) {
     this.#client = client;
     this.#server = server;
     this.#nextFault = nextFault;
-    this.#refuse = refuse;
+    this.#reject = reject;
     client.setNoDelay(true);
     server.setNoDelay(true);
     client.on('data', (chunk: Buffer) => {
@@ -183,7 +183,7 @@ class Link {
     if (this.#fault !== undefined && message[0] === COMMAND_COMPLETE) {
       const tag = message.toString('latin1', 5, message.length - 1);
       if (this.#fault === 'away after it' && tag === 'COMMIT') {
-        this.#refuse();
+        this.#reject();
         return;
       }
       if (this.#fault === 'answer lost' && tag === 'COMMIT') {

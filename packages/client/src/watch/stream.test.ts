@@ -16,7 +16,7 @@ function stream(text: string, more?: (send: (text: string) => void) => void): Re
   return new Response(new ReadableStream({ start }), { headers: { 'content-type': 'text/event-stream' } });
 }
 
-const refusal = (status: number, code: string) => Response.json({ status, code, detail: code }, { status });
+const rejection = (status: number, code: string) => Response.json({ status, code, detail: code }, { status });
 const errorEvent = (status: number, code: string) => `event: error\ndata: ${JSON.stringify({ status, code })}\n\n`;
 
 /** The client of a node that gives these answers, and the last one from then on. */
@@ -40,7 +40,7 @@ it('says once that its node is cut off, stays until another reaches more, and go
   let send = (_text: string): void => undefined;
   const client = clientOf(
     () => stream(READY + CUT_OFF, (given) => (send = given)),
-    () => refusal(503, 'REPLICA_UNAVAILABLE'),
+    () => rejection(503, 'REPLICA_UNAVAILABLE'),
     (url, headers) => {
       asked.push(`${url.searchParams.get('cursor')} ${headers.get('meridian-reach-above')}`);
       return stream(put(2) + READY);
@@ -81,7 +81,7 @@ it('logs failures that could pass, once they have lasted', async () => {
   const warn = vi.spyOn(console, 'warn').mockReturnValue();
   const client = clientOf(
     () => stream(READY + errorEvent(503, 'SHUTTING_DOWN')),
-    () => refusal(503, 'UPGRADE_NOT_READY'),
+    () => rejection(503, 'UPGRADE_NOT_READY'),
   );
   const mirror = await client.mirror('');
   await vi.advanceTimersByTimeAsync(20_000);

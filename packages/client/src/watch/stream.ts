@@ -47,7 +47,7 @@ export async function* sentEvents(
   const { signal, progressMs = PROGRESS_MS } = options;
   let { cursor } = options;
   const troubles = new Troubles(options.onError);
-  let [failures, hasBegun, wasReady, wasRefused] = [0, false, false, false];
+  let [failures, hasBegun, wasReady, wasRejected] = [0, false, false, false];
   let dropping = new AbortController();
   const better = new BetterNode(
     (reachAbove, searching) => connect(requests, watched, { ...options, cursor, signal: searching }, reachAbove),
@@ -70,7 +70,7 @@ export async function* sentEvents(
           if (sent.type === 'error') throw errorIn(sent);
           const [event, freshness] = delays.corrected(sent);
           if (delays.mayHaveSlept) dropping.abort();
-          if (event.type === 'ready') [failures, isReady, wasReady, wasRefused] = [0, true, true, false];
+          if (event.type === 'ready') [failures, isReady, wasReady, wasRejected] = [0, true, true, false];
           // Another node would go on from before the reset.
           if (event.type === 'reset') discard(better.end());
           yield event;
@@ -85,9 +85,9 @@ export async function* sentEvents(
         if (better.isFound) continue;
         better.end();
         // After a refusal in the stream, the next connection decides. It may have a new token.
-        const isFinal = !isPassing(error) && (!isConnected || wasRefused);
+        const isFinal = !isPassing(error) && (!isConnected || wasRejected);
         if (!hasBegun || (isFinal && !(options.neverGivesUp && wasReady))) throw error;
-        wasRefused ||= !isPassing(error);
+        wasRejected ||= !isPassing(error);
         troubles.onFailure(error as Error);
       }
       await pause(Math.random() * backoffMs(failures, PAUSE_MS_MIN, PAUSE_MS_MAX), signal);

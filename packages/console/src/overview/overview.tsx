@@ -3,7 +3,7 @@ import type { Health, NamespaceInfo, RegionStatus, WanChange, WanStatus } from '
 import type { VNode } from 'preact';
 import { useCallback, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
-import { failureText, isRefused } from '../failure.ts';
+import { failureText, isRejected } from '../failure.ts';
 import { Charts } from '../history/charts.tsx';
 import { Events } from '../history/events.tsx';
 import { RingSection } from '../ring/ring-section.tsx';
@@ -156,12 +156,12 @@ async function fetchCluster(connection: Connection, mayCut: boolean): Promise<Cl
   const [health, regions, wan] = await Promise.all([
     client.health(),
     client.regions(),
-    mayCut ? client.wan().catch(unlessRefused) : undefined,
+    mayCut ? client.wan().catch(unlessRejected) : undefined,
   ]);
   return { health, regions, wan };
 }
 
 /** Only nodes of the demo emulate links. */
-function unlessRefused(error: unknown): undefined {
-  if (!isRefused(error)) throw error;
+function unlessRejected(error: unknown): undefined {
+  if (!isRejected(error)) throw error;
 }

@@ -112,14 +112,14 @@ describe('a writer', () => {
 
   it('does not change the bytes that it has returned', () => {
     const length = fc.oneof(fc.nat(40), fc.nat(1_100), fc.nat(70_000));
-    const encoding = fc.record({ lengths: fc.array(length, { maxLength: 3 }), isRefused: fc.boolean() });
+    const encoding = fc.record({ lengths: fc.array(length, { maxLength: 3 }), isRejected: fc.boolean() });
     fc.assert(
       fc.property(fc.array(encoding, { minLength: 20, maxLength: 60 }), (encodings) => {
-        const taken = encodings.flatMap(({ lengths, isRefused }, number) => {
+        const taken = encodings.flatMap(({ lengths, isRejected }, number) => {
           const blobs = lengths.map((bytes) => Buffer.alloc(bytes, number + 1));
           for (const blob of blobs) writer.blob(blob);
           writer.shortText(`text ${number}`);
-          if (!isRefused) return { blobs, number, bytes: writer.take() };
+          if (!isRejected) return { blobs, number, bytes: writer.take() };
           expect(() => writer.varint(-1)).toThrow(RangeError);
           return [];
         });

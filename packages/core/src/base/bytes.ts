@@ -61,7 +61,7 @@ export class ByteWriter {
   }
 
   /** Drops what was written since the last `take`, and throws. @throws RangeError */
-  refuse(reason: string): never {
+  reject(reason: string): never {
     this.#end = this.#start;
     throw new RangeError(reason);
   }
@@ -85,7 +85,7 @@ export class ByteWriter {
 
   /** Writes a whole number from 0 to 2^53 - 1 with seven bits in each byte, the lowest first. @throws RangeError for others */
   varint(value: number): void {
-    if (!Number.isSafeInteger(value) || value < 0) this.refuse('a number is not whole or out of range');
+    if (!Number.isSafeInteger(value) || value < 0) this.reject('a number is not whole or out of range');
     if (this.#end + VARINT_BYTES_MAX > this.#bytes.length) this.#grow(VARINT_BYTES_MAX);
     while (value >= 0x80) {
       // `&` takes the lowest 32 bits of any safe integer. `%` would be a slow division of floating-point numbers.
@@ -98,14 +98,14 @@ export class ByteWriter {
   /** Writes up to 255 characters of printable ASCII. @throws RangeError for other text */
   shortText(text: string): void {
     const { length } = text;
-    if (length > SHORT_TEXT_LENGTH_MAX) this.refuse('a text is too long');
+    if (length > SHORT_TEXT_LENGTH_MAX) this.reject('a text is too long');
     this.uint8(length);
     if (this.#end + length > this.#bytes.length) this.#grow(length);
     const bytes = this.#bytes;
     const from = this.#end;
     for (let at = 0; at < length; at++) {
       const code = unitAt(text, at);
-      if (!isPrintable(code)) this.refuse('a text has characters other than printable ASCII');
+      if (!isPrintable(code)) this.reject('a text has characters other than printable ASCII');
       bytes[from + at] = code;
     }
     this.#end = from + length;

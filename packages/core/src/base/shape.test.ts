@@ -29,9 +29,9 @@ it.each<[Shape<unknown>, taken: unknown[], refused: unknown[]]>([
   [extended(tuple({ whole }), flag), [[1], [1, true]], [[], [1, 1], [-1, true], [1, true, true], null]],
   [oneOf(KINDS), [[0, true], [1]], [[0], [2], ['length'], null]],
   [oneOfOrLater(KINDS), [[1], [2, 'new']], [[1, 'wrong'], [2.5], null]],
-])('$name takes only what fits it', (shape, taken, refused) => {
+])('$name takes only what fits it', (shape, taken, rejected) => {
   expect(taken.map((value) => ensure(shape, value))).toEqual(taken);
-  for (const value of refused) expect(() => ensure(shape, value), JSON.stringify(value)).toThrow(MalformedBytes);
+  for (const value of rejected) expect(() => ensure(shape, value), JSON.stringify(value)).toThrow(MalformedBytes);
 });
 
 it('a tuple knows the index and the type of each field by its name', () => {

@@ -15,16 +15,16 @@ const isInside = (is: NodeFacts): boolean =>
     is.hasLeft ||
     is.isShutOut ||
     is.isFileDisputed ||
-    is.isRefusedWhileEmpty ||
+    is.isRejectedWhileEmpty ||
     is.isEmptyAndAlone ||
     (is.isStranger && !is.isBootstrapped)
   );
 const isInTransit = (is: NodeFacts): boolean =>
-  is.isStarting || is.isDraining || is.isRefused || is.isCutOff || is.isCatchingUp;
+  is.isStarting || is.isDraining || is.isRejected || is.isCutOff || is.isCatchingUp;
 
 const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
-  'only a member answers clients, and it does so even if it is cut off': ({ mayRead, refusal }, is) =>
-    mayRead === isInside(is) && mayRead === (refusal === undefined),
+  'only a member answers clients, and it does so even if it is cut off': ({ mayRead, rejection }, is) =>
+    mayRead === isInside(is) && mayRead === (rejection === undefined),
   'no sequence is given out or sent while the disk may be an older copy': ({ mayWrite, mayReplicate }, is) =>
     mayReplicate === is.isVerified && mayWrite === (is.isVerified && isInside(is)),
   'a store votes unless it may have forgotten something, or was given up': ({ mayVote, isCounted }, is) =>
@@ -49,7 +49,7 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
   'a failed write counts even if the store also stalls or does not answer': (status, is) =>
     status.isStoreWritable === (is.lastWrite === 'stored') && status.isStoreFull === (is.lastWrite === 'no-room'),
   'a node is serving just if all is well, and its state explains a refusal': (status, is) => {
-    const { state, refusal } = status;
+    const { state, rejection } = status;
     const isWell =
       status.isReady &&
       status.mayVote &&
@@ -57,7 +57,7 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
       !status.isDamaged &&
       !is.hasOpenLoss &&
       !is.isIncomplete;
-    return state === 'serving' ? isWell : !isWell && (refusal === undefined || refusal === reasonFor(state));
+    return state === 'serving' ? isWell : !isWell && (rejection === undefined || rejection === reasonFor(state));
   },
 });
 

@@ -23,11 +23,11 @@ export interface NodeFacts {
    * Its store has never had the data, no connected peer has them, and a peer refuses its connections. Or it started on an empty database,
    * and another node of its store uses a different one.
    */
-  readonly isRefusedWhileEmpty: boolean;
+  readonly isRejectedWhileEmpty: boolean;
   /** Its store is empty, and its cluster file makes it wait for a peer with data, or for a majority. */
   readonly isEmptyAndAlone: boolean;
   /** So many peers refuse its connections that the fault is probably its own. */
-  readonly isRefused: boolean;
+  readonly isRejected: boolean;
   readonly isCutOff: boolean;
   readonly isCatchingUp: boolean;
   /** Its store is known to have lost no write of its current id. After a start, its peers must confirm that, or it must take a new id. */
@@ -113,7 +113,7 @@ const RULES = {
     reason: 'it is not in the layout of the cluster yet',
   },
   'refused-empty': {
-    when: (facts) => facts.isRefusedWhileEmpty,
+    when: (facts) => facts.isRejectedWhileEmpty,
     forbids: ['read', 'write'],
     isReady: false,
     subject: 'node',
@@ -198,7 +198,7 @@ const RULES = {
     reason: 'its store has lost rows that other replicas still have; copy them back with: meridian layout refill STORE',
   },
   refused: {
-    when: (facts) => facts.isRefused,
+    when: (facts) => facts.isRejected,
     forbids: [],
     isReady: false,
     subject: 'node',
@@ -395,7 +395,7 @@ class NodeStatus {
   }
 
   /** Why the node may not read, or `undefined` if it may. */
-  get refusal(): string | undefined {
+  get rejection(): string | undefined {
     const rule = NO_READS.find(({ when }) => when(this.#facts));
     return rule && reasonFor(rule.state);
   }

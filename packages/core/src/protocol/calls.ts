@@ -552,7 +552,7 @@ export const transactResult = tuple(
   { outcome: text(16) },
   { results: bytes },
   // The index of the step that was refused, if any, and why.
-  { refusedAt: whole },
+  { rejectedAt: whole },
   { reason: text(32) },
   { hasTurn: flag },
   // The keys that several nodes ask for.

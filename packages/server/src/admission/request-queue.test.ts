@@ -5,7 +5,7 @@ import { RequestQueue } from './request-queue.ts';
 
 /** About what a small write and its refusal take, and to read a request. */
 const HANDLE_MS = 0.06;
-const REFUSE_MS = 0.017;
+const REJECT_MS = 0.017;
 const READ_MS = 0.005;
 /** Requests per second that the node can carry. */
 const CAPACITY = 1_000 / (HANDLE_MS + READ_MS);
@@ -27,16 +27,16 @@ class SimulatedNode {
   /** When the requests were sent that are answered at the end of the turn. */
   #answered: number[] = [];
   #latencies: number[] = [];
-  #refused = 0;
+  #rejected = 0;
 
   constructor(connections: number, handleMs = HANDLE_MS, waitMsMax = HTTP_LIMITS.queueMsMax) {
     this.#free = connections;
     this.#handleMs = handleMs;
     this.#queue = new RequestQueue(waitMsMax, { now: () => this.#nowMs }, (end) => this.#ends.push(end), {
       handle: (sentAtMs) => this.#handle(sentAtMs),
-      refuse: () => {
-        this.#nowMs += REFUSE_MS;
-        this.#refused += 1;
+      reject: () => {
+        this.#nowMs += REJECT_MS;
+        this.#rejected += 1;
         this.#free += 1;
       },
       finishTurn: () => {
@@ -58,7 +58,7 @@ class SimulatedNode {
    */
   run(forMs: number, perSecond: number, pausedMs = 0): Result {
     this.#latencies = [];
-    const refusedBefore = this.#refused;
+    const rejectedBefore = this.#rejected;
     const untilMs = this.#nowMs + forMs;
     let dueAtMs = this.#nowMs;
     this.#nowMs += pausedMs;
@@ -75,7 +75,7 @@ class SimulatedNode {
       for (const sentAtMs of sent) {
         this.#nowMs += READ_MS;
         if (this.#queue.hasTime()) this.#handle(sentAtMs);
-        else if (this.#queue.isFull) this.#queue.refuse(sentAtMs);
+        else if (this.#queue.isFull) this.#queue.reject(sentAtMs);
         else this.#queue.add(sentAtMs);
       }
       for (const end of this.#ends.splice(0)) end();
@@ -83,7 +83,7 @@ class SimulatedNode {
     }
     const latencies = this.#latencies.toSorted((one, other) => one - other);
     const p99Ms = latencies[Math.ceil(latencies.length * 0.99) - 1] ?? 0;
-    return { accepted: latencies.length, refused: this.#refused - refusedBefore, p99Ms, longestTurnMs };
+    return { accepted: latencies.length, refused: this.#rejected - rejectedBefore, p99Ms, longestTurnMs };
   }
 }
 
@@ -94,11 +94,11 @@ describe('a node that gets three times the requests that it can answer', () => {
     (connections) => {
       const node = new SimulatedNode(connections);
       node.run(2_000, CAPACITY * 3);
-      const { accepted, refused, p99Ms, longestTurnMs } = node.run(5_000, CAPACITY * 3);
+      const { accepted, refused: rejected, p99Ms, longestTurnMs } = node.run(5_000, CAPACITY * 3);
       expect(longestTurnMs).toBeLessThan(5);
       expect(p99Ms).toBeLessThan(30);
       expect(accepted).toBeGreaterThan(5 * CAPACITY * 0.6);
-      expect(refused).toBeGreaterThan(0);
+      expect(rejected).toBeGreaterThan(0);
       const withoutLimit = new SimulatedNode(connections, HANDLE_MS, Number.POSITIVE_INFINITY);
       expect(withoutLimit.run(5_000, CAPACITY * 3).p99Ms).toBeGreaterThan(connections * HANDLE_MS);
     },
@@ -106,8 +106,8 @@ describe('a node that gets three times the requests that it can answer', () => {
 
   it('refuses the excess of long requests too, and is soon done after it', () => {
     const node = new SimulatedNode(1_000, 100);
-    const { accepted, refused, p99Ms } = node.run(10_000, 30);
-    expect([accepted > 70, refused > 100, p99Ms < 2_500]).toEqual([true, true, true]);
+    const { accepted, refused: rejected, p99Ms } = node.run(10_000, 30);
+    expect([accepted > 70, rejected > 100, p99Ms < 2_500]).toEqual([true, true, true]);
     node.run(5_000, 1);
     expect(node.run(5_000, 1).p99Ms).toBeLessThan(200);
   });
@@ -129,9 +129,9 @@ describe('a node that gets three times the requests that it can answer', () => {
   it('accepts all again even if many arrive at once, as after each pause of the process', () => {
     const node = new SimulatedNode(1_000);
     node.run(2_000, CAPACITY * 3);
-    const refused = Array.from({ length: 100 }, () => node.run(100, CAPACITY * 0.5, 40).refused);
-    expect(refused[5]).toBeGreaterThan(0);
-    expect(refused.slice(20).every((count) => count === 0)).toBe(true);
+    const rejected = Array.from({ length: 100 }, () => node.run(100, CAPACITY * 0.5, 40).refused);
+    expect(rejected[5]).toBeGreaterThan(0);
+    expect(rejected.slice(20).every((count) => count === 0)).toBe(true);
   });
 });
 
@@ -149,14 +149,14 @@ describe('a node whose requests each cause much work later on', () => {
         nowMs += HANDLE_MS;
         begun += 1;
       },
-      refuse: () => {
-        nowMs += REFUSE_MS;
+      reject: () => {
+        nowMs += REJECT_MS;
         free += 1;
       },
       finishTurn: () => {},
     };
     const queue = new RequestQueue<0>(HTTP_LIMITS.queueMsMax, { now: () => nowMs }, (end) => ends.push(end), actions);
-    const read = () => (queue.hasTime() ? actions.handle() : queue.isFull ? queue.refuse(0) : queue.add(0));
+    const read = () => (queue.hasTime() ? actions.handle() : queue.isFull ? queue.reject(0) : queue.add(0));
     for (; nowMs < forMs; nowMs += READ_MS) {
       [nowMs, free, answered, begun] = [nowMs + begun * WORK_MS, free + begun, answered + begun, 0];
       for (; dueAtMs <= nowMs; dueAtMs += 1_000 / perSecond) {
@@ -196,7 +196,7 @@ describe('a node refuses nothing', () => {
       node.run(1, CAPACITY * 300),
       node.run(2_000, CAPACITY * 0.5),
     ]).flat();
-    expect(results.reduce((sum, { refused }) => sum + refused, 0)).toBe(0);
+    expect(results.reduce((sum, { refused: rejected }) => sum + rejected, 0)).toBe(0);
   });
 
   it('of a few clients with large requests', () => {

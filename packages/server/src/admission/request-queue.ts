@@ -8,7 +8,7 @@ const TURN_MS = 2;
 /** The same for a turn that has accepted a connection. Each turn accepts only a few, and more may wait. */
 const CONNECTION_TURN_MS = 0.25;
 /** The share of a turn for which it also answers refused requests. The accepted ones wait for this. */
-const REFUSE_SHARE = 0.25;
+const REJECT_SHARE = 0.25;
 /** How long all requests must have waited too long before some are refused. Programs send thousands at once, and then none. */
 const OVERLOAD_AFTER_MS = 1_000;
 /**
@@ -25,7 +25,7 @@ const IDLE_SHARE = 0.05;
 
 export interface RequestActions<Request> {
   handle(request: Request): void;
-  refuse(request: Request): void;
+  reject(request: Request): void;
   /** Called at the end of each turn with requests. */
   finishTurn(): void;
 }
@@ -44,7 +44,7 @@ export class RequestQueue<Request> {
   readonly #atEndOfTurn: (end: () => void) => void;
   readonly #actions: RequestActions<Request>;
   readonly #waiting: { readonly request: Request; readonly sinceMs: number }[] = [];
-  readonly #refused: Request[] = [];
+  readonly #rejected: Request[] = [];
   #isInTurn = false;
   #turnMs = TURN_MS;
   #startedAtMs = 0;
@@ -86,8 +86,8 @@ export class RequestQueue<Request> {
   }
 
   /** Refuses the request when there is time to answer it. */
-  refuse(request: Request): void {
-    this.#refused.push(request);
+  reject(request: Request): void {
+    this.#rejected.push(request);
   }
 
   /** Must be called for each new connection. */
@@ -115,11 +115,11 @@ export class RequestQueue<Request> {
       this.#actions.handle(next.request);
       nowMs = this.#clock.now();
     }
-    if (this.#refused.length > 0) this.#refuseFor(tookMs * REFUSE_SHARE);
+    if (this.#rejected.length > 0) this.#rejectFor(tookMs * REJECT_SHARE);
     this.#actions.finishTurn();
     this.#isInTurn = false;
     this.#endedAtMs = this.#clock.now();
-    if (this.#waiting.length + this.#refused.length > 0) this.#startTurn(this.#endedAtMs);
+    if (this.#waiting.length + this.#rejected.length > 0) this.#startTurn(this.#endedAtMs);
   };
 
   #checkIdle(nowMs: number): void {
@@ -133,7 +133,7 @@ export class RequestQueue<Request> {
       const isOverdue = (at: number): boolean => nowMs - (this.#waiting[at]?.sinceMs ?? nowMs) > OVERDUE.ms;
       let count = 0;
       while (this.#waiting.length - count > OVERDUE.waitingMin && isOverdue(count)) count += 1;
-      if (count > 0) this.#refused.push(...this.#waiting.splice(0, count).map(({ request }) => request));
+      if (count > 0) this.#rejected.push(...this.#waiting.splice(0, count).map(({ request }) => request));
       return;
     }
     const longestMs = nowMs - (this.#waiting[0]?.sinceMs ?? nowMs);
@@ -147,13 +147,17 @@ export class RequestQueue<Request> {
     this.#lateSinceMs = undefined;
     this.#checkedAtMs = nowMs;
     this.#idleMs = 0;
-    this.#refused.push(...this.#waiting.splice(WAITING_MAX).map(({ request }) => request));
+    this.#rejected.push(...this.#waiting.splice(WAITING_MAX).map(({ request }) => request));
   }
 
-  #refuseFor(ms: number): void {
+  #rejectFor(ms: number): void {
     const untilMs = this.#clock.now() + ms;
-    for (let next = this.#refused.shift(); next; next = this.#clock.now() < untilMs ? this.#refused.shift() : undefined)
-      this.#actions.refuse(next);
+    for (
+      let next = this.#rejected.shift();
+      next;
+      next = this.#clock.now() < untilMs ? this.#rejected.shift() : undefined
+    )
+      this.#actions.reject(next);
   }
 }
 

@@ -18,12 +18,12 @@ export interface TlsHandshakes {
  * Puts TLS in front of `server`. Must be called when all its listeners for `connection` are added: they get the connections after
  * the handshake.
  */
-export function enableTls(server: Server, handshakes: TlsHandshakes, refusePlain: (socket: Socket) => void): void {
+export function enableTls(server: Server, handshakes: TlsHandshakes, rejectPlain: (socket: Socket) => void): void {
   const listeners = server.listeners('connection');
   server.removeAllListeners('connection');
   const serve = (socket: Socket): void => {
     for (const listener of listeners) listener.call(server, socket);
   };
-  handshakes.start({ onSecure: serve, onPlain: handshakes.allowsPlain ? serve : refusePlain });
+  handshakes.start({ onSecure: serve, onPlain: handshakes.allowsPlain ? serve : rejectPlain });
   server.on('connection', (socket: Socket) => handshakes.take(socket));
 }

@@ -49,8 +49,8 @@ describe('meridian help and unknown commands', () => {
     [['role', 'create'], "meridian: unknown command 'create' (Did you mean set?)\n"],
     [['namespace', 'creat'], "meridian: unknown command 'creat' (Did you mean create?)\n"],
   ])('names the mistake in %j, as without "help"', async (names, err) => {
-    const refused = { code: 2, out: '', err };
-    expect(await runCommand(['help', ...names])).toEqual(refused);
-    expect(await runCommand(names)).toEqual(refused);
+    const rejected = { code: 2, out: '', err };
+    expect(await runCommand(['help', ...names])).toEqual(rejected);
+    expect(await runCommand(names)).toEqual(rejected);
   });
 });

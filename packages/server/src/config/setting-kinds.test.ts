@@ -25,8 +25,8 @@ it.each([
   ],
   ['an address', listenAddress(false), ['[::]:1', 'a:65535'], ['off', 'a:0', 'a:65536', '8001']],
   ['an address or off', listenAddress(), ['off'], ['on']],
-])('reads %s only in the right form, and within the bounds', (_what, kind, taken, refused) => {
-  expect([...taken, ...refused].filter((given) => kind.parse(given) !== undefined)).toEqual(taken);
+])('reads %s only in the right form, and within the bounds', (_what, kind, taken, rejected) => {
+  expect([...taken, ...rejected].filter((given) => kind.parse(given) !== undefined)).toEqual(taken);
 });
 
 it('reads the usual words for yes and no', () => {

@@ -43,9 +43,9 @@ describe('a request to a closed cluster', () => {
     expect((await closed.call('GET', '/kv/a', { headers: { authorization: 'bearer  mrd_shop' } })).statusCode).toBe(
       200,
     );
-    const refused = await closed.call('PUT', '/namespaces/new', { headers: as('mrd_shop') });
-    expect(refused.headers['www-authenticate']).toBe('Bearer error="insufficient_scope"');
-    expect([refused.statusCode, refused.json()]).toMatchObject([
+    const rejected = await closed.call('PUT', '/namespaces/new', { headers: as('mrd_shop') });
+    expect(rejected.headers['www-authenticate']).toBe('Bearer error="insufficient_scope"');
+    expect([rejected.statusCode, rejected.json()]).toMatchObject([
       403,
       { code: 'FORBIDDEN', verb: 'admin', namespace: 'new' },
     ]);
@@ -237,8 +237,8 @@ describe('the log', () => {
         access: 'log',
       });
     }
-    const refused = lines(logOnly).filter(({ message }) => message === 'access would be refused');
-    expect(refused.map((line) => (line as { client?: string }).client)).toEqual([
+    const rejected = lines(logOnly).filter(({ message }) => message === 'access would be refused');
+    expect(rejected.map((line) => (line as { client?: string }).client)).toEqual([
       'anonymous',
       'unknown credentials',
       'token shop',

@@ -3,7 +3,7 @@ import type { Identity } from '../node/service/service.ts';
 import type { HttpContext } from './http-context.ts';
 import { cacheService } from './request/client.ts';
 import { traceIdOf } from './request/trace-parent.ts';
-import { abort, refuse } from './response/send.ts';
+import { abort, reject } from './response/send.ts';
 
 /** Paths that need no credentials: health checks, the description of the API, the console, and the start page, which leads there. */
 const PUBLIC = /^\/(?:health(?:\/(?:live|ready|cluster))?\/?|openapi\.json\/?|console\/?|docs(?:\/[^?]*)?)?(?:\?|$)/;
@@ -30,7 +30,7 @@ export function authenticated(http: HttpContext, handle: RequestListener): Reque
       traceId: traceIdOf(request),
       address: http.addresses.of(request),
     });
-    refuse(http, request, response, error, requestId);
+    reject(http, request, response, error, requestId);
   };
   return (request, response) => {
     const { authorization } = request.headers;

@@ -72,7 +72,7 @@ export interface HttpContext {
   /** `undefined` if clients speak without TLS. */
   readonly tls: (TlsHandshakes & ClientCertificates) | undefined;
   /** How many requests were refused because the node had too many. */
-  refusedForLoad: number;
+  rejectedForLoad: number;
   /** Whether the node has lost the rest of its region. */
   readonly isCutOff?: (() => boolean) | undefined;
   /** New requests are refused. Set by `HttpServer.stop`. */

@@ -234,11 +234,11 @@ describe('large bodies', () => {
 
   it('are refused without 100 Continue if the client asks first', async () => {
     await listen({ valueBytesMax: 1000 });
-    const refused = await client()
+    const rejected = await client()
       .send(put('Content-Length: 5000\r\nExpect: 100-continue'))
       .until(problem(413, 'VALUE_TOO_LARGE'));
-    await refused.closed();
-    expect(refused.text).not.toContain('100 Continue');
+    await rejected.closed();
+    expect(rejected.text).not.toContain('100 Continue');
     const taken = await client()
       .send(put('Content-Length: 3\r\nExpect: 100-continue'))
       .until(/^HTTP\/1\.1 100 Continue\r\n\r\n$/);

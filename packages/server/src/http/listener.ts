@@ -14,7 +14,7 @@ import { markAwaitingContinue } from './connection/read-body.ts';
 import type { HttpContext } from './http-context.ts';
 import { HEADER_BYTES_MAX } from './limits.ts';
 import { handleCors } from './response/cors.ts';
-import { refuse } from './response/send.ts';
+import { reject } from './response/send.ts';
 import { UnknownHeaders } from './unknown-headers.ts';
 
 /** How often Node checks for requests that take too long to arrive. */
@@ -28,9 +28,9 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   const { limits } = http;
   const unknownHeaders = new UnknownHeaders(http.log);
   const isPlain = plainRequestFilter(http);
-  const refuseAndClose = (request: IncomingMessage, response: ServerResponse, error: MeridianError): void => {
+  const rejectAndClose = (request: IncomingMessage, response: ServerResponse, error: MeridianError): void => {
     response.shouldKeepAlive = false;
-    refuse(http, request, response, error);
+    reject(http, request, response, error);
   };
   const begin: RequestListener = (request, response) => {
     const fault = http.isStopping
@@ -38,7 +38,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
       : faultOf(request);
     if (handleCors(http.corsOrigins, request, response)) return;
     unknownHeaders.report(request, response);
-    if (fault) refuseAndClose(request, response, fault);
+    if (fault) rejectAndClose(request, response, fault);
     else handle(request, response);
   };
   const traced = (next: RequestListener): RequestListener => http.spans?.around(next) ?? next;
@@ -82,7 +82,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   });
   server.on('checkExpectation', (request: IncomingMessage, response: ServerResponse) => {
     const error = new MeridianError('EXPECTATION_FAILED', 'Only "Expect: 100-continue" is supported.');
-    refuseAndClose(request, response, error);
+    rejectAndClose(request, response, error);
   });
   server.on('connect', (_request, socket) => {
     rejectConnect(socket as Socket, http.ids.of(), limits.requestTimeoutMs);

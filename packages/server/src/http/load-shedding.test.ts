@@ -29,28 +29,28 @@ it('a node refuses some requests if it gets more than it can answer, but no heal
 }, async () => {
   const request = 'GET /kv/a HTTP/1.1\r\nHost: a\r\n\r\n';
   const responses = { accepted: 0, refused: 0 };
-  let refusal = '';
+  let rejection = '';
   for (let at = 0; at < CLIENTS; at++) {
     const client = new RawClient(port).send(request);
     client.socket.on('data', (text: string) => {
       if (text.startsWith('HTTP/1.1 429')) {
         responses.refused += 1;
-        refusal = text;
+        rejection = text;
       } else if (text.startsWith('HTTP/1.1 404')) responses.accepted += 1;
       client.send(request);
     });
   }
   await expect.poll(() => responses.refused).toBeGreaterThan(200);
-  const { accepted, refused } = { ...responses };
+  const { accepted, refused: rejected } = { ...responses };
   await Promise.all(
     ['/health/live', '/health/ready', '/metrics'].map(async (path) => {
       await new RawClient(port).send(`GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`).until(/^HTTP\/1.1 200 /);
     }),
   );
   expect(responses.accepted).toBeGreaterThan(accepted);
-  expect(responses.refused).toBeGreaterThan(refused);
-  expect(opened.http.refusedForLoad).toBeGreaterThanOrEqual(responses.refused);
-  expect(refusal).toMatch(problem(429, 'RATE_LIMITED'));
-  expect(refusal).toContain('\r\nRetry-After: 1\r\n');
-  expect(refusal).toContain('"limit":"nodeLoad"');
+  expect(responses.refused).toBeGreaterThan(rejected);
+  expect(opened.http.rejectedForLoad).toBeGreaterThanOrEqual(responses.refused);
+  expect(rejection).toMatch(problem(429, 'RATE_LIMITED'));
+  expect(rejection).toContain('\r\nRetry-After: 1\r\n');
+  expect(rejection).toContain('"limit":"nodeLoad"');
 });

@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { overloaded, RequestQueue } from '../admission/request-queue.ts';
 import type { HttpContext } from './http-context.ts';
-import { abort, refuse, writeResponses } from './response/send.ts';
+import { abort, reject, writeResponses } from './response/send.ts';
 
 /** Load balancers and operators need these most when a node has too much to do. */
 const URGENT = /^\/(?:health|metrics|admin)(?:[/?]|$)/;
@@ -37,9 +37,9 @@ export function queued(http: HttpContext, next: RequestListener): Queued {
       // The client has left.
       if (!request.socket.destroyed) handle(request, response);
     },
-    refuse: ([request, response]) => {
+    reject: ([request, response]) => {
       waitingBytes -= bytesOf(request);
-      refuseForLoad(http, request, response);
+      rejectForLoad(http, request, response);
     },
     finishTurn: writeResponses,
   });
@@ -53,12 +53,12 @@ export function queued(http: HttpContext, next: RequestListener): Queued {
       const bytes = bytesOf(request);
       const { isFull } = queue;
       if (isFull && bytes > SMALL_BYTES) {
-        refuseForLoad(http, request, response);
+        rejectForLoad(http, request, response);
       } else if (waitingBytes + bytes > WAITING_BYTES_MAX) {
         handle(request, response);
       } else {
         waitingBytes += bytes;
-        if (isFull) queue.refuse([request, response]);
+        if (isFull) queue.reject([request, response]);
         else queue.add([request, response]);
       }
     },
@@ -69,7 +69,7 @@ function bytesOf({ headers }: IncomingMessage): number {
   return Number(headers['content-length'] ?? 0);
 }
 
-function refuseForLoad(http: HttpContext, request: IncomingMessage, response: ServerResponse): void {
-  http.refusedForLoad += 1;
-  refuse(http, request, response, overloaded());
+function rejectForLoad(http: HttpContext, request: IncomingMessage, response: ServerResponse): void {
+  http.rejectedForLoad += 1;
+  reject(http, request, response, overloaded());
 }

@@ -49,7 +49,7 @@ describe.each([
     );
     return new Promise((resolve) => client.socket.once('data', resolve));
   };
-  const refusal = problem(403, 'FORBIDDEN');
+  const rejection = problem(403, 'FORBIDDEN');
   const success = /^HTTP\/1.1 20\d /;
   const loadedAs = (destination: string, mode = 'no-cors'): Headers => ({
     'Sec-Fetch-Site': 'cross-site',
@@ -64,7 +64,7 @@ describe.each([
         .map((method) => `${method.toUpperCase()} ${path.replaceAll(/\{\w+\}/g, 'a')}`),
     );
     expect(routes).toContain('POST /namespaces/a/restore');
-    for (const route of routes) expect(await ask(usual, route, { Origin: OTHER }), route).toMatch(refusal);
+    for (const route of routes) expect(await ask(usual, route, { Origin: OTHER }), route).toMatch(rejection);
     expect(usual.node.calls).toEqual([]);
   });
 
@@ -77,7 +77,7 @@ describe.each([
     ['a page that only names an allowed one as its referrer', { Origin: 'null', Referer: `${SHOP}/` }],
   ])('a write from %s is refused', async (_who, headers) => {
     const response = await ask(listed, 'DELETE /kv/code', headers);
-    expect(response).toMatch(refusal);
+    expect(response).toMatch(rejection);
     expect(response).toContain('--cors-origins');
     expect(listed.node.calls).toEqual([]);
   });
@@ -95,7 +95,7 @@ describe.each([
 
   it('a page of another origin cannot embed a value, or learn whether it exists', async () => {
     for (const headers of [loadedAs('script'), loadedAs('image'), loadedAs('iframe', 'navigate')])
-      for (const key of ['code', 'none']) expect(await ask(usual, `GET /kv/${key}?raw`, headers)).toMatch(refusal);
+      for (const key of ['code', 'none']) expect(await ask(usual, `GET /kv/${key}?raw`, headers)).toMatch(rejection);
     expect(usual.node.calls).toEqual([]);
   });
 
@@ -127,7 +127,7 @@ describe.each([
     'the host %s is refused, also if the browser takes the page for one of the node',
     async (Host) => {
       const response = await ask(listed, 'GET /kv/code', { Host, 'Sec-Fetch-Site': 'same-origin' });
-      expect(response).toMatch(refusal);
+      expect(response).toMatch(rejection);
       expect(response).toContain('--allowed-hosts');
       expect(listed.node.calls).toEqual([]);
     },

@@ -2,7 +2,7 @@ import type { IncomingMessage, RequestListener } from 'node:http';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { HttpContext } from './http-context.ts';
 import { isAllowedPage } from './response/cors.ts';
-import { refuse } from './response/send.ts';
+import { reject } from './response/send.ts';
 
 const OTHER_HOST =
   'This node does not accept the name in the header "Host". Add the name to its setting --allowed-hosts.';
@@ -20,9 +20,9 @@ export function guardedFromOtherSites(
 ): RequestListener {
   const isForThisNode = hostCheck(allowedHosts);
   return (request, response) => {
-    if (!isForThisNode(request)) refuse(http, request, response, new MeridianError('FORBIDDEN', OTHER_HOST));
+    if (!isForThisNode(request)) reject(http, request, response, new MeridianError('FORBIDDEN', OTHER_HOST));
     else if (isUnsafeCrossOrigin(request) && !isAllowedPage(http.corsOrigins, request))
-      refuse(http, request, response, new MeridianError('FORBIDDEN', OTHER_ORIGIN));
+      reject(http, request, response, new MeridianError('FORBIDDEN', OTHER_ORIGIN));
     else handle(request, response);
   };
 }

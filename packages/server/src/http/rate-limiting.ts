@@ -3,7 +3,7 @@ import type { LimitReached, RequestLimits } from '../node/service/request-limits
 import type { HttpContext } from './http-context.ts';
 import { cachedService } from './request/client.ts';
 import { traceIdOf } from './request/trace-parent.ts';
-import { refuse } from './response/send.ts';
+import { reject } from './response/send.ts';
 
 /** A load balancer must not take a node out of service because of its own questions. */
 const HEALTH = /^\/health(?:\/(?:live|ready|cluster))?\/?(?:\?|$)/;
@@ -36,11 +36,11 @@ function limited(http: HttpContext, handle: RequestListener, check: Check): Requ
       return;
     }
     const requestId = http.ids.of(request);
-    const error = requestLimits.refuse(reached, {
+    const error = requestLimits.reject(reached, {
       requestId,
       traceId: traceIdOf(request),
       address: http.addresses.of(request),
     });
-    refuse(http, request, response, error, requestId);
+    reject(http, request, response, error, requestId);
   };
 }

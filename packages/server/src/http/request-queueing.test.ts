@@ -11,7 +11,7 @@ function busyNode() {
   vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
   onTestFinished(() => void vi.runAllTimers().restoreAllMocks().useRealTimers());
   const handled: (string | undefined)[] = [];
-  const http = { limits: HTTP_LIMITS, refusedForLoad: 0, ids: { of: () => '' }, arriving: { release: () => {} } };
+  const http = { limits: HTTP_LIMITS, rejectedForLoad: 0, ids: { of: () => '' }, arriving: { release: () => {} } };
   const { onRequest } = queued(http as unknown as HttpContext, ({ url }) => {
     handled.push(url);
     nowMs += 100;
@@ -44,11 +44,11 @@ it('lets at most 64 MiB of bodies wait at a time', () => {
 it('refuses a large request at once when the queue stays full, and counts all refusals', () => {
   const { http, handled, send } = busyNode();
   for (let at = 0; at < 300; at++) send('early');
-  while (http.refusedForLoad === 0 && vi.getTimerCount() > 0) vi.runOnlyPendingTimers();
-  const before = http.refusedForLoad;
+  while (http.rejectedForLoad === 0 && vi.getTimerCount() > 0) vi.runOnlyPendingTimers();
+  const before = http.rejectedForLoad;
   for (let at = 0; at < 20; at++) send('small', 16_384);
   send('large', 16_385);
-  expect(http.refusedForLoad).toBe(before + 1);
+  expect(http.rejectedForLoad).toBe(before + 1);
   vi.runAllTimers();
-  expect(handled.length + http.refusedForLoad).toBe(321);
+  expect(handled.length + http.rejectedForLoad).toBe(321);
 });

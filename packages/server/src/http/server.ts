@@ -32,7 +32,7 @@ import { compileValidator, parseQuery } from './request/validators.ts';
 import { RequestSpans } from './request-spans.ts';
 import type { CorsOrigins } from './response/cors.ts';
 import { failBeforeRoute, installFailures, PathMethods } from './response/failures.ts';
-import { refuseIgnoredConditions } from './routes/ignored-conditions.ts';
+import { rejectIgnoredConditions } from './routes/ignored-conditions.ts';
 import { installOpenApi } from './routes/openapi.ts';
 import { declareRoutes } from './routes/routes.ts';
 
@@ -85,8 +85,8 @@ export class HttpServer {
   }
 
   /** How many requests were refused because the node had too many. */
-  get refusedForLoad(): number {
-    return this.#http.refusedForLoad;
+  get rejectedForLoad(): number {
+    return this.#http.rejectedForLoad;
   }
 
   /** Starts to listen. Port 0 chooses a free port. @throws Node's error if the address cannot be used */
@@ -195,7 +195,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     longRequests: new LongRequests(new ConnectionLimits(limits.connectionsMax, limits.connectionsPerAddressMax)),
     pauses: new Pauses(limits.pauseMsMin),
     compressor: options.compressor,
-    refusedForLoad: 0,
+    rejectedForLoad: 0,
     isCutOff: options.isCutOff,
     isStopping: false,
     closesConnections: false,
@@ -203,7 +203,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
   const paths = new PathMethods();
   const app = newApp(http, options);
   app.addHook('onRoute', ({ url, method }) => paths.add(url, method));
-  app.addHook('onRoute', refuseIgnoredConditions);
+  app.addHook('onRoute', rejectIgnoredConditions);
   await installOpenApi(app, version);
   installBodyParsers(app, http);
   installFailures(app, http, paths);

@@ -247,7 +247,7 @@ export class MeridianNode {
       isIncomplete: context.incompleteStores.hasOwn,
       openLosses: context.losses.open.length,
       clockAheadMs: context.clusterClock.ownAheadMs(),
-      requestsRefused: context.requestLimits?.refused,
+      requestsRejected: context.requestLimits?.rejected,
     };
   }
 }

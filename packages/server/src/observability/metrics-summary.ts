@@ -25,7 +25,7 @@ export function metricsSummary(
 }
 
 function activityIn({ before, now, lengthMs }: RecentCounters) {
-  const { operations, failed, refused, meanMs, p99Ms } = figuresBetween(before, now);
+  const { operations, failed, refused: rejected, meanMs, p99Ms } = figuresBetween(before, now);
   const buckets = bucketsBetween(before, now);
   const errors = [...now.outcomes]
     .map(([outcome, count]) => [outcome, count - (before.outcomes.get(outcome) ?? 0)] as const)
@@ -36,7 +36,7 @@ function activityIn({ before, now, lengthMs }: RecentCounters) {
     operationsPerSecond: lengthMs === 0 ? 0 : Number(((1_000 * operations) / lengthMs).toFixed(2)),
     latencyMs: { mean: meanMs, p50: percentileMs(0.5, buckets), p95: percentileMs(0.95, buckets), p99: p99Ms },
     failed,
-    refused,
+    refused: rejected,
     errors: Object.fromEntries(errors),
   };
 }

@@ -10,11 +10,11 @@ import { Metrics } from './metrics.ts';
 const cacheCounts = {
   hits: 1,
   misses: 2,
-  staleRefusals: 3,
+  staleRejections: 3,
   bypasses: 4,
   savedReads: 5,
   fills: 6,
-  fillsRefused: 7,
+  fillsRejected: 7,
   writeThroughs: 8,
   writesMissed: 9,
   errors: 10,
@@ -177,7 +177,7 @@ it('has the figures that alerts rest on, in their units, and none that is unknow
   };
   const metrics = new Metrics({});
   metrics.watch(() => troubled as unknown as typeof nodeFigures, []);
-  metrics.watchRefusals(() => ({ nodeLoad: 3 }));
+  metrics.watchRejections(() => ({ nodeLoad: 3 }));
   const families = (await metrics.json()) as { name: string; values: { value: number }[] }[];
   expect(
     Object.fromEntries(

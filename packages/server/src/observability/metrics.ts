@@ -215,7 +215,7 @@ export class Metrics {
   }
 
   /** Adds the number of requests that were refused, by the name of the limit. */
-  watchRefusals(read: () => Readonly<Record<string, number>>): void {
+  watchRejections(read: () => Readonly<Record<string, number>>): void {
     this.#readEach({
       name: 'requests_refused_total',
       help: 'Requests refused because a client has sent too many, or because the node had too many (nodeLoad)',

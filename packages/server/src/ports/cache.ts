@@ -95,14 +95,14 @@ export interface CacheMetrics {
   /** Reads that found no entry, or an expired one. */
   readonly misses: number;
   /** Reads that found an entry that was too old for them. */
-  readonly staleRefusals: number;
+  readonly staleRejections: number;
   /** Reads that did not ask the cache, because its breaker was open. */
   readonly bypasses: number;
   /** Reads that did not ask the store: hits, and reads that joined another of the same key. */
   readonly savedReads: number;
   readonly fills: number;
   /** Fills that were refused, because the cache had a newer entry or the lease was over. */
-  readonly fillsRefused: number;
+  readonly fillsRejected: number;
   /** Keys written by this node whose entry was replaced or removed. */
   readonly writeThroughs: number;
   /** Keys written by this node of which the cache may not know. Their entries are out of date until they expire. */

@@ -9,7 +9,7 @@ export interface VerifiedJwt {
   readonly expiresAtMs: number;
 }
 
-export interface RefusedJwt {
+export interface RejectedJwt {
   /** A few words for the log, without anything from the token. */
   readonly problem: string;
   /** The keys of its issuer cannot be loaded, so the token may be valid. */
@@ -19,7 +19,7 @@ export interface RefusedJwt {
 /** Checks JSON Web Tokens (RFC 7519) against the rules for their issuers. */
 export interface JwtVerifier {
   /** Never rejects, and waits two seconds at most, even if the issuer does not answer. */
-  verify(token: string, nowMs: number): Promise<VerifiedJwt | RefusedJwt>;
+  verify(token: string, nowMs: number): Promise<VerifiedJwt | RejectedJwt>;
   /** Calls `listener` when the keys of an issuer have changed, so that tokens must be verified again. */
   onKeysChange(listener: () => void): void;
   /** The issuers whose keys could not be loaded the last time. Known keys stay in use for a while. */

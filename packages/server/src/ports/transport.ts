@@ -10,7 +10,7 @@ export interface TransportNode {
 }
 
 /** Why a node refuses the connections of this one. */
-export interface ConnectionRefusal {
+export interface ConnectionRejection {
   /** A few words for operators. */
   readonly reason: string;
   /** Whether the layout that the other node follows has no node of this name. */
@@ -47,7 +47,7 @@ export interface TransportHandler {
   /** Called once for each `onUp`. Messages that the peer has not answered may or may not have arrived. */
   onDown(node: NodeName, reason: string): void;
   /** Called when the node begins to refuse this one, for another reason than before, or does not any more (`undefined`). */
-  onRefused?(node: NodeName, refusal: ConnectionRefusal | undefined): void;
+  onRejected?(node: NodeName, rejection: ConnectionRejection | undefined): void;
   /** How well a node delivers: the lower, the better. The best is tried first as a relay. */
   gradeOf?(node: NodeName): number;
   /** A fragment of a large message has arrived. It shows that the peer is alive, because its other messages have to wait. */

@@ -3,7 +3,7 @@ import { WorkQueue } from '../admission/time-slices.ts';
 import { ByteSemaphore } from './byte-semaphore.ts';
 import type { FrontEnd } from './front-end.ts';
 import { LARGE_BYTES } from './limits.ts';
-import { refusal } from './protocol/replies.ts';
+import { rejection } from './protocol/replies.ts';
 
 /** Ends an attempt that has to wait for memory. Clients never see it. */
 const NO_MEMORY = new MeridianError('RATE_LIMITED', 'The read waits for memory, and is then repeated.');
@@ -42,7 +42,7 @@ export class Budget {
     this.#frontEnd = frontEnd;
     this.#own = new ByteSemaphore(connectionBytesMax);
     const error = (): Error =>
-      refusal(
+      rejection(
         'VALUE_TOO_LARGE',
         `A command may process one key for at most ${workMsMax} ms. Nothing was written. Ask for less at once.`,
       );

@@ -6,7 +6,7 @@ import { Budget } from './budget.ts';
 import type { Outlet } from './channels/pushes.ts';
 import type { FrontEnd } from './front-end.ts';
 import { Keyspace } from './keyspace.ts';
-import { type Protocol, type RedisError, Refusal, redisErrorOf, refusal } from './protocol/replies.ts';
+import { type Protocol, type RedisError, Rejection, redisErrorOf, rejection } from './protocol/replies.ts';
 import { copyOf } from './protocol/values.ts';
 
 /** The expected size of an answer, until the connection has had one. */
@@ -163,21 +163,21 @@ export class Client {
   /** The reply for anything that was thrown. What clients must not see is logged. */
   readonly failed = (thrown: unknown): RedisError => {
     const error = redisErrorOf(thrown);
-    if (error instanceof Refusal) this.#logOnce(error);
+    if (error instanceof Rejection) this.#logOnce(error);
     if (error) return error;
     const { requestId } = this.options;
     this.frontEnd.log.error(
       { event: 'redis.command_failed', requestId, err: thrown },
       'a Redis command failed with an internal error; please report this as a bug',
     );
-    return refusal('INTERNAL', `The node failed unexpectedly. Look for ${requestId} in its log.`);
+    return rejection('INTERNAL', `The node failed unexpectedly. Look for ${requestId} in its log.`);
   };
 
   /** Some frameworks swallow every error of their cache. The text is left out, because it may quote a key. */
-  #logOnce({ kind }: Refusal): void {
-    const { loggedRefusals, log } = this.frontEnd;
-    if (loggedRefusals.has(kind)) return;
-    loggedRefusals.add(kind);
+  #logOnce({ kind }: Rejection): void {
+    const { loggedRejections, log } = this.frontEnd;
+    if (loggedRejections.has(kind)) return;
+    loggedRejections.add(kind);
     log.warn(
       { event: 'redis.command_rejected', requestId: this.options.requestId, address: this.options.address, kind },
       'rejected a Redis command; further rejections of this kind are not logged',

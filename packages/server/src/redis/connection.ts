@@ -9,7 +9,7 @@ import { type Backlog, Pipeline } from './execution/pipeline.ts';
 import { replying } from './execution/work.ts';
 import type { OutputPart } from './protocol/output.ts';
 import { bytesOfCommand, CommandParser, HttpInput, ProtocolError } from './protocol/parser.ts';
-import { RedisError, Refusal } from './protocol/replies.ts';
+import { RedisError, Rejection } from './protocol/replies.ts';
 
 /** Then other connections have their turn, or earlier if these take long. */
 const COMMANDS_PER_SLICE = 128;
@@ -24,7 +24,7 @@ const LINGER_MS = 1_000;
 const HTTP_RESPONSE =
   'HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port of Meridian speaks the Redis protocol. Its HTTP API has another one.\n';
 
-const LEFT_DURING_PAUSE = new Refusal(
+const LEFT_DURING_PAUSE = new Rejection(
   'left during a pause',
   'TRYAGAIN The node was stalled, and the client closed its side of the connection meanwhile. This command and the following ones were not run.',
 );

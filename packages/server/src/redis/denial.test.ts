@@ -201,10 +201,10 @@ describe('a Redis client with some rights', () => {
     const client = connect();
     expect(await client.pipeline('AUTH apps', 'SET a 1', 'MULTI', 'SET a 2')).toEqual(['+OK', '+OK', '+OK', '+QUEUED']);
     (access as ClosedAccess).learn(NO_ACCESS_DEFINITION);
-    const refused = expect.stringContaining('-NOAUTH');
+    const rejected = expect.stringContaining('-NOAUTH');
     expect(await client.pipeline('EXEC', 'GET a', 'AUTH apps')).toEqual([
-      refused,
-      refused,
+      rejected,
+      rejected,
       expect.stringContaining('-WRONGPASS'),
     ]);
   });

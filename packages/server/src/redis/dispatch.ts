@@ -3,7 +3,7 @@ import { overloaded } from '../admission/request-queue.ts';
 import type { Client } from './client.ts';
 import { checkWhileSubscribed } from './commands/channels.ts';
 import { commandOf } from './commands/table.ts';
-import { onRefused, queued } from './commands/transactions.ts';
+import { onRejected, queued } from './commands/transactions.ts';
 import type { Pipeline } from './execution/pipeline.ts';
 import { ALONE, type CommandWork, replying } from './execution/work.ts';
 import { RedisError } from './protocol/replies.ts';
@@ -35,28 +35,28 @@ export function dispatch(
     if (work instanceof Promise)
       return work.then(
         (later) => admitted(client, later, isOverloaded),
-        (thrown: unknown) => refused(client, command, thrown),
+        (thrown: unknown) => rejected(client, command, thrown),
       );
     // If it were refused, the commands behind it would run by themselves.
     return name === 'multi' ? work : admitted(client, work, isOverloaded);
   } catch (thrown) {
-    return refused(client, command, thrown);
+    return rejected(client, command, thrown);
   }
 }
 
-function refused(client: Client, command: readonly string[] | RedisError, thrown: unknown): CommandWork {
-  onRefused(client, command instanceof RedisError ? '' : (command[0] as string));
+function rejected(client: Client, command: readonly string[] | RedisError, thrown: unknown): CommandWork {
+  onRejected(client, command instanceof RedisError ? '' : (command[0] as string));
   return admitted(client, replying(client.failed(thrown)), false);
 }
 
 function admitted(client: Client, work: CommandWork, isOverloaded: boolean): CommandWork {
   const keys = work.keys === ALONE ? 0 : work.keys.length;
   if (isOverloaded && keys > 0) {
-    client.frontEnd.refusedForLoad += 1;
+    client.frontEnd.rejectedForLoad += 1;
     return replying(client.failed(overloaded()));
   }
-  const refusal = overLimit(client, Math.max(1, keys));
-  return refusal ? replying(client.failed(refusal)) : work;
+  const rejection = overLimit(client, Math.max(1, keys));
+  return rejection ? replying(client.failed(rejection)) : work;
 }
 
 /** Each key counts as a request. */
@@ -68,5 +68,5 @@ function overLimit(client: Client, count: number): Error | undefined {
   const reached =
     (address === undefined ? undefined : requestLimits.countAddress(address, count)) ??
     (identity && requestLimits.countClient(identity, count));
-  return reached && requestLimits.refuse(reached, client.options);
+  return reached && requestLimits.reject(reached, client.options);
 }

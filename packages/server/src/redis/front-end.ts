@@ -37,7 +37,7 @@ export interface FrontEnd {
   readonly refused: Map<string, number>;
   readonly statistics: Statistics;
   /** The kinds of refusals that are in the log. */
-  readonly loggedRefusals: Set<string>;
+  readonly loggedRejections: Set<string>;
   /** How many commands were refused because the node had too many. */
-  refusedForLoad: number;
+  rejectedForLoad: number;
 }

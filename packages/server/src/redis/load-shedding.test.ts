@@ -24,10 +24,10 @@ it('refuses commands that wait in pipelines only if many do, and the processor i
   loop.utilization = 0.1;
   await addPipeline();
   await sleep(OVERDUE.ms + 500);
-  expect(server.frontEnd.refusedForLoad).toBe(0);
+  expect(server.frontEnd.rejectedForLoad).toBe(0);
 
   loop.utilization = 1;
-  await expect.poll(() => server.frontEnd.refusedForLoad).toBe(replies.length);
+  await expect.poll(() => server.frontEnd.rejectedForLoad).toBe(replies.length);
   for (const _ of replies) release();
   await expect.poll(() => begun.length).toBe(2 * replies.length);
   for (const _ of replies) release();

@@ -35,10 +35,10 @@ describe('a new cluster with a node missing', () => {
 
   it('takes whole values before that, and nothing of a MULTI or script that changes one in place', async () => {
     const { client, exec } = await open(false);
-    const refused = expect.stringMatching(/^-TRYAGAIN REPLICA_UNAVAILABLE: .* all of its data yet/) as string;
+    const rejected = expect.stringMatching(/^-TRYAGAIN REPLICA_UNAVAILABLE: .* all of its data yet/) as string;
     expect(await exec('SET a 1', 'SET b 2')).toEqual(['+OK', '+OK']);
-    expect(await exec('SET order 1', 'INCR orders')).toEqual(refused);
-    expect(await client.send(SCRIPT)).toEqual(refused);
+    expect(await exec('SET order 1', 'INCR orders')).toEqual(rejected);
+    expect(await client.send(SCRIPT)).toEqual(rejected);
     expect(await client.pipeline('RENAME a c', 'MGET a b c order')).toEqual(['+OK', [null, '2', '1', null]]);
   });
 });

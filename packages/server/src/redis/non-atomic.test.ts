@@ -24,13 +24,13 @@ describe('a command that cannot be atomic', () => {
     ['multi', 'on several stores', '-UNSUPPORTED', multi(...KEYS.map((key) => ['SET', key, 'new']))],
     ['multi', 'with a listing', '-EXECABORT', multi(['SET', 'k0', 'new'], ['DBSIZE'])],
     ['multi', 'that names no key', '-EXECABORT', multi(['DBSIZE'], ['FLUSHDB'])],
-  ])('is refused or counted: %s %s', (command, _how, refusal, sent) =>
+  ])('is refused or counted: %s %s', (command, _how, rejection, sent) =>
     onCluster({ us: 3, eu: 1 }, async (cluster) => {
       const [here, far] = [cluster.node('us-1').service.namespaces, cluster.node('eu-1').service.namespaces];
       await far.put('shop', { placement: 'all', atomicOnly: true }, OPTIONS);
       const redis = redisAt(cluster);
       expect(await redis(['MSET', 'k0', 'old'], mset(['{a}1', '{a}2']))).toBe('+OK');
-      expect(await redis(...sent)).toBe(refusal);
+      expect(await redis(...sent)).toBe(rejection);
       expect([await redis(['GET', 'k0']), await redis(['DBSIZE']), here.nonAtomic()]).toEqual(['old', 3, []]);
 
       await far.put('shop', { atomicOnly: false }, OPTIONS);

@@ -19,7 +19,7 @@ it('refuses only those commands of a pipeline that have waited too long and have
   expect(order.watch(OVERDUE.ms - 1)).toBe(false);
   enqueue('new');
   expect(order.watch(1)).toBe(true);
-  order.refuseOverdue();
+  order.rejectOverdue();
   expect(replies).toMatchObject([[['late'], { kind: 'RATE_LIMITED' }]]);
-  expect([frontEnd.refusedForLoad, order.watch(0)]).toEqual([1, false]);
+  expect([frontEnd.rejectedForLoad, order.watch(0)]).toEqual([1, false]);
 });

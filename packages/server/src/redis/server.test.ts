@@ -253,7 +253,7 @@ describe('the Redis port', () => {
       expect.stringContaining('This node is overloaded'),
       '+PONG',
     ]);
-    expect(server.frontEnd.refusedForLoad).toBe(1);
+    expect(server.frontEnd.rejectedForLoad).toBe(1);
   });
 
   it('closes its connections, ever more seldom, while the node is cut off', async () => {

@@ -12,15 +12,15 @@ it('names certificates that expire soon, keys that cannot be loaded, and request
   const expiries = [{ expiresAtMs: clock.wallMs() + 15 * DAY_MS }, { expiresAtMs: clock.wallMs() + 90 * DAY_MS }];
   const certificates = { current: { expiries }, isUpToDate: true };
   const failing: string[] = [];
-  let refused = 0;
+  let rejected = 0;
   const problems = adapterProblems({
     certificates: certificates as unknown as CertificateFiles,
     jwtVerifier: { unavailable: () => failing } as unknown as JwtVerifier,
-    refusedForLoad: () => refused,
+    rejectedForLoad: () => rejected,
     clock,
   });
   expect(problems()).toEqual([]);
-  refused = 3;
+  rejected = 3;
   failing.push('https://login.example');
   certificates.isUpToDate = false;
   expect(problems()).toEqual([

@@ -4,13 +4,13 @@ import type { JwtVerifier } from '../ports/jwt-verifier.ts';
 
 /** Long enough to replace a certificate without haste. Authorities that renew by themselves do so earlier. */
 export const EXPIRES_SOON_MS = 14 * 24 * 3_600_000;
-const REFUSALS_SHOWN_MS = 60_000;
+const REJECTIONS_SHOWN_MS = 60_000;
 
 interface Watched {
   readonly certificates: CertificateFiles | undefined;
   readonly jwtVerifier: JwtVerifier | undefined;
   /** Requests refused since the start, because the node had too many. */
-  readonly refusedForLoad: () => number;
+  readonly rejectedForLoad: () => number;
   readonly alerts?: { problems(): readonly string[] } | undefined;
   readonly clock: Clock;
 }
@@ -19,16 +19,16 @@ interface Watched {
 export function adapterProblems({
   certificates,
   jwtVerifier,
-  refusedForLoad,
+  rejectedForLoad,
   alerts,
   clock,
 }: Watched): () => readonly string[] {
-  let refused = 0;
-  let refusedAtMs = Number.NEGATIVE_INFINITY;
+  let rejected = 0;
+  let rejectedAtMs = Number.NEGATIVE_INFINITY;
   return () => {
     const nowMs = clock.monotonicMs();
-    if (refusedForLoad() > refused) refusedAtMs = nowMs;
-    refused = refusedForLoad();
+    if (rejectedForLoad() > rejected) rejectedAtMs = nowMs;
+    rejected = rejectedForLoad();
     const expiresAtMs = Math.min(...(certificates?.current.expiries ?? []).map((expiry) => expiry.expiresAtMs));
     const date = expiresAtMs - clock.wallMs() < EXPIRES_SOON_MS && new Date(expiresAtMs).toISOString().slice(0, 10);
     return [
@@ -38,7 +38,7 @@ export function adapterProblems({
         : []),
       ...(jwtVerifier?.unavailable().map((issuer) => `it cannot load the keys of the token issuer ${issuer}`) ?? []),
       ...(alerts?.problems() ?? []),
-      ...(nowMs - refusedAtMs < REFUSALS_SHOWN_MS ? ['it rejects requests, because it is overloaded'] : []),
+      ...(nowMs - rejectedAtMs < REJECTIONS_SHOWN_MS ? ['it rejects requests, because it is overloaded'] : []),
     ];
   };
 }

@@ -204,7 +204,7 @@ export async function assembleNode(options: NodeStart) {
     adapterProblems: adapterProblems({
       certificates: tls?.files,
       jwtVerifier,
-      refusedForLoad: () => refusedForLoad(),
+      rejectedForLoad: () => rejectedForLoad(),
       alerts,
       clock: systemClock,
     }),
@@ -221,7 +221,7 @@ export async function assembleNode(options: NodeStart) {
   });
   const limits = limitsOf(settings);
   const redis = await openRedisPort(settings.redisListen, limits, { meridian, tls, log, version });
-  const refusedForLoad = (): number => shedding.refused + http.refusedForLoad + (redis?.refusedForLoad() ?? 0);
+  const rejectedForLoad = (): number => shedding.refused + http.rejectedForLoad + (redis?.rejectedForLoad() ?? 0);
   metrics.watch(
     () => meridian.metrics(),
     [...peerMetrics(() => tcp.metrics()), ...storeMetrics, ...(tls?.metrics ?? [])],
@@ -254,7 +254,7 @@ export async function assembleNode(options: NodeStart) {
       },
     ],
   );
-  const refusals = () => ({ ...meridian.metrics().requestsRefused, nodeLoad: refusedForLoad() });
+  const rejections = () => ({ ...meridian.metrics().requestsRejected, nodeLoad: rejectedForLoad() });
   const history = new History({
     clock: systemClock,
     log,
@@ -263,7 +263,7 @@ export async function assembleNode(options: NodeStart) {
       buckets: metrics.meter.buckets(),
       sumMs: metrics.meter.sumMs(),
       outcomes: metrics.meter.outcomes(),
-      refused: Object.values(refusals()).reduce((sum, count) => sum + count, 0),
+      refused: Object.values(rejections()).reduce((sum, count) => sum + count, 0),
       cache: cacheReads?.(),
     }),
   });
@@ -309,7 +309,7 @@ export async function assembleNode(options: NodeStart) {
     hasConsole: settings.console === 'on',
     tls: tls?.httpPort,
   });
-  metrics.watchRefusals(refusals);
+  metrics.watchRejections(rejections);
   if (!clusterFile.access)
     log.info(
       { event: 'access.disabled' },
@@ -319,7 +319,7 @@ export async function assembleNode(options: NodeStart) {
     node: meridian.metrics(),
     outcomes: metrics.meter.outcomes(),
     tokenEnds: meridian.tokenEnds(),
-    secretsRefused: tcp.metrics().rejected.secret,
+    secretsRejected: tcp.metrics().rejected.secret,
     certificateExpiresAtMs: Math.min(...(tls?.files.current.expiries ?? []).map(({ expiresAtMs }) => expiresAtMs)),
   });
   return {

@@ -72,12 +72,12 @@ it('refuses a place that another cluster takes at the same time', async () => {
 
 describe('tells clusters of the same name apart', () => {
   const other = of('shop', 'us.2', 'eu.2');
-  const refusal = 'has backups of another cluster that is also called "shop". Use another location.';
+  const rejection = 'has backups of another cluster that is also called "shop". Use another location.';
   const copied = (store: string) => objects.set(`stores/${store}/${SEGMENT}`, Buffer.from(''));
 
   it('from the first moment on', async () => {
     await open({ target: TARGET });
-    await expect(other({ target: TARGET })).rejects.toThrow(refusal);
+    await expect(other({ target: TARGET })).rejects.toThrow(rejection);
     await of('shop', 'eu.1', 'us.1')({ target: TARGET });
   });
 
@@ -85,7 +85,7 @@ describe('tells clusters of the same name apart', () => {
     await open({ target: TARGET });
     for (const store of ['us.1', 'eu.1']) copied(store);
     await of('shop', 'us.3', 'eu.1')({ target: TARGET });
-    await expect(other({ target: TARGET })).rejects.toThrow(refusal);
+    await expect(other({ target: TARGET })).rejects.toThrow(rejection);
   });
 
   it('and gives each restored one a folder of its own, which its other nodes find', async () => {
@@ -105,7 +105,7 @@ describe('tells clusters of the same name apart', () => {
       'clusters/2/eu.2',
       'clusters/3/eu.3',
     ]);
-    await expect(of('shop', 'us.4')({ target: 'nightly' })).rejects.toThrow(refusal);
+    await expect(of('shop', 'us.4')({ target: 'nightly' })).rejects.toThrow(rejection);
   });
 
   it('if the backup is from a version that did not write down a store', async () => {
@@ -113,7 +113,7 @@ describe('tells clusters of the same name apart', () => {
     await other({ target: TARGET });
     copied('eu.1');
     await open({ target: TARGET });
-    await expect(of('shop', 'us.3')({ target: TARGET })).rejects.toThrow(refusal);
+    await expect(of('shop', 'us.3')({ target: TARGET })).rejects.toThrow(rejection);
   });
 });
 

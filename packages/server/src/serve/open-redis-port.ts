@@ -10,7 +10,7 @@ export interface RedisPort {
   listen(): Promise<unknown>;
   stop(graceMs: number): Promise<void>;
   /** How many commands were refused because the node had too many. */
-  refusedForLoad(): number;
+  rejectedForLoad(): number;
   readonly metrics: readonly LabeledMetric[];
 }
 
@@ -47,7 +47,7 @@ export async function openRedisPort(
   return {
     listen: () => server.listen(host, port),
     stop: (graceMs) => server.stop(graceMs),
-    refusedForLoad: () => server.frontEnd.refusedForLoad,
+    rejectedForLoad: () => server.frontEnd.rejectedForLoad,
     metrics: [
       {
         name: 'redis_refused_total',

@@ -359,7 +359,7 @@ export class Clients {
       session.token === undefined ? {} : { session: session.token },
     );
     if (!done) {
-      session.refused();
+      session.rejected();
       return;
     }
     session.token = done.answer.head.session;
@@ -377,7 +377,7 @@ export class Clients {
   ): Promise<void> {
     const response = await this.read(member, namespace, key, 'session', session.token);
     if (!response) {
-      session.refused();
+      session.rejected();
       return;
     }
     const bodies = response.values.map(({ body }) => decoder.decode(body));

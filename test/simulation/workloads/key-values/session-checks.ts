@@ -14,14 +14,14 @@ interface SeenRecord {
   readonly writers: readonly MustSee[];
 }
 
-const REFUSALS_MAX = 5;
+const REJECTIONS_MAX = 5;
 
 /** Checks the four session guarantees for one client (invariant 5). */
 export class SessionChecks {
   readonly name: string;
   token: string | undefined;
   #mustSee = new Map<RecordKey, VersionVector>();
-  #refusals = 0;
+  #rejections = 0;
   readonly #oracle: Oracle;
 
   constructor(name: string, oracle: Oracle) {
@@ -30,10 +30,10 @@ export class SessionChecks {
   }
 
   /** After several refusals the client drops its token, which may name writes that were lost with a disk. */
-  refused(): void {
-    this.#refusals += 1;
-    if (this.#refusals < REFUSALS_MAX) return;
-    this.#refusals = 0;
+  rejected(): void {
+    this.#rejections += 1;
+    if (this.#rejections < REJECTIONS_MAX) return;
+    this.#rejections = 0;
     this.token = undefined;
     this.#mustSee = new Map();
   }

@@ -46,19 +46,19 @@ export class StrongHistory {
    */
   beginBlind({ key, value, at }: Omit<NewOperation, 'f'>): PendingOperation {
     const write = this.begin({ f: 'write', key, value, at });
-    const refusal = this.begin(value === null ? { f: 'delete', key, at } : { f: 'create', key, value, at });
+    const rejection = this.begin(value === null ? { f: 'delete', key, at } : { f: 'create', key, value, at });
     return {
       ok: (result, tag) => {
         write.ok(result, tag);
-        refusal.failed('DONE');
+        rejection.failed('DONE');
       },
       failed: (code) => {
         write.failed('REFUSED');
-        refusal.failed(code);
+        rejection.failed(code);
       },
       unknown: () => {
         write.unknown();
-        refusal.failed('UNKNOWN');
+        rejection.failed('UNKNOWN');
       },
     };
   }

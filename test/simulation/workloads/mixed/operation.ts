@@ -3,7 +3,7 @@ import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 import type { MixedNamespace } from './namespaces.ts';
-import { type Draft, Refusal } from './oracle/draft.ts';
+import { type Draft, Rejection } from './oracle/draft.ts';
 import type { Seen } from './oracle/facts.ts';
 import type { Value } from './oracle/values.ts';
 
@@ -97,7 +97,7 @@ export function replyOf(play: () => Expected): Expected {
   try {
     return play();
   } catch (error) {
-    if (error instanceof Refusal) return `-${error.message}`;
+    if (error instanceof Rejection) return `-${error.message}`;
     throw error;
   }
 }

@@ -44,8 +44,9 @@ export function checkRead(
   const moment = { vector, nowMs, spellings: got.map(({ spelling = '' }) => spelling) };
   if (!history.isJudged) return moment;
   const writes = history.writesIn(vector);
-  const refused = writes.find(({ told }) => told === 'refused')?.dot;
-  if (refused) throw history.broken(8, `has the write ${refused.store}:${refused.sequence}, whose client was refused`);
+  const rejected = writes.find(({ told }) => told === 'refused')?.dot;
+  if (rejected)
+    throw history.broken(8, `has the write ${rejected.store}:${rejected.sequence}, whose client was refused`);
   const describe = (shown: readonly Shown[]) => describeShown(within(extent, shown));
   const ends = writes.flatMap(({ facts }) => facts.flatMap((fact) => ('endMs' in fact ? fact.endMs - 1 : [])));
   const times = [nowMs, ...ends.filter((endMs) => endMs >= startedAtMs && endMs < nowMs)];

@@ -71,8 +71,8 @@ export function connectToRedis(
     searches: new KeyOrder(),
     refused: new Map(),
     statistics: new Statistics(),
-    loggedRefusals: new Set<string>(),
-    refusedForLoad: 0,
+    loggedRejections: new Set<string>(),
+    rejectedForLoad: 0,
   };
   const client = new Client(frontEnd, 1, { requestId });
   Object.assign(client.budget, { queue: AT_ONCE });

@@ -1,6 +1,6 @@
 import type { Collection } from '@meridian/core/record/values/object-types';
 import { type Expected, like, type Reply } from './operation.ts';
-import { type Draft, Refusal } from './oracle/draft.ts';
+import { type Draft, Rejection } from './oracle/draft.ts';
 import { canonical, type Fields, NEVER, numberIn, text } from './oracle/values.ts';
 
 /** What a Redis command on one key does, by the documentation of Redis. `told` is the reply, for commands that choose at random. */
@@ -10,13 +10,13 @@ type Model = (draft: Draft, args: readonly [string, string, ...string[]], told: 
 export function stringIn({ winner }: Draft): string | null {
   if (!winner) return null;
   if (winner.value.type === 'text') return winner.value.text;
-  if (winner.value.type !== 'json') throw new Refusal('WRONG_TYPE');
+  if (winner.value.type !== 'json') throw new Rejection('WRONG_TYPE');
   return winner.spelling ?? canonical(winner.value.fields);
 }
 
 export function entriesIn({ winner }: Draft, type: Collection): Fields {
   if (!winner) return {};
-  if (winner.value.type !== type) throw new Refusal('WRONG_TYPE');
+  if (winner.value.type !== type) throw new Rejection('WRONG_TYPE');
   return winner.value.fields;
 }
 
@@ -87,7 +87,7 @@ function increment(draft: Draft, by: number, needsWhole: boolean): number {
   const number = counter ? numberIn(counter.value) : 0;
   if (number === undefined || (needsWhole && !Number.isInteger(number))) {
     stringIn(draft);
-    throw new Refusal('ERR');
+    throw new Rejection('ERR');
   }
   draft.take({ kind: 'increment', by, needsWhole });
   return number + by;
@@ -95,7 +95,7 @@ function increment(draft: Draft, by: number, needsWhole: boolean): number {
 
 function incrementField(draft: Draft, name: string, by: number, needsWhole: boolean): number {
   const number = numberIn(text(String((entriesIn(draft, 'hash')[name] as string | number | undefined) ?? 0)));
-  if (number === undefined || (needsWhole && !Number.isInteger(number))) throw new Refusal('ERR');
+  if (number === undefined || (needsWhole && !Number.isInteger(number))) throw new Rejection('ERR');
   draft.take({ kind: 'count', type: 'hash', patch: { [name]: by }, creates: true });
   return number + by;
 }

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { type Choice, type Operation, type Operations, replyOf } from './operation.ts';
-import { type Draft, Refusal } from './oracle/draft.ts';
+import { type Draft, Rejection } from './oracle/draft.ts';
 import { netSteps } from './oracle/transaction.ts';
 import type { Shown } from './oracle/values.ts';
 import { entriesIn, inAnyOrder, stringIn } from './redis-model.ts';
@@ -112,7 +112,7 @@ function step(...groups: readonly Group[]): (choice: Choice) => Operation {
 }
 
 function sourceIn({ winner }: Draft): Shown {
-  if (!winner) throw new Refusal('ERR');
+  if (!winner) throw new Rejection('ERR');
   return winner;
 }
 

@@ -13,7 +13,7 @@ import {
   someFraction,
   someTtlMs,
 } from './operation.ts';
-import { type Draft, Refusal, type Step } from './oracle/draft.ts';
+import { type Draft, Rejection, type Step } from './oracle/draft.ts';
 import {
   bytesOf,
   canonical,
@@ -119,7 +119,7 @@ function create(choice: Choice, value: Value): Operation {
       return 'done';
     },
     (draft) => {
-      if (draft.winner) throw new Refusal('KEY_EXISTS');
+      if (draft.winner) throw new Rejection('KEY_EXISTS');
       draft.take({ kind: 'put', value, endMs: endFor(draft, ttlMs) ?? draft.defaultEndMs });
       return 'done';
     },

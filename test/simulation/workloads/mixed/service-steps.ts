@@ -14,7 +14,7 @@ import {
   type Reply,
   someTtlMs,
 } from './operation.ts';
-import { Draft, Refusal } from './oracle/draft.ts';
+import { Draft, Rejection } from './oracle/draft.ts';
 import { bytesOf, describe, NEVER, type Shown, toBody } from './oracle/values.ts';
 import { shownOf } from './reads.ts';
 import { endFor, putValueOf, someFields, someTtl, VALUES } from './service-operations.ts';
@@ -65,7 +65,7 @@ const PARTS: readonly ((choice: Choice, key: string) => Part)[] = [
       conditions: isWanted ? { ifMatch: '*' } : { ifNoneMatch: '*' },
       text: isWanted ? 'must have a value' : 'must have none',
       play: ({ winner }) => {
-        if (Boolean(winner) !== isWanted) throw new Refusal('CONDITION_FAILED');
+        if (Boolean(winner) !== isWanted) throw new Rejection('CONDITION_FAILED');
       },
     };
   },
@@ -103,7 +103,7 @@ function describeParts(parts: readonly Part[]): string {
 }
 
 /** The index of the first part that is refused, or -1. The drafts stay as they are. */
-function refusedAmong(parts: readonly Part[], draftOf: (key: string) => Draft): number {
+function rejectedAmong(parts: readonly Part[], draftOf: (key: string) => Draft): number {
   const copyOf = ({ before, nowMs, defaultEndMs }: Draft) => new Draft(before, nowMs, defaultEndMs - nowMs);
   const copies = new Map(parts.map(({ key }) => [key, copyOf(draftOf(key))]));
   return parts.findIndex(({ key, play }) => {
@@ -111,7 +111,7 @@ function refusedAmong(parts: readonly Part[], draftOf: (key: string) => Draft): 
       play(copies.get(key) as Draft);
       return false;
     } catch (error) {
-      if (error instanceof Refusal) return true;
+      if (error instanceof Rejection) return true;
       throw error;
     }
   });
@@ -135,9 +135,9 @@ function transaction(choice: Choice): Operation {
     }
   };
   const play = (draftOf: (key: string) => Draft): Expected => {
-    if (namespace.mode !== 'strong') throw new Refusal('CONDITION_NEEDS_STRONG_NAMESPACE');
-    const refused = refusedAmong(parts, draftOf);
-    if (refused >= 0) return `operation ${refused} fails`;
+    if (namespace.mode !== 'strong') throw new Rejection('CONDITION_NEEDS_STRONG_NAMESPACE');
+    const rejected = rejectedAmong(parts, draftOf);
+    if (rejected >= 0) return `operation ${rejected} fails`;
     return parts.map((part) => {
       const draft = draftOf(part.key);
       part.play(draft);

@@ -85,8 +85,8 @@ export function sendToService(
   const updater: KeysUpdater<Answer> = {
     decide: async (found) => {
       const after = steps.map((step, at) => numberAfter(step, found[at] as KeyReadResult));
-      const isRefused = steps.some((step, at) => step.op === 'add' && Number(after[at]) < (step.min ?? -Infinity));
-      return isRefused ? { result: 'refused', writes: [] } : { result: after, writes: steps.flatMap(writesOf) };
+      const isRejected = steps.some((step, at) => step.op === 'add' && Number(after[at]) < (step.min ?? -Infinity));
+      return isRejected ? { result: 'refused', writes: [] } : { result: after, writes: steps.flatMap(writesOf) };
     },
   };
   return service.update(namespace, { read: steps.map(({ key }) => key) }, updater, options);

@@ -22,7 +22,7 @@ function encodedFor(writer: ByteWriter, attempt: TransactionAttempt): Uint8Array
   try {
     writeFields(ownWriter, attempt);
   } catch (error) {
-    writer.refuse((error as Error).message);
+    writer.reject((error as Error).message);
   }
   const bytes = ownWriter.take();
   encodedCache.set(attempt, bytes);

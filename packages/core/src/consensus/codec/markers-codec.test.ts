@@ -28,7 +28,7 @@ const LISTING = value(9, {
   ],
 });
 
-function isRefused(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boolean {
+function isRejected(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boolean {
   try {
     decode(bytes);
     return false;
@@ -49,7 +49,7 @@ describe('markers and requests that are not decoded', () => {
         ...[0, 1, 2, 3, 0x10, 0x30, 0x41, 0x42, 0x81, 0xc1, 0xff].map((byte) => bytes.with(at, byte)),
       ]);
       const differing = damaged.filter(
-        (some) => isRefused(decodeEncodedValue, some) !== isRefused(decodeRegisterValue, some),
+        (some) => isRejected(decodeEncodedValue, some) !== isRejected(decodeRegisterValue, some),
       );
       expect(differing).toEqual([]);
     }

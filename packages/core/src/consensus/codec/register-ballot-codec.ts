@@ -6,7 +6,7 @@ import { type Ballot, type ProposerId, ROUND_MAX, ZERO_BALLOT } from '../paxos/b
  * @throws RangeError if the ballot is not valid
  */
 export function writeBallot(writer: ByteWriter, { round, proposer }: Ballot, before: string): void {
-  if (round > ROUND_MAX || (round === 0) !== (proposer === '')) writer.refuse('a ballot is out of range');
+  if (round > ROUND_MAX || (round === 0) !== (proposer === '')) writer.reject('a ballot is out of range');
   writer.varint(round);
   if (round > 0) writer.shortText(proposer === before ? '' : proposer);
 }

@@ -205,7 +205,7 @@ describe('any register', () => {
 });
 
 /** Checks that the bytes are either refused or the canonical bytes of a state. @returns whether they were accepted */
-function readOrRefuse(bytes: Uint8Array): boolean {
+function readOrReject(bytes: Uint8Array): boolean {
   let state: RegisterState;
   try {
     state = decodeRegister(bytes);
@@ -242,7 +242,7 @@ describe('invalid bytes', () => {
           else if (kind === 2) bytes.splice(at, 1);
           else bytes.splice(at, 1, (bytes[at] ?? 0) ^ (1 << (byte & 7)));
         }
-        if (readOrRefuse(Uint8Array.from(bytes))) read += 1;
+        if (readOrReject(Uint8Array.from(bytes))) read += 1;
       }),
       { numRuns: FUZZ_RUNS },
     );
@@ -254,7 +254,7 @@ describe('invalid bytes', () => {
     const noise = fc.array(fc.oneof(fc.nat({ max: 4 }), fc.nat({ max: 255 })), { maxLength: 40 });
     fc.assert(
       fc.property(noise, (bytes) => {
-        readOrRefuse(Uint8Array.from([2, ...bytes]));
+        readOrReject(Uint8Array.from([2, ...bytes]));
       }),
       { numRuns: FUZZ_RUNS / 2 },
     );

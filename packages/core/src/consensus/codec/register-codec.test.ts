@@ -214,49 +214,49 @@ describe('a value that is not decoded', () => {
 });
 
 describe('reading refuses', () => {
-  const refused = (...parts: string[]) => expect(() => decode(...parts)).toThrow(MalformedBytes);
-  const refusedValue = (...parts: string[]) => expect(() => decodeValue(...parts)).toThrow(MalformedBytes);
+  const rejected = (...parts: string[]) => expect(() => decode(...parts)).toThrow(MalformedBytes);
+  const rejectedValue = (...parts: string[]) => expect(() => decodeValue(...parts)).toThrow(MalformedBytes);
 
   it('a state that is cut off or followed by more bytes', () => {
-    for (let end = 0; end < GOLDEN_BYTES.length; end += 2) refused(GOLDEN_BYTES.slice(0, end));
-    refused(GOLDEN_BYTES, '00');
+    for (let end = 0; end < GOLDEN_BYTES.length; end += 2) rejected(GOLDEN_BYTES.slice(0, end));
+    rejected(GOLDEN_BYTES, '00');
   });
 
   it('unknown formats and kinds', () => {
     expect(decode('020000')).toEqual(EMPTY_REGISTER);
-    refused('010000');
-    refused('020700');
-    refused('02060000'); // a missed value without a ballot
-    refusedValue('02010161000000'); // no value, and yet a tombstone
-    refusedValue('23010161000000'); // a flag that is none
+    rejected('010000');
+    rejected('020700');
+    rejected('02060000'); // a missed value without a ballot
+    rejectedValue('02010161000000'); // no value, and yet a tombstone
+    rejectedValue('23010161000000'); // a flag that is none
   });
 
   it('ballots that are above the promise, or without a proposer, or repeat one', () => {
     const accepted = '0201020161';
     expect(() => decode(accepted, '0200', '00')).not.toThrow();
     expect(() => decode(accepted, '020141', '00')).not.toThrow();
-    refused(accepted, '0300', '00');
-    refused(accepted, '020162', '00');
-    refused(accepted, '020161', '00');
-    refused(accepted, '00', '00');
-    refused('0200', '0100');
-    refused('0200', '8080808080808001', '0161');
+    rejected(accepted, '0300', '00');
+    rejected(accepted, '020162', '00');
+    rejected(accepted, '020161', '00');
+    rejected(accepted, '00', '00');
+    rejected('0200', '0100');
+    rejected('0200', '8080808080808001', '0161');
   });
 
   it('a separate committed proposal that is not below the accepted one', () => {
     const accepted = '02030301610200' + '00';
     expect(() => decode(accepted, '0100', '00')).not.toThrow();
-    refused(accepted, '0200', '00');
-    refused(accepted, '0300', '00');
+    rejected(accepted, '0200', '00');
+    rejected(accepted, '0300', '00');
   });
 
   it('values without version or writer, and times out of range', () => {
     expect(decodeValue('03010161000000'.slice(0, 12))).toMatchObject({ version: 1, body: null });
-    refusedValue('030001610000');
-    refusedValue('0301000000');
-    refusedValue('03010161', '80808080808040', '00');
-    refusedValue('0b0101610000', '00'); // a session of nothing
-    refusedValue('130101610000', '00'); // requests of nothing
+    rejectedValue('030001610000');
+    rejectedValue('0301000000');
+    rejectedValue('03010161', '80808080808040', '00');
+    rejectedValue('0b0101610000', '00'); // a session of nothing
+    rejectedValue('130101610000', '00'); // requests of nothing
   });
 
   it('requests that are unsorted, above their value, without id, or repeated', () => {
@@ -285,48 +285,48 @@ describe('reading refuses', () => {
 });
 
 describe('writing refuses everything that reading would refuse', () => {
-  const refused = (given: RegisterState) => expect(() => encodeRegister(given)).toThrow(RangeError);
-  const refusedValue = (changes: Partial<RegisterValue>) =>
+  const rejected = (given: RegisterState) => expect(() => encodeRegister(given)).toThrow(RangeError);
+  const rejectedValue = (changes: Partial<RegisterValue>) =>
     expect(() => encodeRegisterValue(value(2, changes))).toThrow(RangeError);
 
   it('invalid states', () => {
-    refused(state(ballot(1), proposal(2)));
-    refused(state(ballot(3), proposal(1), proposal(2)));
-    refused({ ...state(ballot(3)), committed: proposal(2) });
-    refused({ ...state(ballot(3)), isHearsay: true });
-    refused({ ...state(ballot(3), proposal(2), proposal(2)), isHearsay: true });
-    refused(state(ballot(ROUND_MAX + 1)));
-    refused(state({ round: 1, proposer: '' as ProposerId }));
-    refused(state({ round: 0, proposer: P }));
-    refused(state(ballot(1), { ballot: ZERO_BALLOT, value: null }));
-    refused({ ...state(ballot(3), proposal(2)), missed: ballot(1) });
-    refused({ ...state(ballot(3)), missed: ZERO_BALLOT });
+    rejected(state(ballot(1), proposal(2)));
+    rejected(state(ballot(3), proposal(1), proposal(2)));
+    rejected({ ...state(ballot(3)), committed: proposal(2) });
+    rejected({ ...state(ballot(3)), isHearsay: true });
+    rejected({ ...state(ballot(3), proposal(2), proposal(2)), isHearsay: true });
+    rejected(state(ballot(ROUND_MAX + 1)));
+    rejected(state({ round: 1, proposer: '' as ProposerId }));
+    rejected(state({ round: 0, proposer: P }));
+    rejected(state(ballot(1), { ballot: ZERO_BALLOT, value: null }));
+    rejected({ ...state(ballot(3), proposal(2)), missed: ballot(1) });
+    rejected({ ...state(ballot(3)), missed: ZERO_BALLOT });
   });
 
   it('values out of range', () => {
-    refusedValue({ version: 0 });
-    refusedValue({ writer: '' as StoreId });
-    refusedValue({ timeMs: TIME_MS_MAX + 1 });
-    refusedValue({ expiresAtMs: TIME_MS_MAX + 1 });
-    refusedValue({ contentType: 'text/plän' });
-    refusedValue({ requests: [applied('x'.repeat(REQUEST_ID_LENGTH_MAX + 1), 1)] });
-    refusedValue({ requests: [applied('k', 3)] });
-    refusedValue({ requests: [applied('k', 1), applied('k', 2)] });
-    refusedValue({ requests: [applied('k', 2, { timeMs: 1, writer: 'p.1' as StoreId })] });
-    refusedValue({ requests: [applied('k', 1, { writer: '' as StoreId })] });
-    refusedValue({ requests: [applied('k', 1, { hasIdempotencyKey: false, writer: 'p.1' as StoreId })] });
-    refusedValue({ requests: [applied('k', 2, { writer: 'q.1' as StoreId })] });
-    refusedValue({ requests: [applied('k', 2)] });
-    refusedValue({ requests: [applied('k', 1, { counter: '' })] });
-    refusedValue({ requests: [applied('k', 1, { hasIdempotencyKey: false, counter: '1' })] });
+    rejectedValue({ version: 0 });
+    rejectedValue({ writer: '' as StoreId });
+    rejectedValue({ timeMs: TIME_MS_MAX + 1 });
+    rejectedValue({ expiresAtMs: TIME_MS_MAX + 1 });
+    rejectedValue({ contentType: 'text/plän' });
+    rejectedValue({ requests: [applied('x'.repeat(REQUEST_ID_LENGTH_MAX + 1), 1)] });
+    rejectedValue({ requests: [applied('k', 3)] });
+    rejectedValue({ requests: [applied('k', 1), applied('k', 2)] });
+    rejectedValue({ requests: [applied('k', 2, { timeMs: 1, writer: 'p.1' as StoreId })] });
+    rejectedValue({ requests: [applied('k', 1, { writer: '' as StoreId })] });
+    rejectedValue({ requests: [applied('k', 1, { hasIdempotencyKey: false, writer: 'p.1' as StoreId })] });
+    rejectedValue({ requests: [applied('k', 2, { writer: 'q.1' as StoreId })] });
+    rejectedValue({ requests: [applied('k', 2)] });
+    rejectedValue({ requests: [applied('k', 1, { counter: '' })] });
+    rejectedValue({ requests: [applied('k', 1, { hasIdempotencyKey: false, counter: '1' })] });
     const many = Array.from({ length: REQUESTS_MAX + OWN_REQUEST_VERSIONS + 1 }, (_, at) => applied(`k${at}`, at + 1));
     expect(() => encodeRegisterValue(value(5000, { requests: many.slice(1) }))).not.toThrow();
     expect(() => encodeRegisterValue(value(5000, { requests: many }))).toThrow(RangeError);
   });
 
   it('and then writes the next state correctly', () => {
-    refused({ ...state(ballot(3)), isHearsay: true });
-    refusedValue({ contentType: 'text/plän' });
+    rejected({ ...state(ballot(3)), isHearsay: true });
+    rejectedValue({ contentType: 'text/plän' });
     expect(encodeRegister(golden).toHex()).toBe(GOLDEN_BYTES);
   });
 });

@@ -140,9 +140,9 @@ function skipBallot(reader: ByteReader): void {
 export function encodeRegister(state: RegisterState): Uint8Array {
   const { promised, accepted, committed, missed } = state;
   if (committed && (!accepted || compareBallots(committed.ballot, accepted.ballot) > 0))
-    writer.refuse('the committed ballot is above the accepted one');
+    writer.reject('the committed ballot is above the accepted one');
   if (accepted && compareBallots(accepted.ballot, promised) > 0)
-    writer.refuse('the accepted ballot is above the promised one');
+    writer.reject('the accepted ballot is above the promised one');
   const kind = kindOf(state);
   writer.uint8(REGISTER_FORMAT);
   writer.uint8(kind);
@@ -156,17 +156,17 @@ export function encodeRegister(state: RegisterState): Uint8Array {
 
 function kindOf({ accepted, committed, isHearsay, missed }: RegisterState): number {
   if (missed && (accepted || isHearsay || missed.round === 0))
-    writer.refuse('a value is missed only where none is accepted');
+    writer.reject('a value is missed only where none is accepted');
   if (missed) return NOTHING_ACCEPTED_BUT_MISSED;
   if (accepted && !committed) return isHearsay ? HEARSAY : ACCEPTED;
   if (accepted && committed && compareBallots(committed.ballot, accepted.ballot) < 0)
     return isHearsay ? HEARSAY_ABOVE_COMMITTED : ACCEPTED_ABOVE_COMMITTED;
-  if (isHearsay) writer.refuse('hearsay needs an accepted value that is not known to be chosen');
+  if (isHearsay) writer.reject('hearsay needs an accepted value that is not known to be chosen');
   return accepted ? ACCEPTED_AND_COMMITTED : NOTHING_ACCEPTED;
 }
 
 function writeProposal({ ballot, value }: Proposal, proposerBefore: string): void {
-  if (ballot.round === 0) writer.refuse('a proposal has no ballot');
+  if (ballot.round === 0) writer.reject('a proposal has no ballot');
   writeBallot(writer, ballot, proposerBefore);
   writeValue(writer, value);
 }

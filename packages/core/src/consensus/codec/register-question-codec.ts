@@ -75,7 +75,7 @@ export function encodeQuestions(questions: readonly Question[]): Uint8Array {
 }
 
 function writeMembers(members: Members): void {
-  if (members.length > MEMBERS_MAX) writer.refuse('there are too many replicas');
+  if (members.length > MEMBERS_MAX) writer.reject('there are too many replicas');
   writer.varint(members.length);
   for (const { name, id } of members) {
     writer.shortText(name);

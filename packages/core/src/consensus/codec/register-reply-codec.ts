@@ -17,7 +17,7 @@ const ACCEPTED = 1;
  * ballot that the proposer asked for.
  */
 const ACCEPTED_AS_ASKED = 2;
-const REFUSED = 3;
+const REJECTED = 3;
 const STALE_MEMBER = 4;
 const NO_REPLY = 5;
 const KIND_MASK = 7;
@@ -73,7 +73,7 @@ export function encodeReplies(
       writer.shortText(reply.member.id);
     } else {
       const isAsAsked = reply.kind === 'accepted' && sameBallot(requestedPromise(question), reply.promised);
-      writer.uint8(reply.kind === 'refused' ? REFUSED : isAsAsked ? ACCEPTED_AS_ASKED : ACCEPTED);
+      writer.uint8(reply.kind === 'refused' ? REJECTED : isAsAsked ? ACCEPTED_AS_ASKED : ACCEPTED);
       if (!isAsAsked) ballot(reply.promised);
     }
   });
@@ -119,7 +119,7 @@ class ReplyReader {
       return { kind: 'stale-member', member: { name, id: this.#reader.shortText() as StoreId } };
     }
     if (kind === HOLDING && question.kind !== 'accept') return this.#holding(flags, question);
-    if (kind === REFUSED && question.kind !== 'query')
+    if (kind === REJECTED && question.kind !== 'query')
       return { kind: 'refused', ballot: question.ballot, promised: this.#ballot() };
     if (kind === ACCEPTED_AS_ASKED && question.kind === 'accept')
       return { kind: 'accepted', ballot: question.ballot, promised: question.next ?? question.ballot };

@@ -159,7 +159,7 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
     (contentType === COMPRESSED ? FLAG_COMPRESSED : 0) |
     (markers ? FLAG_TRANSACTED : 0) |
     (hasMarkers(value) ? FLAG_MARKERS : 0);
-  if (!hasValidIdentity(flags, version, value.writer !== '')) writer.refuse('a value has no version or no writer');
+  if (!hasValidIdentity(flags, version, value.writer !== '')) writer.reject('a value has no version or no writer');
   writer.uint8(flags);
   writer.varint(version);
   writer.shortText(value.writer);
@@ -177,7 +177,7 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
 }
 
 function writeNext(writer: ByteWriter, next: RegisterValue): void {
-  if (next.markers) writer.refuse('the value in an intent has markers');
+  if (next.markers) writer.reject('the value in an intent has markers');
   writeValue(writer, next);
 }
 
@@ -210,7 +210,7 @@ function hasValidIdentity(flags: number, version: number, hasWriter: boolean): b
 function writeRequests(writer: ByteWriter, value: RegisterValue): void {
   const { requests } = value;
   const wrong = problemOfRequests(value);
-  if (wrong) writer.refuse(wrong);
+  if (wrong) writer.reject(wrong);
   writer.varint(requests.length);
   let writerBefore = value.writer;
   for (const request of requests) {

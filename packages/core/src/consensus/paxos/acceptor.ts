@@ -45,7 +45,7 @@ export function prepare(
   // A ballot equal to the promised one is not refused, because replication may have copied the promise from another replica's row
   // before this prepare arrived.
   const order = compareBallots(ballot, state.promised);
-  if (order < 0) return unchanged(state, refusal(ballot, state));
+  if (order < 0) return unchanged(state, rejection(ballot, state));
   const { accepted, isHearsay } = state;
   const committed = committedBallot(state, floor);
   const reply: PrepareReply = { kind: 'promised', ballot, accepted, isHearsay, committed, wallMs };
@@ -63,7 +63,7 @@ export function accept(
   const stale = staleMember(members, knownId);
   if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
   const isRepeat = sameBallot(state.accepted?.ballot, ballot) && !state.isHearsay;
-  if (!isRepeat && compareBallots(ballot, state.promised) < 0) return unchanged(state, refusal(ballot, state));
+  if (!isRepeat && compareBallots(ballot, state.promised) < 0) return unchanged(state, rejection(ballot, state));
   const known = chosen ? flaggedAsChosen(state, chosen) : state;
   const promised = higherBallot(state.promised, next ?? ballot);
   const reply: AcceptReply = { kind: 'accepted', ballot, promised };
@@ -91,7 +91,7 @@ export function acceptOffer(
   const mayBeRemoved = base.ballot ? base.ballot.round <= floor.round : base.floorVersion < floor.version;
   if (!held && mayBeRemoved) return unchanged(state, { kind: 'refused', ballot, promised: floorBallot(floor) });
   const hasLater = held !== undefined && (!base.ballot || compareBallots(held, base.ballot) > 0);
-  if (hasLater || wallMs < base.pastMs) return unchanged(state, refusal(ballot, state));
+  if (hasLater || wallMs < base.pastMs) return unchanged(state, rejection(ballot, state));
   return accept(before, offer, knownId, floor);
 }
 
@@ -193,7 +193,7 @@ function committedBallot({ accepted, committed }: RegisterState, floor: Floor): 
   return committed?.ballot ?? null;
 }
 
-function refusal(ballot: Ballot, { promised }: RegisterState): { kind: 'refused'; ballot: Ballot; promised: Ballot } {
+function rejection(ballot: Ballot, { promised }: RegisterState): { kind: 'refused'; ballot: Ballot; promised: Ballot } {
   return { kind: 'refused', ballot, promised };
 }
 

@@ -299,9 +299,9 @@ describe('a register forgets', () => {
   it('no idempotency key because there are too many: it refuses new ones instead', () => {
     const requests = Array.from({ length: REQUESTS_MAX }, (_, at) => applied(`k${at}`, at + 1, { timeMs: NOW }));
     const full = value(REQUESTS_MAX, { requests });
-    const refused = apply(full, { idempotencyId: 'one more' }, { agreedMs: NOW });
-    expect(refused.verdict.kind).toBe('too-many-requests');
-    expect(refused.value).toBe(full);
+    const rejected = apply(full, { idempotencyId: 'one more' }, { agreedMs: NOW });
+    expect(rejected.verdict.kind).toBe('too-many-requests');
+    expect(rejected.value).toBe(full);
     expect(apply(full, { idempotencyId: 'k5' }).verdict.kind).toBe('repeated');
     expect(apply(full, {}, { agreedMs: NOW }).value?.requests).toHaveLength(REQUESTS_MAX + 1);
     const later = NOW + 3 * REQUEST_KEEP_MS;

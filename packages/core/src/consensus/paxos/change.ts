@@ -3,7 +3,7 @@
 
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
-import type { EditRefusal } from '../../record/edits/edit-refusals.ts';
+import type { EditRejection } from '../../record/edits/edit-refusals.ts';
 import { editValue, endOf, type PlainValue } from '../../record/edits/edit-value.ts';
 import type { Mutation } from '../../record/mutation.ts';
 import { amountIn, amountText } from '../../record/values/amount.ts';
@@ -162,8 +162,8 @@ export function applyChange(
   const live = isAbsent(current) || setting.isExpired ? null : current;
   if (idempotencyId !== null && hasOverflowed(current, setting.agreedMs))
     return withoutChange('too-many-requests', current, live, setting);
-  const refused = refusal(current, live, request);
-  if (refused) return withoutChange(refused, current, live, setting);
+  const rejected = rejection(current, live, request);
+  if (rejected) return withoutChange(rejected, current, live, setting);
   const next = nextValue(live, request, setting);
   if (typeof next === 'string') return withoutChange(next, current, live, setting);
   const kept = keptRequests(current, setting.proposer, setting.ownId, setting.agreedMs);
@@ -183,17 +183,17 @@ function repeatedVerdict(request: AppliedRequest, current: RegisterValue): Verdi
   return { kind: 'repeated', version, timeMs, expiresAtMs, existed, writer, seen: EMPTY_VECTOR, counter };
 }
 
-function refusal(
+function rejection(
   current: RegisterValue | null,
   live: RegisterValue | null,
   { mutation, condition, past }: ChangeRequest,
 ): VerdictKind | undefined {
   const isNeedless = mutation.kind === 'delete' && !live && !past?.requests.length;
-  return conditionRefusal(current, live, condition) ?? (isNeedless ? 'unchanged' : undefined);
+  return conditionRejection(current, live, condition) ?? (isNeedless ? 'unchanged' : undefined);
 }
 
 /** Why a condition does not hold, or `undefined` if it does. `live` is the register's value, unless that is deleted or expired. */
-export function conditionRefusal(
+export function conditionRejection(
   stored: RegisterValue | null,
   live: RegisterValue | null,
   condition: Condition,
@@ -210,11 +210,14 @@ export function conditionRefusal(
 }
 
 /** The verdict if the request's condition fails on the value that a linearizable read has returned. */
-export function refusalBy(read: RegisterValue | null, { condition, clientWrite }: ChangeRequest): Verdict | undefined {
+export function rejectionBy(
+  read: RegisterValue | null,
+  { condition, clientWrite }: ChangeRequest,
+): Verdict | undefined {
   // Another copy of this write may be the reason why the condition fails.
   if (clientWrite && new ClientWrites(read?.clientWrites, 0).resultOf(clientWrite)) return undefined;
   const live = isAbsent(read) ? null : read;
-  const kind = conditionRefusal(read, live, condition);
+  const kind = conditionRejection(read, live, condition);
   return kind && foundVerdict(kind, read, live !== null);
 }
 
@@ -228,7 +231,7 @@ function nextValue(
   live: RegisterValue | null,
   { mutation }: ChangeRequest,
   { wallMs, compression }: ChangeContext,
-): NextValue | EditRefusal {
+): NextValue | EditRejection {
   if (mutation.kind === 'delete') return NO_VALUE;
   if (mutation.kind === 'edit') {
     const edited = editValue(live?.body ? (live as PlainValue) : undefined, mutation.edit, wallMs, compression);

@@ -111,7 +111,7 @@ export interface Accepted extends ListsReaders {
  * The reply to a prepare or accept whose `ballot` is below the one that the replica has `promised`, or to an offer whose base does not fit.
  * If the replica's floor is the reason, `promised` is that floor.
  */
-export interface Refused {
+export interface Rejected {
   readonly kind: 'refused';
   readonly ballot: Ballot;
   readonly promised: Ballot;
@@ -140,7 +140,7 @@ export interface ReplicaReply {
   readonly reply: PaxosReply | undefined;
 }
 
-export type PrepareReply = Promised | Refused | StaleMember;
-export type AcceptReply = Accepted | Refused | StaleMember;
+export type PrepareReply = Promised | Rejected | StaleMember;
+export type AcceptReply = Accepted | Rejected | StaleMember;
 export type QueryReply = Held | StaleMember;
 export type PaxosReply = PrepareReply | AcceptReply | QueryReply;

@@ -3,7 +3,7 @@ import { blank } from '../transactions/markers.ts';
 import { acceptOffer } from './acceptor.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import { floorIn, NO_FLOOR } from './floor.ts';
-import type { OfferBase, Promised, Refused } from './messages.ts';
+import type { OfferBase, Promised, Rejected } from './messages.ts';
 import { offerAfter } from './offer.ts';
 import { EMPTY_REGISTER, type RegisterState } from './register.ts';
 
@@ -41,7 +41,7 @@ describe('an offer', () => {
 
   it('of a new key is refused with the floor, if it could repeat the version of a removed one', () => {
     const floor = { round: 3, version: 8 };
-    expect(floorIn((offerTo(undefined, { floorVersion: 7 }, floor).reply as Refused).promised)).toEqual(floor);
+    expect(floorIn((offerTo(undefined, { floorVersion: 7 }, floor).reply as Rejected).promised)).toEqual(floor);
     expect(offerTo(undefined, { floorVersion: 8 }, floor).reply.kind).toBe('accepted');
   });
 

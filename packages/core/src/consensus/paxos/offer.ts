@@ -49,14 +49,14 @@ export function isOfferOpen(accepts: Tally<AcceptReply>, { near }: Offer): boole
 
 /** Whether all who got the offer have refused it. No replica has its value then, and none ever will. */
 export function isDeclined(accepts: Tally<AcceptReply>, { near }: Offer): boolean {
-  return promisesOfRefusals(accepts).length === accepts.members.length - near.length;
+  return promisesOfRejections(accepts).length === accepts.members.length - near.length;
 }
 
 /** Whether a replica has refused because of its floor, which is no conflict with another proposer. */
-export function isRefusedByFloor(accepts: Tally<AcceptReply>): boolean {
-  return promisesOfRefusals(accepts).some((promised) => floorIn(promised).round > 0);
+export function isRejectedByFloor(accepts: Tally<AcceptReply>): boolean {
+  return promisesOfRejections(accepts).some((promised) => floorIn(promised).round > 0);
 }
 
-function promisesOfRefusals(accepts: Tally<AcceptReply>): readonly Ballot[] {
+function promisesOfRejections(accepts: Tally<AcceptReply>): readonly Ballot[] {
   return repliesOf(accepts).flatMap((reply) => (reply.kind === 'refused' ? reply.promised : []));
 }

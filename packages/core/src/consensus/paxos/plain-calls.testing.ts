@@ -1,5 +1,5 @@
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
-import { isEditRefusal } from '../../record/edits/edit-refusals.ts';
+import { isEditRejection } from '../../record/edits/edit-refusals.ts';
 import { DELETE, type Mutation } from '../../record/mutation.ts';
 import type { ChangeRequest, Condition } from './change.ts';
 import type { PlainCall, PlainReply } from './linearizable.testing.ts';
@@ -35,7 +35,7 @@ export function toReadResult(result: OperationResult, at = 0): PlainReply | unde
   const { kind, version, existed, counter } = result.verdicts[at] as Verdict;
   if (kind === 'too-many-requests' || kind === 'superseded' || kind === 'forgotten' || kind === 'key-reused')
     return undefined;
-  if (isEditRefusal(kind) && kind !== 'out-of-bounds') throw new Error(`an increment of what is a number: ${kind}`);
+  if (isEditRejection(kind) && kind !== 'out-of-bounds') throw new Error(`an increment of what is a number: ${kind}`);
   return { kind: kind === 'repeated' ? 'changed' : kind, version, found: counter ?? existed };
 }
 

@@ -51,7 +51,7 @@ const accepted = (round: number, next = round + 1): PaxosReply => ({
   ballot: ballot(round),
   promised: ballot(next),
 });
-const refused = (round: number, by: number): PaxosReply => ({
+const rejected = (round: number, by: number): PaxosReply => ({
   kind: 'refused',
   ballot: ballot(round),
   promised: ballot(by, Q),
@@ -130,12 +130,12 @@ describe('a read', () => {
   it('does not wait for a store that has a new id when it is asked to accept', () => {
     const settling = onFailure(feed(read(), [A, held(proposal(5))], [B, held(proposal(4))]).operation, c);
     const replaced: PaxosReply = { kind: 'stale-member', member: { name: c, id: 'c.2' as StoreId } };
-    expect(feed(settling, [C, replaced], [B, refused(5, 8)])).toMatchObject({ kind: 'retry', aboveRound: 8 });
+    expect(feed(settling, [C, replaced], [B, rejected(5, 8)])).toMatchObject({ kind: 'retry', aboveRound: 8 });
   });
 
   it('asks again if that is refused, and then proposes what it finds', () => {
     const settling = onFailure(feed(read(), [A, held(proposal(5))], [B, held(proposal(4))]).operation, c);
-    const lost = onFailure(feed(settling, [B, refused(5, 8)]).operation, c);
+    const lost = onFailure(feed(settling, [B, rejected(5, 8)]).operation, c);
     expect(lost).toMatchObject({ kind: 'retry', reason: 'refused', aboveRound: 8 });
     const second = retry(lost.operation, attempt(9));
     expect(sentOf(second)?.kind).toBe('query');
@@ -219,7 +219,7 @@ describe('a change', () => {
   });
 
   it('tries again above the ballot that a replica has promised', () => {
-    const lost = feed(change(), [A, refused(1, 6)], [B, promised(1)], [C, refused(1, 9)]);
+    const lost = feed(change(), [A, rejected(1, 6)], [B, promised(1)], [C, rejected(1, 9)]);
     expect(lost).toMatchObject({ kind: 'retry', reason: 'refused', aboveRound: 9 });
     expect(outcomeIfStopped(lost.operation)).toBe('unavailable');
     expect(sentOf(retry(lost.operation, attempt(10)))).toMatchObject({ kind: 'prepare', ballot: ballot(10) });
@@ -252,7 +252,7 @@ describe('a change', () => {
 
 describe('a change in doubt', () => {
   const sent = () => feed(change(), [A, promised(1)], [B, promised(1)]);
-  const lost = () => feed(sent(), [A, refused(1, 4)], [B, refused(1, 4)]);
+  const lost = () => feed(sent(), [A, rejected(1, 4)], [B, rejected(1, 4)]);
   const own = () => ({ ballot: ballot(1), value: (sentOf(sent()) as Accept).value }) as Proposal;
   const retried = () => retry(lost().operation, attempt(5)).operation;
 
@@ -309,7 +309,7 @@ describe('a change in doubt', () => {
     const reviving = repeat(made, undefined);
     expect(sentOf(reviving)).toMatchObject({ kind: 'accept', value: made.value });
     expect(outcomeIfStopped(reviving.operation)).toBe('unknown');
-    const over = feed(reviving, [A, refused(7, 9)], [B, refused(7, 9)]);
+    const over = feed(reviving, [A, rejected(7, 9)], [B, rejected(7, 9)]);
     expect(outcomeIfStopped(over.operation)).toBe('unknown');
     expect(resultOf(feed(reviving, [A, accepted(7)], [B, accepted(7)]))).toMatchObject({
       verdicts: [{ kind: 'repeated' }],
@@ -402,7 +402,7 @@ describe('an identity', () => {
   });
 
   it('prepares again if it is refused', () => {
-    const over = feed(identity(), [A, refused(9, 12)], [B, refused(9, 12)]);
+    const over = feed(identity(), [A, rejected(9, 12)], [B, rejected(9, 12)]);
     expect(over).toMatchObject({ kind: 'retry', aboveRound: 12 });
     expect(sentOf(retry(over.operation, attempt(14)))).toMatchObject({ kind: 'prepare', ballot: ballot(14) });
   });

@@ -5,7 +5,7 @@ import type { StoreName } from '../../base/ids.ts';
 import { hasMarkers } from '../transactions/markers.ts';
 import { sameBallot } from './ballot.ts';
 import type { AcceptReply, Held, Member, QueryReply } from './messages.ts';
-import { isRefusedByFloor } from './offer.ts';
+import { isRejectedByFloor } from './offer.ts';
 import { ended, type Operation, type Phase, retrying, sending, type Transition, waiting } from './operation.ts';
 import { isAcceptance, startPrepare, whileUndecided } from './proposal-rounds.ts';
 import { haveReadersAccepted } from './readers.ts';
@@ -77,7 +77,7 @@ export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle
   const chosen = chosenBy(queries);
   if (chosen) return found(operation, queries, chosen.proposal);
   // A replica whose floor is above the proposal would refuse it again. It can only take the value under a new ballot.
-  return whileUndecided(isRefusedByFloor(accepts) ? { ...operation, mustPrepare: true } : operation, accepts);
+  return whileUndecided(isRejectedByFloor(accepts) ? { ...operation, mustPrepare: true } : operation, accepts);
 }
 
 /**

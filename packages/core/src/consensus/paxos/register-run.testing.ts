@@ -240,8 +240,8 @@ class Run {
     };
     this.#history.push(entry);
     // What was refused is not remembered, so its repeat can have another answer.
-    const isNeverRefused = call.op === 'put' || (call.op === 'add' && call.max === UNBOUNDED);
-    const isKeyed = isNeverRefused && this.#random() < 0.4;
+    const isNeverRejected = call.op === 'put' || (call.op === 'add' && call.max === UNBOUNDED);
+    const isKeyed = isNeverRejected && this.#random() < 0.4;
     const asked = { entry, idempotencyId: isKeyed ? `key${this.#history.length}` : null };
     if (isKeyed) this.#keyed.push(asked);
     return asked;

@@ -1,6 +1,6 @@
 import type { StoreId } from '../../base/ids.ts';
 import type { VersionVector } from '../../record/causality/version-vector.ts';
-import type { EditRefusal } from '../../record/edits/edit-refusals.ts';
+import type { EditRejection } from '../../record/edits/edit-refusals.ts';
 
 export type VerdictKind =
   /** The change was applied, and made a new version. */
@@ -20,7 +20,7 @@ export type VerdictKind =
   | 'superseded'
   /** The register cannot tell whether another copy of this write was applied. This copy is not applied. */
   | 'forgotten'
-  | EditRefusal;
+  | EditRejection;
 
 /** The result of a change, for its client. */
 export interface Verdict {

@@ -7,7 +7,7 @@ import { plainBytesOf } from '../../record/values/compressed-value.ts';
 import { decodeResults, encodeResults } from '../codec/transaction-codec.ts';
 import { appliedUnderKey } from '../paxos/applied-requests.ts';
 import { proposerStoreOf } from '../paxos/ballot.ts';
-import { applyChange, type ChangeContext, conditionRefusal } from '../paxos/change.ts';
+import { applyChange, type ChangeContext, conditionRejection } from '../paxos/change.ts';
 import { NO_FLOOR } from '../paxos/floor.ts';
 import { versionBaseBesideMark, withMark } from '../paxos/overflowed-requests.ts';
 import { isAbsent, type RegisterValue } from '../paxos/register.ts';
@@ -89,7 +89,7 @@ function applySteps(
     const existed = !isAbsent(current);
     if (overflowingIds && appliedUnderKey(current, overflowingIds)) return { kind: 'listed' };
     if (typeof action === 'string') {
-      const reason = conditionRefusal(current, existed ? current : null, condition);
+      const reason = conditionRejection(current, existed ? current : null, condition);
       if (reason) return { kind: 'failed', at, reason, result: resultOf(current, existed) };
       if (action === 'get') resultBytes += plainBytesOf(current);
       results.push(resultOf(current, existed, undefined, action === 'get'));

@@ -7,7 +7,7 @@ import { TIME_MS_MAX } from './hybrid-clock.ts';
 import { EMPTY_VECTOR, storesIn, type VersionVector } from './version-vector.ts';
 
 export function writeTime(target: ByteWriter, timeMs: number): void {
-  if (timeMs > TIME_MS_MAX) target.refuse('a time is out of range');
+  if (timeMs > TIME_MS_MAX) target.reject('a time is out of range');
   target.varint(timeMs);
 }
 
@@ -17,7 +17,7 @@ export function writeVector(target: ByteWriter, vector: VersionVector): readonly
   target.varint(stores.length);
   for (const store of stores) {
     const sequence = vector.get(store) as Sequence;
-    if (sequence === 0 || store === '') target.refuse('a vector has an empty store id or a sequence of 0');
+    if (sequence === 0 || store === '') target.reject('a vector has an empty store id or a sequence of 0');
     target.shortText(store);
     target.varint(sequence);
   }

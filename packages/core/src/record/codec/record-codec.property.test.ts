@@ -74,7 +74,7 @@ function mutate(bytes: Uint8Array, drawn: readonly (readonly [number, number, nu
 }
 
 /** Checks that the bytes are either refused or the canonical bytes of a record. @returns whether they were accepted */
-function readOrRefuse(bytes: Uint8Array): boolean {
+function readOrReject(bytes: Uint8Array): boolean {
   let record: VersionedRecord;
   try {
     record = decodeRecord(bytes);
@@ -118,7 +118,7 @@ describe('invalid bytes', () => {
     let read = 0;
     fc.assert(
       fc.property(fc.nat(), mutations, (which, drawn) => {
-        if (readOrRefuse(mutate(records[which % records.length] as Uint8Array, drawn))) read += 1;
+        if (readOrReject(mutate(records[which % records.length] as Uint8Array, drawn))) read += 1;
       }),
       { numRuns: FUZZ_RUNS },
     );
@@ -130,7 +130,7 @@ describe('invalid bytes', () => {
     const noise = fc.array(fc.oneof(fc.nat({ max: 8 }), fc.nat({ max: 255 })), { maxLength: 40 });
     fc.assert(
       fc.property(noise, (bytes) => {
-        readOrRefuse(Uint8Array.from([1, ...bytes]));
+        readOrReject(Uint8Array.from([1, ...bytes]));
       }),
       { numRuns: FUZZ_RUNS / 2 },
     );
@@ -143,10 +143,10 @@ describe('invalid bytes', () => {
         const bytes = mutate(records[which % records.length] as Uint8Array, drawn);
         try {
           const vector = decodeVector(bytes);
-          if (readOrRefuse(bytes)) expect(vector).toEqual(decodeRecord(bytes).vector);
+          if (readOrReject(bytes)) expect(vector).toEqual(decodeRecord(bytes).vector);
         } catch (error) {
           expect(error).toBeInstanceOf(MalformedBytes);
-          expect(readOrRefuse(bytes)).toBe(false);
+          expect(readOrReject(bytes)).toBe(false);
         }
       }),
       { numRuns: FUZZ_RUNS / 10 },

@@ -151,22 +151,22 @@ describe('reading refuses', () => {
 });
 
 describe('writing refuses everything that reading would refuse', () => {
-  const refused = (given: VersionedRecord) => expect(() => encodeRecord(given)).toThrow(RangeError);
+  const rejected = (given: VersionedRecord) => expect(() => encodeRecord(given)).toThrow(RangeError);
   const one = (changes: Parameters<typeof sibling>[2]) => record([sibling(dot('a.1', 1), 1, changes)]);
 
   it('times out of range, sequences of 0, unprintable texts, and stores that are not in the vector', () => {
-    refused(record([sibling(dot('a.1', 1), TIME_MS_MAX + 1)]));
-    refused(one({ expiresAtMs: TIME_MS_MAX + 1 }));
-    refused(one({ contentType: 'text/plän' }));
-    refused(one({ contentType: 'x'.repeat(256) }));
-    refused(one({ session: vector({ q: 0 }) }));
-    refused({ ...record([]), vector: vector({ 'a.1': 0 }) });
-    refused({ ...record([]), vector: vector({ '': 1 }) });
-    refused({ ...one({}), vector: vector({ 'b.1': 1 }) });
+    rejected(record([sibling(dot('a.1', 1), TIME_MS_MAX + 1)]));
+    rejected(one({ expiresAtMs: TIME_MS_MAX + 1 }));
+    rejected(one({ contentType: 'text/plän' }));
+    rejected(one({ contentType: 'x'.repeat(256) }));
+    rejected(one({ session: vector({ q: 0 }) }));
+    rejected({ ...record([]), vector: vector({ 'a.1': 0 }) });
+    rejected({ ...record([]), vector: vector({ '': 1 }) });
+    rejected({ ...one({}), vector: vector({ 'b.1': 1 }) });
   });
 
   it('and then writes the next record correctly', () => {
-    refused(one({ expiresAtMs: TIME_MS_MAX + 1 }));
+    rejected(one({ expiresAtMs: TIME_MS_MAX + 1 }));
     expect(encodeRecord(golden).toHex()).toBe(GOLDEN_BYTES);
   });
 });

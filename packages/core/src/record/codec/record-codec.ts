@@ -80,7 +80,7 @@ export function encodeRecord(record: VersionedRecord): Uint8Array {
 }
 
 function writeChanges({ pages }: CrdtTable): void {
-  if (pages.length === 0) writer.refuse('a record has an empty table of changes');
+  if (pages.length === 0) writer.reject('a record has an empty table of changes');
   writer.varint(pages.length);
   for (const { bytes } of pages) writer.blob(bytes);
 }

@@ -6,7 +6,7 @@ import { mediaOf } from '../values/object-types.ts';
 import { SPARE_REMOVALS_KEPT } from '../write/field-writes.ts';
 import { jsonOf, merge, put, Replicas, sadd, srem } from '../write/replicas.testing.ts';
 import type { Edit } from './edit.ts';
-import { refusedEdit } from './edit-refusals.ts';
+import { editRejectionError } from './edit-refusals.ts';
 import { editValue } from './edit-value.ts';
 
 const merging = (patch: unknown, more = {}): Edit => ({ kind: 'merge', patch: jsonOf(patch), ...more });
@@ -22,18 +22,18 @@ it.each([
   ['a sum with too many digits', 'out-of-range', 'json', { a: 9e29 }, adding({ a: 1e29 })],
   ['too many fields', 'too-large', 'json', {}, adding(`{${'"a":1,'.repeat(PATCH_FIELDS_MAX)}"a":1}`)],
   ['a result that is too long', 'too-large', 'hash', { a: HALF }, merging({ b: HALF })],
-] as const)('both modes refuse %s as %s', (_name, refusal, type, value, edit) => {
+] as const)('both modes refuse %s as %s', (_name, rejection, type, value, edit) => {
   const contentType = mediaOf(type);
-  expect(editValue({ body: jsonOf(value), contentType, expiresAtMs: null }, edit, 0, NO_COMPRESSION)).toBe(refusal);
+  expect(editValue({ body: jsonOf(value), contentType, expiresAtMs: null }, edit, 0, NO_COMPRESSION)).toBe(rejection);
   expect(new Replicas().write(0, put(value, undefined, undefined, contentType), (writer) => writer.edit(edit))).toBe(
-    refusal,
+    rejection,
   );
 });
 
 it.each(['too-deep', 'too-many-entries'] as const)(
   'a client learns of the refusal %s as a value that is too large',
-  (refusal) => {
-    expect(refusedEdit(refusal, 'key').code).toBe('VALUE_TOO_LARGE');
+  (rejection) => {
+    expect(editRejectionError(rejection, 'key').code).toBe('VALUE_TOO_LARGE');
   },
 );
 

@@ -16,7 +16,7 @@ export const COLLECTION_ENTRIES_MAX = 10_000;
  * - `too-deep`: a field lies too deep in a large value (`SCANNED_BYTES_MAX`).
  * - `too-many-entries`: a hash or set would exceed `COLLECTION_ENTRIES_MAX`.
  */
-const EDIT_REFUSALS = [
+const EDIT_REJECTIONS = [
   'absent',
   'no-number',
   'no-object',
@@ -27,15 +27,15 @@ const EDIT_REFUSALS = [
   'too-deep',
   'too-many-entries',
 ] as const;
-export type EditRefusal = (typeof EDIT_REFUSALS)[number];
+export type EditRejection = (typeof EDIT_REJECTIONS)[number];
 
-export function isEditRefusal(kind: string): kind is EditRefusal {
-  return (EDIT_REFUSALS as readonly string[]).includes(kind);
+export function isEditRejection(kind: string): kind is EditRejection {
+  return (EDIT_REJECTIONS as readonly string[]).includes(kind);
 }
 
 /** The client's error for a refused edit. `value` is the current number, if an increment was out of bounds. */
-export function refusedEdit(refusal: EditRefusal, key: string, value?: string): MeridianError {
-  switch (refusal) {
+export function editRejectionError(rejection: EditRejection, key: string, value?: string): MeridianError {
+  switch (rejection) {
     case 'absent':
       return new MeridianError('KEY_NOT_FOUND', 'The key has no value to change. Nothing was written.', { key });
     case 'no-number':

@@ -30,7 +30,7 @@ import { MERGE_BYTES_MAX, mergeJson } from '../values/merge-json.ts';
 import { JsonBase, MembersBase } from '../values/object-base.ts';
 import { collectionOf, mediaOf, type ObjectType } from '../values/object-types.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge, type Touch } from './edit.ts';
-import type { EditRefusal } from './edit-refusals.ts';
+import type { EditRejection } from './edit-refusals.ts';
 import { readFieldPatch, withLeaves } from './field-patch.ts';
 import { type FieldPlan, planFields, sumsOf } from './field-plan.ts';
 
@@ -54,7 +54,7 @@ export function editValue(
   edit: Edit,
   wallMs: number,
   compression: Compression,
-): Edited | EditRefusal {
+): Edited | EditRejection {
   if (!current && !createsKey(edit)) return 'absent';
   const expiresAtMs = expiryAfter(edit, current, wallMs);
   if (edit.kind === 'increment') return increment(current, edit, expiresAtMs);
@@ -69,13 +69,17 @@ export function editValueInTurn(
   edits: readonly Edit[],
   wallMs: number,
   compression: Compression,
-): Edited | EditRefusal {
-  let edited: Edited | EditRefusal = { value: current };
+): Edited | EditRejection {
+  let edited: Edited | EditRejection = { value: current };
   for (const edit of edits) if (typeof edited !== 'string') edited = editValue(edited.value, edit, wallMs, compression);
   return edited;
 }
 
-function increment(current: PlainValue | undefined, edit: Increment, expiresAtMs: number | null): Edited | EditRefusal {
+function increment(
+  current: PlainValue | undefined,
+  edit: Increment,
+  expiresAtMs: number | null,
+): Edited | EditRejection {
   const before = current ? (edit.needsWhole ? wholeAmountIn : amountIn)(current.body) : 0n;
   if (before === undefined) return 'no-number';
   const by = stepOf(edit, before);
@@ -97,7 +101,7 @@ function editFields(
   edit: Merge | FieldIncrement,
   expiresAtMs: number | null,
   { compress, decompress }: Compression,
-): Edited | EditRefusal {
+): Edited | EditRejection {
   if (current && !edit.type && plainBytesOf(current) > MERGE_BYTES_MAX) return 'too-large';
   const type = current ? (collectionOf(typeOfValue(current)) ?? 'json') : (edit.type ?? 'json');
   try {
@@ -115,7 +119,7 @@ function editFields(
   }
 }
 
-type EditedObject = { readonly body: Uint8Array; readonly counter: string | undefined } | EditRefusal;
+type EditedObject = { readonly body: Uint8Array; readonly counter: string | undefined } | EditRejection;
 
 function editJson(current: PlainValue | undefined, edit: Merge | FieldIncrement, decompress: Decompress): EditedObject {
   if (edit.type && edit.type !== 'json') return 'no-object';

@@ -7,7 +7,7 @@ import { EMPTY_OBJECT } from '../values/json-members.ts';
 import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '../values/merge-json.ts';
 import type { Path } from '../values/paths.ts';
 import type { FieldIncrement, Merge } from './edit.ts';
-import { COLLECTION_ENTRIES_MAX, type EditRefusal } from './edit-refusals.ts';
+import { COLLECTION_ENTRIES_MAX, type EditRejection } from './edit-refusals.ts';
 import { type FieldPatch, readFieldPatch } from './field-patch.ts';
 
 /** Each field of an edit is stored with its whole path, so a long name counts once for every field below it. */
@@ -36,15 +36,15 @@ const LETTER_T = 0x74;
  * Redis port, which has limits of its own.
  * @throws JsonError if the edit's JSON is not an object
  */
-export function planFields(object: ShownObject, edit: Merge | FieldIncrement): FieldPlan | EditRefusal {
+export function planFields(object: ShownObject, edit: Merge | FieldIncrement): FieldPlan | EditRejection {
   const [json, removeWith] = edit.kind === 'merge' ? [edit.patch, edit.removeWith] : [edit.steps];
   if (edit.type && edit.type !== object.type) return 'no-object';
   if (!edit.type && json.length > MERGE_BYTES_MAX) return 'too-large';
   try {
     const patch = readFieldPatch(json, edit.type ? undefined : PATCH_FIELDS_MAX, removeWith);
     const planner = new Planner(object, edit.kind === 'increment-fields');
-    const refusal = planner.add(object.root, patch) ?? (edit.type ? undefined : planner.refusalOfSize());
-    return refusal ?? { patch, steps: planner.steps, depth: depthOf(patch), mayGrow: planner.mayGrow };
+    const rejection = planner.add(object.root, patch) ?? (edit.type ? undefined : planner.rejectionOfSize());
+    return rejection ?? { patch, steps: planner.steps, depth: depthOf(patch), mayGrow: planner.mayGrow };
   } catch (error) {
     if (error instanceof RangeError) return 'too-large';
     throw error;
@@ -77,27 +77,27 @@ class Planner {
   }
 
   /** A `parent` that this edit creates starts empty. Changes below its path belong to an object that has lost a conflict for the field. */
-  add(parent: ObjectNode | Pick<ObjectNode, 'path'>, patch: FieldPatch): EditRefusal | undefined {
+  add(parent: ObjectNode | Pick<ObjectNode, 'path'>, patch: FieldPatch): EditRejection | undefined {
     const found = 'base' in parent ? this.#object.members(parent, [...patch.keys()]) : [];
     let at = 0;
     for (const [name, member] of patch) {
       const [path, before] = [parent.path + name, found[at++]];
-      const refusal =
+      const rejection =
         member === null || member instanceof Uint8Array
           ? this.#addLeaf(path, member, before)
           : this.#addObject(path, member, before);
-      if (refusal) return refusal;
+      if (rejection) return rejection;
     }
     return undefined;
   }
 
-  refusalOfSize(): EditRefusal | undefined {
+  rejectionOfSize(): EditRejection | undefined {
     if (this.#pathsLength > PLAN_PATHS_LENGTH_MAX) return 'too-large';
     if (this.#object.type === 'json' || this.#growth <= 0) return undefined;
     return hasMoreThan(this.#object, COLLECTION_ENTRIES_MAX - this.#growth) ? 'too-many-entries' : undefined;
   }
 
-  #addObject(path: Path, patch: FieldPatch, before: FieldValue): EditRefusal | undefined {
+  #addObject(path: Path, patch: FieldPatch, before: FieldValue): EditRejection | undefined {
     if (this.#object.type !== 'json') return 'no-entry';
     const inner = this.#object.objectAt(path, before);
     if (inner) return this.add(inner, patch);
@@ -107,7 +107,7 @@ class Planner {
     return this.add({ path }, patch);
   }
 
-  #addLeaf(path: Path, value: Uint8Array | null, before: FieldValue): EditRefusal | undefined {
+  #addLeaf(path: Path, value: Uint8Array | null, before: FieldValue): EditRejection | undefined {
     const { type } = this.#object;
     if (value && !(before instanceof Uint8Array && (this.#isCounting || value.length <= before.length)))
       this.mayGrow = true;
@@ -118,7 +118,7 @@ class Planner {
     return undefined;
   }
 
-  #addCount(path: Path, step: Uint8Array | null, before: FieldValue): EditRefusal | undefined {
+  #addCount(path: Path, step: Uint8Array | null, before: FieldValue): EditRejection | undefined {
     const by = step ? amountOf(textOfUtf8(step)) : undefined;
     const start = before instanceof Uint8Array ? amountInField(this.#object.type, before) : before ? undefined : 0n;
     if (start === undefined) return 'no-number';

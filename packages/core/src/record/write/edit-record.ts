@@ -1,6 +1,6 @@
 import { EMPTY_VECTOR, join } from '../causality/version-vector.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge } from '../edits/edit.ts';
-import type { EditRefusal } from '../edits/edit-refusals.ts';
+import type { EditRejection } from '../edits/edit-refusals.ts';
 import { counterOf, expiryAfter, explicitExpiryOf, stepOf } from '../edits/edit-value.ts';
 import { planFields } from '../edits/field-plan.ts';
 import { endOfExpiry, type Stamp } from '../entries/crdt-entry.ts';
@@ -40,7 +40,7 @@ export function editRecord(
   edit: Edit,
   writing: WriteStamp,
   rules: WriteRules,
-): EditedRecord | EditRefusal {
+): EditedRecord | EditRejection {
   const [winner] = key.values;
   if (!winner && !createsKey(edit)) return 'absent';
   if (edit.kind === 'merge' || edit.kind === 'increment-fields') return editFields(key, edit, writing, rules);
@@ -50,7 +50,7 @@ export function editRecord(
   return { record: draft.result(), dot: draft.writing.dot, expiresAtMs };
 }
 
-function increment(draft: Draft, edit: Increment): EditedRecord | EditRefusal {
+function increment(draft: Draft, edit: Increment): EditedRecord | EditRejection {
   const { key } = draft;
   let number: ShownValue | undefined;
   let before: Amount | undefined = key.values.length === 0 ? 0n : undefined;
@@ -71,7 +71,7 @@ function editFields(
   edit: Merge | FieldIncrement,
   writing: WriteStamp,
   rules: WriteRules,
-): EditedRecord | EditRefusal {
+): EditedRecord | EditRejection {
   const [winner] = key.values;
   if (winner && !edit.type && plainBytesOf(winner) > MERGE_BYTES_MAX) return 'too-large';
   const object = winner

@@ -72,7 +72,7 @@ describe('a write of the winning version of a hash, whose other version has no e
 });
 
 describe('a write of one value, whose client wants no conflict', () => {
-  const refusing =
+  const rejecting =
     (context: Context): Act =>
     (writer) =>
       writer.overwrite(
@@ -94,7 +94,7 @@ describe('a write of one value, whose client wants no conflict', () => {
     const second = save(replicas, 1, { paid: 2 }, first);
     replicas.heal();
     const before = replicas.values();
-    expect(replicas.write(0, refusing(second))).toBeUndefined();
+    expect(replicas.write(0, rejecting(second))).toBeUndefined();
     expect(replicas.values()[0]).toEqual({ paid: 3 });
     expect(replicas.values()).toHaveLength(before.length);
   });
@@ -103,7 +103,7 @@ describe('a write of one value, whose client wants no conflict', () => {
     const replicas = afterClash(merge(SMALL), merge(LARGE));
     const context = contextOf(replicas, 1, 0);
     save(replicas, 1, { paid: 1 }, context);
-    expect(replicas.write(1, refusing(context))).toBe('overtaken');
+    expect(replicas.write(1, rejecting(context))).toBe('overtaken');
   });
 });
 

@@ -12,7 +12,7 @@ import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import type { VersionVector } from '../causality/version-vector.ts';
 import { covers, descends, EMPTY_VECTOR, join, meet } from '../causality/version-vector.ts';
 import type { Edit } from '../edits/edit.ts';
-import type { EditRefusal } from '../edits/edit-refusals.ts';
+import type { EditRejection } from '../edits/edit-refusals.ts';
 import { type CrdtEntry, endOfExpiry } from '../entries/crdt-entry.ts';
 import { EMPTY_RECORD, type VersionedRecord } from '../entries/record.ts';
 import { hasNewerWriteAt, type NewValue, updateRecord, type WriteStamp } from '../merge/update.ts';
@@ -41,7 +41,7 @@ export interface WriteParameters extends WriteRules {
  * Why a put or delete was refused: another has come between the client's read and this write, or the store cannot tell which increments
  * the client has seen.
  */
-export type OverwriteRefusal = 'overtaken' | 'unknown-counts';
+export type OverwriteRejection = 'overtaken' | 'unknown-counts';
 
 /**
  * Makes the next record of a key in an eventual namespace, for one write of a client. That write may have several steps, each with a dot of
@@ -83,18 +83,18 @@ export class RecordWriter {
    * Writes a value, or a tombstone if its body is `null`, in place of what the client has seen. If the store cannot tell what that is, a
    * value is kept as a conflict, and a delete is refused. With `refusesOverlap`, the client would rather read again than make a conflict.
    */
-  overwrite(sent: Context | undefined, value: NewValue, refusesOverlap = false): OverwriteRefusal | undefined {
+  overwrite(sent: Context | undefined, value: NewValue, rejectsOverlap = false): OverwriteRejection | undefined {
     const record = this.#record ?? EMPTY_RECORD;
     const { firstDot, wallMs } = this.#setting;
     const context = sent && withoutHiddenTotals(sent, record.vector);
-    if (context && refusesOverlap) {
+    if (context && rejectsOverlap) {
       if (hasNewerWriteAt(firstDot.store, record, context, wallMs) || this.#isNewKeyAfter(context)) return 'overtaken';
       if (this.#isShortenedAfter(context, value)) return 'overtaken';
       if (context.fieldTotals?.size === 0 && !descends(record.vector, context.vector)) return 'unknown-counts';
     }
     const table = context && record.changes && this.#shown.parts.table;
     const isUnknown = table && (hasSeenUnknownPart(table, context) || mayHaveSeenCounts(table, record.vector, context));
-    if (isUnknown && (refusesOverlap || !value.body)) return 'unknown-counts';
+    if (isUnknown && (rejectsOverlap || !value.body)) return 'unknown-counts';
     if (!context || (!isUnknown && context.shownAs === undefined)) {
       this.#replace(context, value, this.#causalMetadataOf(context, value, context?.incarnation));
       return undefined;
@@ -105,8 +105,8 @@ export class RecordWriter {
       context.shownAs === BY_DOT && mayFold && !isUnknown
         ? othersByDot(this.#shown, context, value.body !== null)
         : othersByDigest(this.#shown, context.shownAs, mayFold);
-    if (others.isInDoubt && (refusesOverlap || !value.body)) return 'overtaken';
-    if (refusesOverlap && !others.isFound && !others.context) return 'overtaken';
+    if (others.isInDoubt && (rejectsOverlap || !value.body)) return 'overtaken';
+    if (rejectsOverlap && !others.isFound && !others.context) return 'overtaken';
     // Otherwise all that this store has is replaced, and the counts that the client has seen elsewhere still need their marks.
     const { vector, totals, fieldTotals, shownAs } = context;
     const isByDigest = shownAs !== undefined && shownAs !== BY_DOT;
@@ -135,7 +135,7 @@ export class RecordWriter {
     );
   }
 
-  edit(edit: Edit): EditedRecord | EditRefusal {
+  edit(edit: Edit): EditedRecord | EditRejection {
     const edited = editRecord(this.#shown, edit, this.#nextWriting(this.#incarnationOf(true)), this.#setting);
     if (typeof edited === 'string') return edited;
     this.#advance(edited);

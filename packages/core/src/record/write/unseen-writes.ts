@@ -14,7 +14,7 @@ import type { Sibling, VersionedRecord } from '../entries/record.ts';
  * - `region`: also the fields that its region has set or removed;
  * - `all`: any write that has reached the replica.
  */
-export type RefusedOverlap = boolean | 'region' | 'all';
+export type RejectedOverlap = boolean | 'region' | 'all';
 
 /** Whether the record has anything that the client has not seen. */
 export function hasUnseenWrite(record: VersionedRecord, context: Context): boolean {

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { openBackupTarget } from './open-target.ts';
 
 const environment = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'sEcReT' };
-const refused = (url: string, endpoint?: string): Promise<Error> =>
+const rejected = (url: string, endpoint?: string): Promise<Error> =>
   openBackupTarget(url, { environment, ...(endpoint ? { endpoint } : {}) }).then(
     () => new Error('opened'),
     (error) => error,
@@ -33,19 +33,19 @@ it('shows an example for what is no target', async () => {
     's3://bucket/%zz',
     's3://bucket/a?b',
   ])
-    expect(await refused(url), url).toMatchObject({ problem: 'INVALID', message });
+    expect(await rejected(url), url).toMatchObject({ problem: 'INVALID', message });
 });
 
 it('refuses credentials in URLs, and does not repeat them', async () => {
   const message = 'URLs must not contain credentials. Use AWS_ACCESS_KEY_ID, credentialsFile or credentialsCommand.';
   for (const url of ['s3://id:sEcReT@bucket/a', 's3://id:sEc/ReT@bucket/a', 's3://id:1/ReT@bucket', 's3://id@bucket'])
-    expect(await refused(url), url).toMatchObject({ problem: 'INVALID', message });
-  expect(await refused('s3://bucket', 'http://id:sEcReT@127.0.0.1')).toMatchObject({ problem: 'INVALID', message });
+    expect(await rejected(url), url).toMatchObject({ problem: 'INVALID', message });
+  expect(await rejected('s3://bucket', 'http://id:sEcReT@127.0.0.1')).toMatchObject({ problem: 'INVALID', message });
 });
 
 it('refuses an endpoint that is no URL', async () => {
   for (const endpoint of ['127.0.0.1:9000', 'localhost:9000', 'ftp://127.0.0.1'])
-    expect(await refused('s3://bucket', endpoint), endpoint).toMatchObject({
+    expect(await rejected('s3://bucket', endpoint), endpoint).toMatchObject({
       problem: 'INVALID',
       message: 'The storage endpoint is not a URL. Example: https://minio.example.com.',
     });

@@ -356,22 +356,22 @@ describe('reads through the cache, whatever happens to the cache and the nodes',
     'return only values that the store had, recent enough for the session and no older than reported: %s',
     { tags: 'ci' },
     async (_, isCacheWell) => {
-      const sum = { hits: 0, staleRefusals: 0, writeThroughs: 0, fillsRefused: 0, timeouts: 0, reads: 0 };
+      const sum = { hits: 0, staleRejections: 0, writeThroughs: 0, fillsRejected: 0, timeouts: 0, reads: 0 };
       for (let seed = 1; seed <= SEEDS; seed++) {
         const run = await played(seed, isCacheWell);
         expect(run.problems, `seed ${seed}`).toEqual([]);
         sum.reads += run.reads;
         for (const { cached } of run.nodes) {
-          const { hits, staleRefusals, writeThroughs, fillsRefused, timeouts } = cached.cacheMetrics;
+          const { hits, staleRejections, writeThroughs, fillsRejected, timeouts } = cached.cacheMetrics;
           sum.hits += hits;
-          sum.staleRefusals += staleRefusals;
+          sum.staleRejections += staleRejections;
           sum.writeThroughs += writeThroughs;
-          sum.fillsRefused += fillsRefused;
+          sum.fillsRejected += fillsRejected;
           sum.timeouts += timeouts;
         }
       }
       // Each of these must happen often, or the test would show nothing.
-      expect(Math.min(sum.hits, sum.staleRefusals, sum.writeThroughs, sum.fillsRefused)).toBeGreaterThan(100);
+      expect(Math.min(sum.hits, sum.staleRejections, sum.writeThroughs, sum.fillsRejected)).toBeGreaterThan(100);
       expect(sum.timeouts > 100).toBe(!isCacheWell);
     },
   );

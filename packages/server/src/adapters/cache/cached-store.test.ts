@@ -83,7 +83,7 @@ describe('reading through the cache', () => {
       expect(store.reads).toBe(1);
       expect(textOf(await cached.getRecent(A, atLeast(store.id, 2)))).toBe('one');
       expect(store.reads).toBe(2);
-      expect(cached.cacheMetrics).toMatchObject({ hits: 1, staleRefusals: 1, misses: 1 });
+      expect(cached.cacheMetrics).toMatchObject({ hits: 1, staleRejections: 1, misses: 1 });
       await time.sleep(1);
       await cached.getRecent(A, atLeast(store.id, 2));
       expect(store.reads).toBe(2);
@@ -295,7 +295,7 @@ describe('a node that freezes between its read and its fill', () => {
       await time.sleep(5);
       expect(server.peek(store.id, A)).toBeUndefined();
       expect(textOf(await cached.getRecent(A))).toBe(text);
-      expect(cached.cacheMetrics.fillsRefused).toBe(1);
+      expect(cached.cacheMetrics.fillsRejected).toBe(1);
     }),
   );
 
@@ -313,7 +313,7 @@ describe('a node that freezes between its read and its fill', () => {
       await stalled;
       await time.sleep(5);
       expect(server.peek(store.id, A)).toBeUndefined();
-      expect(cached.cacheMetrics.fillsRefused).toBe(1);
+      expect(cached.cacheMetrics.fillsRejected).toBe(1);
     }));
 
   it('fills nothing after its lease has ended', () =>

@@ -186,7 +186,7 @@ export class CachedStore implements Store {
       return undefined;
     }
     if (!this.#changed.isCurrent(id, key, entry) || (isEnough && !isEnough(entry.claims))) {
-      this.#counters.staleRefusals += 1;
+      this.#counters.staleRejections += 1;
       return undefined;
     }
     return { record: entry.record, ageMs: Math.max(0, ageMs) };

@@ -136,7 +136,7 @@ export class GuardedCache {
     if (!outcomes) return;
     const kept = outcomes.filter((outcome) => outcome === 'kept').length;
     this.#counters.fills += kept;
-    this.#counters.fillsRefused += outcomes.length - kept;
+    this.#counters.fillsRejected += outcomes.length - kept;
   }
 
   async #write(store: StoreId, writes: readonly CacheWrite[]): Promise<undefined> {

@@ -6,11 +6,11 @@ import type { CacheReads } from '../../ports/machine.ts';
 export class CacheCounters {
   hits = 0;
   misses = 0;
-  staleRefusals = 0;
+  staleRejections = 0;
   bypasses = 0;
   joinedReads = 0;
   fills = 0;
-  fillsRefused = 0;
+  fillsRejected = 0;
   writeThroughs = 0;
   writesMissed = 0;
   errors = 0;
@@ -42,7 +42,7 @@ const writes = (gauge: string, result: string): Names => ({
 const COUNTERS: Readonly<Record<Counted, Names>> = {
   hits: reads('cache_hits', 'hit'),
   misses: reads('cache_misses', 'miss'),
-  staleRefusals: reads('cache_stale_refusals', 'stale'),
+  staleRejections: reads('cache_stale_refusals', 'stale'),
   bypasses: reads('cache_bypasses', 'bypass'),
   savedReads: {
     gauge: 'cache_saved_reads',
@@ -50,7 +50,7 @@ const COUNTERS: Readonly<Record<Counted, Names>> = {
     help: 'Reads answered without a query to the database',
   },
   fills: fills('cache_fills', 'kept'),
-  fillsRefused: fills('cache_fills_refused', 'refused'),
+  fillsRejected: fills('cache_fills_refused', 'refused'),
   writeThroughs: writes('cache_write_throughs', 'updated'),
   writesMissed: writes('cache_writes_missed', 'missed'),
   errors: {
@@ -71,8 +71,8 @@ const COUNTERS: Readonly<Record<Counted, Names>> = {
 };
 
 /** Bypasses count as reads, so that an unavailable cache has a hit rate of 0. */
-export function cacheReadsOf({ hits, misses, staleRefusals, bypasses }: CacheMetrics): CacheReads {
-  return { reads: hits + misses + staleRefusals + bypasses, hits };
+export function cacheReadsOf({ hits, misses, staleRejections, bypasses }: CacheMetrics): CacheReads {
+  return { reads: hits + misses + staleRejections + bypasses, hits };
 }
 
 export function cacheMetrics(metrics: () => CacheMetrics): readonly AdapterMetric[] {

@@ -1,7 +1,7 @@
 import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
 import { decodeJwt, errors, type JWTPayload, type JWTVerifyOptions, jwtVerify } from 'jose';
 import type { Clock } from '../../ports/clock.ts';
-import type { JwtVerifier, RefusedJwt, VerifiedJwt } from '../../ports/jwt-verifier.ts';
+import type { JwtVerifier, RejectedJwt, VerifiedJwt } from '../../ports/jwt-verifier.ts';
 import type { Log } from '../../ports/log.ts';
 import { IssuerKeys, KeysUnavailableError } from './issuer-keys.ts';
 import { loadKeys } from './load-keys.ts';
@@ -10,7 +10,7 @@ import { loadKeys } from './load-keys.ts';
 const URL_REFRESH_MS = 5 * 60_000;
 const FILE_REFRESH_MS = 2_000;
 
-const UNCHECKED: RefusedJwt = { problem: 'the keys of its issuer cannot be loaded', isUnchecked: true };
+const UNCHECKED: RejectedJwt = { problem: 'the keys of its issuer cannot be loaded', isUnchecked: true };
 
 interface System {
   readonly clock: Clock;
@@ -62,7 +62,7 @@ async function verifyWith(
   keys: IssuerKeys,
   token: string,
   nowMs: number,
-): Promise<VerifiedJwt | RefusedJwt> {
+): Promise<VerifiedJwt | RejectedJwt> {
   const { issuer, algorithms, clockToleranceSeconds } = rule;
   const options = {
     issuer,

@@ -40,7 +40,7 @@ async function passwordOf({ password, passwordFile }: PostgresSettings): Promise
   try {
     return (await readFile(passwordFile, 'utf8')).replace(/\r?\n$/, '');
   } catch (error) {
-    throw refused(new UnreadableFile('the password file', passwordFile, error as NodeJS.ErrnoException));
+    throw rejected(new UnreadableFile('the password file', passwordFile, error as NodeJS.ErrnoException));
   }
 }
 
@@ -59,10 +59,10 @@ function filesOf(tls: PostgresTls): ConnectionOptions {
   try {
     return readTlsFiles(tls);
   } catch (error) {
-    throw error instanceof UnreadableFile ? refused(error) : error;
+    throw error instanceof UnreadableFile ? rejected(error) : error;
   }
 }
 
-function refused({ message, code }: UnreadableFile): PostgresFailure {
+function rejected({ message, code }: UnreadableFile): PostgresFailure {
   return new PostgresFailure('refused', message, code);
 }

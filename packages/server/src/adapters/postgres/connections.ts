@@ -18,7 +18,7 @@ import {
   type Rejection,
 } from './rejections.ts';
 import { identityOf, isNewer, isSameTimeline, type ServerIdentity } from './server-identity.ts';
-import { ensurePrimary, refuseReadOnly, setUpSession } from './session-settings.ts';
+import { ensurePrimary, rejectReadOnly, setUpSession } from './session-settings.ts';
 import {
   type Address,
   addressesOf,
@@ -292,7 +292,7 @@ export class Connections {
 
   /** @throws PostgresFailure if this primary must not be used */
   async #identify(client: Client, isNeeded: boolean): Promise<ServerIdentity | undefined> {
-    if (this.settings.needsWritable) await refuseReadOnly(client);
+    if (this.settings.needsWritable) await rejectReadOnly(client);
     const server = await identityOf(client);
     if (!server) return undefined;
     const rejection = (await this.#lackingData(client, server)) ?? (await this.#replaced(client, server, isNeeded));

@@ -31,8 +31,8 @@ describe('a failure of the database', () => {
   });
 
   it('of the network means a lost connection, and has a readable message', () => {
-    const refused = Object.assign(new Error('connect ECONNREFUSED 10.0.0.1:5432'), { code: 'ECONNREFUSED' });
-    expect(failureOf(refused)).toMatchObject({ kind: 'lost', message: 'connection refused', isFromServer: false });
+    const rejected = Object.assign(new Error('connect ECONNREFUSED 10.0.0.1:5432'), { code: 'ECONNREFUSED' });
+    expect(failureOf(rejected)).toMatchObject({ kind: 'lost', message: 'connection refused', isFromServer: false });
     // Looks like an SQLSTATE, but is not one.
     expect(failureOf(Object.assign(new Error('write EPIPE'), { code: 'EPIPE' }))).toMatchObject({ kind: 'lost' });
     expect(failureOf(new Error('Connection terminated unexpectedly'))).toMatchObject({ kind: 'lost' });

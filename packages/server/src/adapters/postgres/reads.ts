@@ -17,7 +17,7 @@ import type { PostgresCounters } from './metrics.ts';
 import { type BoundStatement, bind, type Parameter, StatementPipeline, type StatementResult } from './pipeline.ts';
 import type { Retries } from './retries.ts';
 import { type Cells, keyBytes, rowOf } from './rows.ts';
-import { refuseStandby } from './session-settings.ts';
+import { rejectStandby } from './session-settings.ts';
 import { includesTransaction, NO_STORE, StateRow } from './state-row.ts';
 import type { Statement } from './statement.ts';
 import type { Statements } from './statements.ts';
@@ -150,7 +150,7 @@ export async function rowsOf(
     pipeline.callback = (error, all) => (error ? reject(error as Error) : resolve(all ?? []));
     client.query(pipeline);
   });
-  if (local) refuseStandby(results[0] as StatementResult);
+  if (local) rejectStandby(results[0] as StatementResult);
   return (results.at(-1) as StatementResult).rows;
 }
 

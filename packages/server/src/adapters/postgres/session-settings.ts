@@ -32,7 +32,7 @@ export async function setUpSession(
     ask(lz4IfAvailable(isPooled)),
     ...wanted.map((one) => ask(isPooled ? `SELECT ${locally(one)}` : `SET ${one[0]} = ${one[1]}`)),
   ]);
-  refuseStandby({ rows: recovery ?? [] });
+  rejectStandby({ rows: recovery ?? [] });
   if (!isPooled) return undefined;
   prepareNothingOn(client);
   const known = wanted.filter((_setting, at) => results[at] !== undefined);
@@ -44,18 +44,18 @@ export async function setUpSession(
 }
 
 /** Checks the answer to the statement of `setUpSession`, because a pooler can change its server at any time. @throws PostgresFailure */
-export function refuseStandby({ rows }: Pick<StatementResult, 'rows'>): void {
+export function rejectStandby({ rows }: Pick<StatementResult, 'rows'>): void {
   if (rows[0]?.[0] === 't' || rows[0]?.[0] === true) throw standbyFailure();
 }
 
 /** @throws PostgresFailure if the server is a standby */
 export async function ensurePrimary(client: ClientBase): Promise<void> {
   const result = await client.query({ text: `SELECT ${IS_STANDBY}`, rowMode: 'array' }).catch(ignoreUnsupported);
-  if (result) refuseStandby(result);
+  if (result) rejectStandby(result);
 }
 
 /** The test of libpq's `target_session_attrs=read-write`. @throws PostgresFailure */
-export async function refuseReadOnly(client: ClientBase): Promise<void> {
+export async function rejectReadOnly(client: ClientBase): Promise<void> {
   const { rows } = await client.query({ text: 'SHOW transaction_read_only', rowMode: 'array' });
   if (rows[0]?.[0] === 'on') throw new PostgresFailure('lost', 'the server is read-only');
 }

@@ -224,12 +224,12 @@ export class PostgresTransactions {
     );
     // If the server refused a statement, the transaction is undone, whatever the answer to the commit. An error of kind
     // `lost` proves nothing: a proxy may have sent it, and does not know about the commit.
-    const refusal = written.status === 'rejected' ? failureOf(written.reason) : undefined;
-    if (refusal?.isFromServer && refusal.kind !== 'lost') throw refusal;
+    const rejection = written.status === 'rejected' ? failureOf(written.reason) : undefined;
+    if (rejection?.isFromServer && rejection.kind !== 'lost') throw rejection;
     if (committed.status === 'fulfilled') {
       if (committed.value === 'committed') return after;
       if (committed.value === 'warned') throw new UnknownOutcome(after, NOT_ON_STANDBYS);
-      throw refusal ?? new PostgresFailure('undone', 'the server rolled the transaction back');
+      throw rejection ?? new PostgresFailure('undone', 'the server rolled the transaction back');
     }
     const failure = failureOf(committed.reason);
     if (failure.isFromServer && failure.kind === 'undone') throw failure;

@@ -17,10 +17,10 @@ const bulk = (text: string | undefined) => (text === undefined ? '$-1\r\n' : `$$
 async function startServer() {
   const values = new Map<string, { readonly text: string; readonly ttlMs: number }>();
   /** Errors by the name of the command that gets them. */
-  const refusals = new Map<string, string>();
+  const rejections = new Map<string, string>();
   const call = ([name = '', key = '', ...more]: readonly string[]): string => {
     if (name === 'EVALSHA') return '-NOSCRIPT No matching script.\r\n';
-    if (refusals.has(name)) return `-${refusals.get(name)}\r\n`;
+    if (rejections.has(name)) return `-${rejections.get(name)}\r\n`;
     if (name === 'GET') return bulk(values.get(key)?.text);
     if (name === 'GETRANGE') return bulk(values.get(key)?.text.slice(Number(more[0]), Number(more[1]) + 1) ?? '');
     if (name === 'SET') values.set(key, { text: more[0] ?? '', ttlMs: Number(more[2]) });
@@ -42,7 +42,7 @@ async function startServer() {
   const settings = parseRedisUrl(`redis://127.0.0.1:${(server.address() as AddressInfo).port}`);
   return {
     values,
-    refusals,
+    rejections,
     connect: async (more: Partial<RedisCacheOptions> = {}) => {
       const cache = new RedisCache({
         ...settings,
@@ -60,7 +60,7 @@ async function startServer() {
     },
     dispose: async () => {
       values.clear();
-      refusals.clear();
+      rejections.clear();
     },
     close: () => void server.close(),
   };
@@ -91,16 +91,16 @@ describe('a cache in Redis', () => {
   });
 
   it('drops an outdated entry if a full server refuses the new one', async () => {
-    const { cache, refusals, look } = await filled();
-    refusals.set('SET', 'OOM command not allowed');
+    const { cache, rejections, look } = await filled();
+    rejections.set('SET', 'OOM command not allowed');
     expect([await cache.write(STORE, [{ key, entry: row(2) }]), await look()]).toEqual([['dropped'], {}]);
   });
 
   it('misses a key of another program, and reports other errors by their first word only', async () => {
-    const { refusals, look } = await filled();
-    refusals.set('GET', 'WRONGTYPE not a string');
+    const { rejections, look } = await filled();
+    rejections.set('GET', 'WRONGTYPE not a string');
     expect(await look()).toEqual({});
-    refusals.set('GET', 'NOPERM for the key secret');
+    rejections.set('GET', 'NOPERM for the key secret');
     await expect(look()).rejects.toThrow(/^NOPERM$/);
   });
 

@@ -316,14 +316,14 @@ describe('a queue that grows while a transaction hangs', () => {
     const { outcomes, put, drain } = setting();
     put(TOO_MANY);
     await settled();
-    const refused = outcomes.failures.length;
-    expect(refused).toBeGreaterThan(10_000);
+    const rejected = outcomes.failures.length;
+    expect(rejected).toBeGreaterThan(10_000);
     for (const failure of outcomes.failures) {
       expect(failure).toBeInstanceOf(StoreFailedError);
       expect((failure as StoreFailedError).isDoubtful).toBe(false);
     }
     await drain();
-    expect([outcomes.failures.length, outcomes.made]).toEqual([refused, TOO_MANY - refused]);
+    expect([outcomes.failures.length, outcomes.made]).toEqual([rejected, TOO_MANY - rejected]);
   });
 
   it('has room for all writes that a node accepts', async () => {
@@ -347,12 +347,12 @@ describe('a queue that grows while a transaction hangs', () => {
     // In the room that the current transaction has freed.
     put(FULL_TRANSACTION);
     await settled();
-    const refused = outcomes.failures.length;
-    expect(refused).toBeGreaterThan(0);
+    const rejected = outcomes.failures.length;
+    expect(rejected).toBeGreaterThan(0);
     note();
     claim();
     await drain();
-    expect([outcomes.failures.length, outcomes.made]).toEqual([refused, TOO_MANY + FULL_TRANSACTION - refused + 2]);
+    expect([outcomes.failures.length, outcomes.made]).toEqual([rejected, TOO_MANY + FULL_TRANSACTION - rejected + 2]);
   });
 
   it('has its whole room again after writes were divided into large transactions or failed', {
@@ -361,8 +361,8 @@ describe('a queue that grows while a transaction hangs', () => {
     const { clock, database, outcomes, put, drain } = setting();
     put(TOO_MANY);
     await settled();
-    const refused = outcomes.failures.length;
-    expect(refused).toBeGreaterThan(0);
+    const rejected = outcomes.failures.length;
+    expect(rejected).toBeGreaterThan(0);
     await clock.pass(TIMEOUT_MS);
     await database.fail(new StoreFailedError('away'));
     // Each transaction has room for one of these, and puts the others back.
@@ -371,7 +371,7 @@ describe('a queue that grows while a transaction hangs', () => {
     outcomes.failures = [];
     put(TOO_MANY);
     await settled();
-    expect(outcomes.failures).toHaveLength(refused);
+    expect(outcomes.failures).toHaveLength(rejected);
   });
 });
 

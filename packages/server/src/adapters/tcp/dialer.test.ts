@@ -1,8 +1,8 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import { splitAddress } from './address.ts';
-import { Dialer, isSameList, refusalOf } from './dialer.ts';
-import { PEER_REFUSED } from './handshake/handshake.ts';
+import { Dialer, isSameList, rejectionOf } from './dialer.ts';
+import { PEER_REJECTED } from './handshake/handshake.ts';
 import { TCP_LIMITS } from './limits.ts';
 
 const NODE = 'b' as NodeName;
@@ -39,10 +39,10 @@ describe('a dialer', () => {
   it.each([
     ['version', '', true],
     ['second-node', '', true],
-    ['tls', PEER_REFUSED, true],
+    ['tls', PEER_REJECTED, true],
     ['tls', 'ECONNRESET', false],
-    ['garbage', PEER_REFUSED, false],
+    ['garbage', PEER_REJECTED, false],
   ] as const)('blames the settings for the rejection %s "%s": %s', (rejection, reason, isOfSettings) => {
-    expect(refusalOf(rejection, reason)).toEqual({ reason, isOfSettings, isStranger: false });
+    expect(rejectionOf(rejection, reason)).toEqual({ reason, isOfSettings, isStranger: false });
   });
 });

@@ -2,9 +2,9 @@ import { jitteredBackoffMs } from '@meridian/core/base/backoff';
 import type { NodeName } from '@meridian/core/base/ids';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import type { ConnectionRefusal } from '../../ports/transport.ts';
+import type { ConnectionRejection } from '../../ports/transport.ts';
 import type { Address } from './address.ts';
-import { PEER_REFUSED } from './handshake/handshake.ts';
+import { PEER_REJECTED } from './handshake/handshake.ts';
 import type { TcpLimits } from './limits.ts';
 import type { Rejection } from './metrics.ts';
 import type { PeerConnection } from './peer-connection.ts';
@@ -29,7 +29,7 @@ export class Dialer {
   /** The peer has said that it can use TLS. It must say so again after each connection, because it may have restarted. */
   offersTls = false;
   /** Why the peer refused this node the last time that it could be reached. */
-  refusal: string | undefined;
+  rejection: string | undefined;
   /** Since when the peer has refused this node, because another one of its name is connected. */
   secondSinceMs: number | undefined;
   /** A connection is being made on a route that has passed its probe. No other attempt may take its place. */
@@ -57,10 +57,10 @@ export class Dialer {
 const CONFIGURATION_REJECTIONS: ReadonlySet<Rejection> = new Set(['version', 'cluster', 'secret', 'second-node']);
 
 /** What the node is told of a handshake that a peer, or this node, has ended. */
-export function refusalOf(rejection: Rejection, reason: string): ConnectionRefusal {
+export function rejectionOf(rejection: Rejection, reason: string): ConnectionRejection {
   // A proxy without a server behind it makes TLS fail too, so that counts only if the peer says it.
   const isOfSettings =
-    CONFIGURATION_REJECTIONS.has(rejection) || (rejection === 'tls' && reason.startsWith(PEER_REFUSED));
+    CONFIGURATION_REJECTIONS.has(rejection) || (rejection === 'tls' && reason.startsWith(PEER_REJECTED));
   return { reason, isStranger: rejection === 'unknown-node', isOfSettings };
 }
 

@@ -69,7 +69,7 @@ export class Inbound {
   }
 
   /** A node that has restarted or moved may have left a dead connection behind. One that is alive belongs to another node. */
-  admit(connection: PeerConnection, peer: NodeName, decide: (refusal?: HandshakeStep) => void): void {
+  admit(connection: PeerConnection, peer: NodeName, decide: (rejection?: HandshakeStep) => void): void {
     const { purpose } = connection;
     const link = this.#context.live.get(peer);
     const former = link?.main;

@@ -43,7 +43,7 @@ export function emptyMetrics() {
     connects: 0,
     reconnects: 0,
     // Messages that `send` refused: the peer was down, or too much waited for it.
-    sendsRefused: 0,
+    sendsRejected: 0,
     rejected: Object.fromEntries(REJECTIONS.map((reason) => [reason, 0])) as Record<Rejection, number>,
   };
 }
@@ -66,7 +66,7 @@ const COUNTERS: Readonly<Record<Counted, readonly [gauge: string, counter: strin
     'peer_reconnections_total',
     'Connections made with nodes that had been connected before',
   ],
-  sendsRefused: [
+  sendsRejected: [
     'peer_sends_refused',
     'peer_refused_messages_total',
     'Messages not sent because the node was down, or because too much waited for it',

@@ -1,8 +1,8 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import type { ConnectionRefusal, TransportNode } from '../../ports/transport.ts';
+import type { ConnectionRejection, TransportNode } from '../../ports/transport.ts';
 import { splitAddress } from './address.ts';
 import { Connector, type DialTarget, dial } from './connector.ts';
-import { Dialer, isSameAddress, isSameList, refusalOf, type TcpPeer } from './dialer.ts';
+import { Dialer, isSameAddress, isSameList, rejectionOf, type TcpPeer } from './dialer.ts';
 import { dialerHandshake, isDialer } from './handshake/handshake.ts';
 import type { Purpose } from './handshake/handshake-frames.ts';
 import type { Rejection } from './metrics.ts';
@@ -13,12 +13,12 @@ import type { TransportContext } from './transport-context.ts';
 
 const SESSION_CHARS = 16;
 
-type OnRefused = (peer: NodeName, refusal: ConnectionRefusal | undefined) => void;
+type OnRejected = (peer: NodeName, rejection: ConnectionRejection | undefined) => void;
 
 /** Dials the peers of the layout, retries with backoff, and makes the connections that a change of route needs. */
 export class Outbound {
   readonly #context: TransportContext;
-  readonly #onRefused: OnRefused;
+  readonly #onRejected: OnRejected;
   readonly #dialers = new Map<NodeName, Dialer>();
   readonly #connector: Connector;
   readonly #failover: RouteFailover;
@@ -29,9 +29,9 @@ export class Outbound {
   /** Whether the layout has this node at another address. It may be a copy. */
   #isElsewhere = false;
 
-  constructor(context: TransportContext, onRefused: OnRefused) {
+  constructor(context: TransportContext, onRejected: OnRejected) {
     this.#context = context;
-    this.#onRefused = onRefused;
+    this.#onRejected = onRejected;
     this.#session = context.random.id(SESSION_CHARS);
     this.#connector = new Connector(context.parts, (isSecure) => context.self(isSecure), context.tls);
     this.#failover = new RouteFailover({
@@ -80,7 +80,7 @@ export class Outbound {
     if (!dialer) return;
     if (!dialer.isPassive) dialer.provedAtMs = this.#context.clock.monotonicMs();
     dialer.secondSinceMs = undefined;
-    this.#noteRefusal(dialer, undefined);
+    this.#recordRejection(dialer, undefined);
     dialer.loggedReasons.clear();
   }
 
@@ -94,7 +94,7 @@ export class Outbound {
   onClosed(dialer: Dialer, reason: string, rejection: Rejection | undefined): void {
     const isSecond = rejection === 'second-node';
     dialer.secondSinceMs = isSecond ? (dialer.secondSinceMs ?? this.#context.clock.monotonicMs()) : undefined;
-    this.#noteRefusal(dialer, rejection && refusalOf(rejection, reason));
+    this.#recordRejection(dialer, rejection && rejectionOf(rejection, reason));
     this.#retry(dialer);
   }
 
@@ -236,10 +236,10 @@ export class Outbound {
     });
   }
 
-  #noteRefusal(dialer: Dialer, refusal: ConnectionRefusal | undefined): void {
-    if (refusal?.reason === dialer.refusal) return;
-    dialer.refusal = refusal?.reason;
-    this.#onRefused(dialer.node, refusal);
+  #recordRejection(dialer: Dialer, rejection: ConnectionRejection | undefined): void {
+    if (rejection?.reason === dialer.rejection) return;
+    dialer.rejection = rejection?.reason;
+    this.#onRejected(dialer.node, rejection);
   }
 
   #retry(dialer: Dialer): void {

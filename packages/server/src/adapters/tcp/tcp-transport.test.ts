@@ -9,9 +9,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { carrying, idOf, Listener } from '../../../../../test/conformance/transport.ts';
 import { freeBasePort } from '../../../../../test/support/free-ports.ts';
 import { requireLinux } from '../../../../../test/support/requirements.ts';
-import type { ConnectionRefusal } from '../../ports/transport.ts';
+import type { ConnectionRejection } from '../../ports/transport.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { encodeHello, encodeRefusal, NONCE_CHARS } from './handshake/handshake-frames.ts';
+import { encodeHello, encodeRejection, NONCE_CHARS } from './handshake/handshake-frames.ts';
 import type { TcpOptions } from './tcp-transport.ts';
 import { A, B, framed, lastStep, pause, Stranger, TestTransports, until, VERSIONS } from './transports.testing.ts';
 
@@ -175,7 +175,7 @@ describe('the tcp transport', () => {
     it('reports the versions of both nodes, also at the dialer', async () => {
       const server = createServer((socket) => {
         socket.on('error', () => {});
-        socket.end(framed(encodeRefusal(PROTOCOL_VERSION + 6, 'version')));
+        socket.end(framed(encodeRejection(PROTOCOL_VERSION + 6, 'version')));
         socket.resume();
       });
       transports.cleanups.push(() => server.close());
@@ -321,12 +321,12 @@ describe('the tcp transport', () => {
       const b = await start(B, { limits: { bytesBufferedMax: 1_000_000, stallMs: 600 } });
       const peer = await provedStranger();
       peer.socket.pause();
-      let isRefused = false;
-      for (let id = 0; id < 10_000 && !isRefused; id++) {
-        isRefused = !b.transport.send(A, carrying(id, new Uint8Array(10_000)));
+      let isRejected = false;
+      for (let id = 0; id < 10_000 && !isRejected; id++) {
+        isRejected = !b.transport.send(A, carrying(id, new Uint8Array(10_000)));
         if (id % 10 === 0) await pause(0);
       }
-      expect(isRefused).toBe(true);
+      expect(isRejected).toBe(true);
       expect(b.transport.bufferedBytes(A)).toBeGreaterThan(999_999);
       expect(b.transport.bufferedBytes(A)).toBeLessThan(1_020_000);
       await until(() => !b.transport.isUp(A));
@@ -543,10 +543,10 @@ describe('the tcp transport', () => {
     });
 
     /** Starts a node that makes frequent passive dials, and collects what it is told of refusals. */
-    async function startRefused(node: NodeName, change: Partial<TcpOptions> = {}) {
-      const refusals: (ConnectionRefusal | undefined)[] = [];
-      const onRefused = (_node: NodeName, refusal: ConnectionRefusal | undefined) => refusals.push(refusal);
-      return { ...(await start(node, { limits: { passiveDialMs: 10 }, ...change }, { onRefused })), refusals };
+    async function startRejected(node: NodeName, change: Partial<TcpOptions> = {}) {
+      const rejections: (ConnectionRejection | undefined)[] = [];
+      const onRejected = (_node: NodeName, rejection: ConnectionRejection | undefined) => rejections.push(rejection);
+      return { ...(await start(node, { limits: { passiveDialMs: 10 }, ...change }, { onRejected })), rejections };
     }
 
     describe.each([
@@ -555,37 +555,37 @@ describe('the tcp transport', () => {
     ])('tells the node %s', (name, otherName) => {
       it('that the other does not know it, until it does', async () => {
         const other = await start(otherName, { peers: [] });
-        const { transport, refusals } = await startRefused(name);
-        await until(() => refusals.length > 0);
+        const { transport, rejections } = await startRejected(name);
+        await until(() => rejections.length > 0);
         other.transport.follow([at(A), at(B)]);
         await until(() => transport.isUp(otherName));
         const reason = 'the peer refused: its cluster file has no node of this name';
-        expect(refusals).toEqual([{ reason, isStranger: true, isOfSettings: false }, undefined]);
+        expect(rejections).toEqual([{ reason, isStranger: true, isOfSettings: false }, undefined]);
       });
 
       it.each([{ secret: 'another secret' }, { cluster: 'another' }])('that it is refused for %o', async (change) => {
         await start(otherName);
-        const { refusals } = await startRefused(name, change);
-        await until(() => refusals.length > 0);
-        expect(refusals).toMatchObject([{ isOfSettings: true }]);
+        const { rejections } = await startRejected(name, change);
+        await until(() => rejections.length > 0);
+        expect(rejections).toMatchObject([{ isOfSettings: true }]);
       });
     });
 
     it('takes it for no refusal if a peer knows the node, and cannot reach it', async () => {
       const nowhere = { node: B, host: '127.0.0.1', port: await freeBasePort(1) };
       const a = await start(A, { peers: [nowhere] });
-      const b = await startRefused(B);
+      const b = await startRejected(B);
       await until(() => a.transport.metrics().rejected['wrong-direction'] >= 3);
-      expect([b.refusals, a.log.warnings(), b.log.warnings()]).toEqual([[], [], []]);
+      expect([b.rejections, a.log.warnings(), b.log.warnings()]).toEqual([[], [], []]);
     });
 
     it('tells a copy of a connected node that it is one, although no peer would connect to it', async () => {
       const a = await start(A, { limits: { handshakeMs: 1_000 } });
       await start(B);
       await until(() => a.transport.isUp(B));
-      const { refusals } = await startRefused(B, { listen: { host: '127.0.0.1', port: await freeBasePort(1) } });
-      await until(() => refusals.length > 0);
-      expect(refusals[0]).toMatchObject({
+      const { rejections } = await startRejected(B, { listen: { host: '127.0.0.1', port: await freeBasePort(1) } });
+      await until(() => rejections.length > 0);
+      expect(rejections[0]).toMatchObject({
         reason: expect.stringContaining('the same name') as string,
         isOfSettings: true,
       });
@@ -632,6 +632,6 @@ describe('the tcp transport', () => {
     expect(got.bytesIn).toBe(sent.bytesOut);
     // Each of the two connections begins with a hello and a proof.
     expect(got.framesIn).toBe(sent.framesOut + 4);
-    expect(sent.sendsRefused).toBe(1);
+    expect(sent.sendsRejected).toBe(1);
   });
 });

@@ -114,7 +114,7 @@ class TcpNode implements TcpTransport {
     this.#relays = new Relays(this.#limits, this.#metrics);
     const context = this.#newContext();
     this.#inbound = new Inbound(context, (connection) => this.#outbound.dialerOf(connection) !== undefined);
-    this.#outbound = new Outbound(context, (peer, refusal) => this.#handler?.onRefused?.(peer, refusal));
+    this.#outbound = new Outbound(context, (peer, rejection) => this.#handler?.onRejected?.(peer, rejection));
     this.#outbound.connectTo(options.peers);
   }
 
@@ -176,7 +176,7 @@ class TcpNode implements TcpTransport {
 
   send(to: NodeName, message: Message, lane: Lane = 'urgent'): boolean {
     const isAccepted = this.#live.get(to)?.send(message, lane) ?? false;
-    if (!isAccepted) this.#metrics.sendsRefused++;
+    if (!isAccepted) this.#metrics.sendsRejected++;
     return isAccepted;
   }
 

@@ -65,7 +65,7 @@ export class CertificateFiles {
       try {
         this.#poll();
       } catch (error) {
-        this.#refuse((error as Error).message);
+        this.#reject((error as Error).message);
       }
       this.watch();
     });
@@ -81,7 +81,7 @@ export class CertificateFiles {
       this.#seen = read(this.#options.paths);
       this.#poll();
     } catch (error) {
-      this.#refuse((error as Error).message);
+      this.#reject((error as Error).message);
     }
   }
 
@@ -107,7 +107,7 @@ export class CertificateFiles {
   }
 
   /** Logs each reason once, although the files are checked again and again: a certificate may become valid later. */
-  #refuse(problem: string): void {
+  #reject(problem: string): void {
     if (problem !== this.#problem)
       this.#options.log.error(
         { event: 'tls.reload_failed', reason: problem },

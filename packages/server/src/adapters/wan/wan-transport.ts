@@ -87,7 +87,7 @@ export class WanTransport implements Transport {
         this.#reportDown(node, reason);
         this.#updateRoutes();
       },
-      onRefused: (node, refusal) => handler.onRefused?.(node, refusal),
+      onRejected: (node, rejection) => handler.onRejected?.(node, rejection),
       gradeOf: (node) => handler.gradeOf?.(node) ?? 0,
       onPartialMessage: (from) => {
         if (this.#canReceiveFrom(from)) handler.onPartialMessage?.(from);

@@ -83,8 +83,8 @@ describe('meridian token', () => {
   it('leaves no file if the token is refused, and the existing ones as they are', async () => {
     writeFileSync(join(folder, 'other'), 'mine');
     node.intercept = () => ({ status: 403, body: { code: 'FORBIDDEN', detail: 'No.' } });
-    const refused = await meridian('token', 'create', 'shop', '--role', 'x', '--save', 'shop.token');
-    expect(refused).toEqual({ code: 1, out: '', err: 'meridian: No. (FORBIDDEN)\n' });
+    const rejected = await meridian('token', 'create', 'shop', '--role', 'x', '--save', 'shop.token');
+    expect(rejected).toEqual({ code: 1, out: '', err: 'meridian: No. (FORBIDDEN)\n' });
     expect(readdirSync(folder)).toEqual(['other']);
   });
 

@@ -313,7 +313,7 @@ describe('meridian backup', () => {
 
 describe('a restore changes nothing and says what is wrong', () => {
   const restore = (...args: readonly string[]) => backup('restore', './backups', '--yes', ...args);
-  const refused = async (outcome: ReturnType<typeof restore>, code: number, message: RegExp) => {
+  const rejected = async (outcome: ReturnType<typeof restore>, code: number, message: RegExp) => {
     const { err, ...rest } = await outcome;
     expect([rest.code, err]).toEqual([code, expect.stringMatching(message)]);
     expect(err).not.toMatch(/\n {4}at |AGE-SECRET-KEY-1/);
@@ -321,17 +321,17 @@ describe('a restore changes nothing and says what is wrong', () => {
   };
 
   it('if there is no backup, or a foreign, damaged or newer one', async () => {
-    await refused(backup('restore', './missing', '--all'), 3, /missing/);
+    await rejected(backup('restore', './missing', '--all'), 3, /missing/);
     expect(existsSync(join(folder, 'missing'))).toBe(false);
-    await refused(restore('--all'), 3, /There is no backup in /);
+    await rejected(restore('--all'), 3, /There is no backup in /);
     writeFileSync(join(folder, 'backups', 'holiday.jpg'), 'x');
-    await refused(restore('--all'), 3, /There is no backup in /);
+    await rejected(restore('--all'), 3, /There is no backup in /);
     writeFileSync(join(folder, 'backups', BACKUP_MARKER), '{');
-    await refused(restore('--all'), 1, /corrupt/);
+    await rejected(restore('--all'), 1, /corrupt/);
     writeFileSync(join(folder, 'backups', BACKUP_MARKER), JSON.stringify(MARKER));
-    await refused(restore('--all'), 3, /no complete backup/);
+    await rejected(restore('--all'), 3, /no complete backup/);
     await writeBackup({ marker: { format: BACKUP_FORMAT + 1, cluster: 'test' } });
-    await refused(restore('--all'), 1, /newer version/);
+    await rejected(restore('--all'), 1, /newer version/);
   });
 
   it('if a part is missing, damaged or of a newer format', async () => {
@@ -339,26 +339,26 @@ describe('a restore changes nothing and says what is wrong', () => {
     const bytes = readFileSync(first);
     chmodSync(first, 0o600);
     writeFileSync(first, bytes.subarray(0, 40));
-    await refused(restore('--all'), 1, /damaged/);
+    await rejected(restore('--all'), 1, /damaged/);
     const segment = new SegmentWriter().take(BACKUP_FORMAT + 1);
     rmSync(first);
-    await refused(restore('--all'), 1, /a part of the store us is missing/);
+    await rejected(restore('--all'), 1, /a part of the store us is missing/);
     const target = new CodedBackup(await openFolderTarget(join(folder, 'backups')), {});
     await target.target.write(first.slice(join(folder, 'backups').length + 1), await target.encode(segment));
-    await refused(restore('--all'), 1, /newer|does not know/);
-    await refused(backup('verify', './backups'), 1, /newer|does not know/);
+    await rejected(restore('--all'), 1, /newer|does not know/);
+    await rejected(backup('verify', './backups'), 1, /newer|does not know/);
     rmSync(second);
-    await refused(restore('--all'), 3, /no complete backup/);
+    await rejected(restore('--all'), 3, /no complete backup/);
   });
 
   it('if the key is missing, or another one', async () => {
     await writeBackup({ publicKey: await keyFile('right.key') });
     await keyFile('other.key');
     writeFileSync(join(folder, 'no.key'), 'secret');
-    await refused(restore('--all'), 1, /--key-file/);
-    await refused(restore('--all', '--key-file', 'other.key'), 1, /another key/);
-    await refused(restore('--all', '--key-file', 'no.key'), 2, /no secret key/);
-    await refused(restore('--all', '--key-file', 'none'), 2, /cannot be read/);
+    await rejected(restore('--all'), 1, /--key-file/);
+    await rejected(restore('--all', '--key-file', 'other.key'), 1, /another key/);
+    await rejected(restore('--all', '--key-file', 'no.key'), 2, /no secret key/);
+    await rejected(restore('--all', '--key-file', 'none'), 2, /cannot be read/);
     expect(await backup('get', './backups', 'a', '--key-file', 'right.key')).toMatchObject({ out: 'value a' });
     const both = ['--key-file', 'other.key', '--key-file', 'right.key'];
     expect(await backup('get', './backups', 'a', ...both)).toMatchObject({ out: 'value a' });
@@ -366,28 +366,28 @@ describe('a restore changes nothing and says what is wrong', () => {
 
   it('if the time, the namespace or the combination is wrong', async () => {
     await writeBackup();
-    await refused(restore('--all', '--at', '2025-12-31T00:00:00Z'), 3, /The first one is of 2026-01-02 03:04:06 UTC/);
-    await refused(restore('--all', '--at', 'yesterday'), 2, /expected a time/);
-    await refused(restore('--all', '--at', '2026-01-02 03:04:06'), 2, /with its zone/);
-    await refused(restore('--all', '--at', '2099-01-01T00:00:00Z'), 2, /in the future/);
-    await refused(restore('--all', '--without-store', 'mars'), 2, /no store "mars". It has us/);
-    await refused(restore('--all', '--placement', 'mars=1'), 2, /0 stores in mars/);
-    await refused(restore('--namespace', 'new'), 3, /has no namespace "new"/);
-    await refused(restore('--namespace', 'default', '--as', 'default'), 4, /exists/);
-    await refused(restore(), 2, /Say what to restore/);
-    await refused(restore('--all', '--prefix', 'a'), 2, /only a part/);
-    await refused(restore('--namespace', 'default', '--replace'), 2, /--prefix/);
-    await refused(restore('--namespace', 'new', '--prefix', 'a'), 3, /no namespace "new"/);
+    await rejected(restore('--all', '--at', '2025-12-31T00:00:00Z'), 3, /The first one is of 2026-01-02 03:04:06 UTC/);
+    await rejected(restore('--all', '--at', 'yesterday'), 2, /expected a time/);
+    await rejected(restore('--all', '--at', '2026-01-02 03:04:06'), 2, /with its zone/);
+    await rejected(restore('--all', '--at', '2099-01-01T00:00:00Z'), 2, /in the future/);
+    await rejected(restore('--all', '--without-store', 'mars'), 2, /no store "mars". It has us/);
+    await rejected(restore('--all', '--placement', 'mars=1'), 2, /0 stores in mars/);
+    await rejected(restore('--namespace', 'new'), 3, /has no namespace "new"/);
+    await rejected(restore('--namespace', 'default', '--as', 'default'), 4, /exists/);
+    await rejected(restore(), 2, /Say what to restore/);
+    await rejected(restore('--all', '--prefix', 'a'), 2, /only a part/);
+    await rejected(restore('--namespace', 'default', '--replace'), 2, /--prefix/);
+    await rejected(restore('--namespace', 'new', '--prefix', 'a'), 3, /no namespace "new"/);
   });
 
   it('if the cluster is not empty, or has too little room', async () => {
     await writeBackup();
     await node.put('k', '1');
-    await refused(restore('--all'), 4, /not empty/);
+    await rejected(restore('--all'), 4, /not empty/);
     node.intercept = (_method, url) =>
       url.pathname === '/health'
         ? { status: 200, body: { status: 'ok', node: 'us-1', store: { name: 'us-1', bytesFree: 5 } } }
         : undefined;
-    await refused(restore('--namespace', 'default', '--as', 'new'), 1, /us-1 has 5 B left/);
+    await rejected(restore('--namespace', 'default', '--as', 'new'), 1, /us-1 has 5 B left/);
   });
 });

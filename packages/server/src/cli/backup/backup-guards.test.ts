@@ -293,9 +293,9 @@ describe('a refusal names its cause, and a time that works,', () => {
     for (let at = 1; at <= 10; at++)
       for (const [offset, store] of (['us.abc', 'eu.abc'] as StoreId[]).entries())
         await writeSegment(target, { store, copy: AT_MS + 1, atMs: AT_MS + 1_000 * at + offset, ...range(at, at + 1) });
-    const refused = await backup(line);
-    expect(refused).toMatchObject(said(1, 'The backup is damaged'));
-    expect(await follow(line, refused.err)).toMatchObject({ code: 0 });
+    const rejected = await backup(line);
+    expect(rejected).toMatchObject(said(1, 'The backup is damaged'));
+    expect(await follow(line, rejected.err)).toMatchObject({ code: 0 });
   });
 
   it.each(LINES)('if the namespace was dropped: %s', async (line) => {
@@ -303,17 +303,17 @@ describe('a refusal names its cause, and a time that works,', () => {
     const dropped = encodeRecord(record([sibling(dot('us.abc', 2), AT_MS + 5_000, { body })]));
     await writeSegment(target, { atMs: AT_MS }, {}, SHOP);
     await writeSegment(target, { atMs: AT_MS + DAY_MS }, {}, [{ key: definitionKey('shop'), record: dropped }]);
-    const refused = await backup(line);
-    expect(refused).toMatchObject(said(3, 'had been dropped'));
-    expect(await follow(line, refused.err)).toMatchObject({ code: 0 });
+    const rejected = await backup(line);
+    expect(rejected).toMatchObject(said(3, 'had been dropped'));
+    expect(await follow(line, rejected.err)).toMatchObject({ code: 0 });
   });
 
   it('if no backup is that old, before it advises to replace live keys', async () => {
     await writeSegment(target, { atMs: AT_MS }, { a: textRecord('a') });
     await backup('restore --all --yes');
-    const refused = await backup('restore --all --plan --at 2025-01-01T00:00:00Z');
-    expect(refused).toMatchObject(said(3, 'no complete backup'));
-    expect(await follow('restore --all --plan', refused.err)).toMatchObject(said(4, 'not empty'));
+    const rejected = await backup('restore --all --plan --at 2025-01-01T00:00:00Z');
+    expect(rejected).toMatchObject(said(3, 'no complete backup'));
+    expect(await follow('restore --all --plan', rejected.err)).toMatchObject(said(4, 'not empty'));
   });
 });
 

@@ -2,23 +2,24 @@ import { PassThrough } from 'node:stream';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
-import { type RestoreRefusal, RestoreRefused } from '../../restore/contract/restore-errors.ts';
+import { RestoreRejected, type RestoreRejection } from '../../restore/contract/restore-errors.ts';
 import type { Warning } from '../../restore/contract/surroundings.ts';
 import { RestoreRisks } from '../../restore/merge/doubts.ts';
 import type { StoreCopy } from '../../restore/merge/store-copy.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { explainBackupErrors, printingObserver } from './backup-reports.ts';
 
-const refusing = (refusal: RestoreRefusal) => () => explainBackupErrors('main', {})(new RestoreRefused(refusal));
+const rejecting = (rejection: RestoreRejection) => () =>
+  explainBackupErrors('main', {})(new RestoreRejected(rejection));
 
-it.each<[RestoreRefusal, number, string]>([
+it.each<[RestoreRejection, number, string]>([
   [{ kind: 'not-copied', stores: [], namespace: 'shop' }, 1, 'they had moved'],
   [{ kind: 'access-in-doubt' }, 1, 'a revoked token'],
   [{ kind: 'never-held', namespace: 'shop', region: 'us' }, 3, 'in us, so it never held shop'],
   [{ kind: 'two-clusters', numbers: [1, 2] }, 4, 'clusters 1 and 2'],
   [{ kind: 'no-such-role', token: 'app', role: 'cart' }, 4, '"app" has the role "cart"'],
-])('the refusal %j ends with code %i', (refusal, exitCode, text) => {
-  expect(refusing(refusal)).toThrow(expect.objectContaining({ exitCode, message: expect.stringContaining(text) }));
+])('the refusal %j ends with code %i', (rejection, exitCode, text) => {
+  expect(rejecting(rejection)).toThrow(expect.objectContaining({ exitCode, message: expect.stringContaining(text) }));
 });
 
 it('names every doubt, with a few keys', () => {
@@ -28,7 +29,7 @@ it('names every doubt, with a few keys', () => {
   doubts.add(id, 'no-cut');
   ofLost.add(id, 'damaged-records', [], 'e');
   doubts.takeOver(ofLost, id);
-  expect(refusing({ kind: 'in-doubt', namespace: 'shop', doubts: doubts.about(id) })).toThrow(
+  expect(rejecting({ kind: 'in-doubt', namespace: 'shop', doubts: doubts.about(id) })).toThrow(
     /4 keys \("a", "b", "c", \.{3}\).*a partial transaction.*1 key \("e"\)/,
   );
 });

@@ -1,6 +1,6 @@
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
 import type { RestoreRisk } from '../../restore/contract/doubt.ts';
-import { type RestoreAlternative, RestoreInterrupted, RestoreRefused } from '../../restore/contract/restore-errors.ts';
+import { type RestoreAlternative, RestoreInterrupted, RestoreRejected } from '../../restore/contract/restore-errors.ts';
 import type { Observer, Warning } from '../../restore/contract/surroundings.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
@@ -167,7 +167,7 @@ function riskText(risk: RestoreRisk): string {
  */
 export function explainBackupErrors(given: string, flags: ReportFlags): (error: unknown) => never {
   return (error) => {
-    if (error instanceof RestoreRefused) throw refusalFailure(error, given, flags);
+    if (error instanceof RestoreRejected) throw rejectionFailure(error, given, flags);
     if (!(error instanceof RestoreInterrupted)) return asFailure(error);
     const text = `The restore of ${error.namespace} has failed: ${errorLine(error.cause)}`;
     throw new CommandFailure(exitCodeOf(error.cause), text);
@@ -193,11 +193,15 @@ function alternativeText(alternative: RestoreAlternative): string {
   return ` with "${at}" for ${MOMENTS[alternative.kind]}`;
 }
 
-function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string, flags: ReportFlags): CommandFailure {
-  switch (refusal.kind) {
+function rejectionFailure(
+  { rejection, alternatives }: RestoreRejected,
+  given: string,
+  flags: ReportFlags,
+): CommandFailure {
+  switch (rejection.kind) {
     case 'no-complete-copy': {
-      const when = flags.at === undefined ? '' : ` of ${secondText(refusal.atMs)} or before`;
-      const since = refusal.firstMs === undefined ? '' : ` The first one is of ${secondText(refusal.firstMs)}.`;
+      const when = flags.at === undefined ? '' : ` of ${secondText(rejection.atMs)} or before`;
+      const since = rejection.firstMs === undefined ? '' : ` The first one is of ${secondText(rejection.firstMs)}.`;
       return new CommandFailure(
         EXIT.notFound,
         `${given} has no complete backup${when}.${since}${alternativesText(alternatives)}`,
@@ -206,10 +210,10 @@ function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string
     case 'keys-missing':
       return new CommandFailure(
         EXIT.failed,
-        `The backup is damaged: a part of the store ${refusal.store} is missing, and the other stores do not have every key of ${refusal.namespace}. ${adviceText(alternatives, 'restores the remaining data')}`,
+        `The backup is damaged: a part of the store ${rejection.store} is missing, and the other stores do not have every key of ${rejection.namespace}. ${adviceText(alternatives, 'restores the remaining data')}`,
       );
     case 'not-copied': {
-      const { stores, namespace } = refusal;
+      const { stores, namespace } = rejection;
       const why =
         stores.length > 0
           ? `it has no complete copy of ${stores.join(', ')} from that time`
@@ -222,7 +226,7 @@ function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string
     case 'in-doubt':
       return new CommandFailure(
         EXIT.failed,
-        `${risksText(refusal.namespace, refusal.doubts)} ${adviceText(alternatives, 'restores it anyway')}`,
+        `${risksText(rejection.namespace, rejection.doubts)} ${adviceText(alternatives, 'restores it anyway')}`,
       );
     case 'access-in-doubt':
       return new CommandFailure(
@@ -232,35 +236,35 @@ function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string
     case 'never-held':
       return new CommandFailure(
         EXIT.notFound,
-        `${given} gets only namespaces with replicas in ${refusal.region}, so it never held ${refusal.namespace}. Use a target in its region.`,
+        `${given} gets only namespaces with replicas in ${rejection.region}, so it never held ${rejection.namespace}. Use a target in its region.`,
       );
     case 'no-such-store':
       return new CommandFailure(
         EXIT.usage,
-        `The backup has no store "${refusal.store}". It has ${refusal.found.join(', ')}.`,
+        `The backup has no store "${rejection.store}". It has ${rejection.found.join(', ')}.`,
       );
     case 'no-such-placement':
       return new CommandFailure(
         EXIT.usage,
-        `The placement does not fit: this cluster has ${plural(refusal.stores, 'store')} in ${refusal.region}.`,
+        `The placement does not fit: this cluster has ${plural(rejection.stores, 'store')} in ${rejection.region}.`,
       );
     case 'not-in-backup':
       return new CommandFailure(
         EXIT.notFound,
-        `The backup has no namespace "${refusal.namespace}" at that time${refusal.isDropped ? ', because it had been dropped' : ''}. It has ${refusal.found.join(', ')}.${alternativesText(alternatives)}`,
+        `The backup has no namespace "${rejection.namespace}" at that time${rejection.isDropped ? ', because it had been dropped' : ''}. It has ${rejection.found.join(', ')}.${alternativesText(alternatives)}`,
       );
     case 'definition-missing':
       return new CommandFailure(
         EXIT.failed,
-        `The backup is damaged: parts of ${refusal.stores.join(', ')} are missing, and the rest does not show a namespace "${refusal.namespace}" at that time.${alternativesText(alternatives) || ' No other time was found that has it.'}`,
+        `The backup is damaged: parts of ${rejection.stores.join(', ')} are missing, and the rest does not show a namespace "${rejection.namespace}" at that time.${alternativesText(alternatives) || ' No other time was found that has it.'}`,
       );
     case 'two-clusters':
       return new CommandFailure(
         EXIT.conflict,
-        `The clusters ${refusal.numbers.join(' and ')} have written to ${given} at the same time. "meridian backup list" shows them. Choose one with --cluster-number.`,
+        `The clusters ${rejection.numbers.join(' and ')} have written to ${given} at the same time. "meridian backup list" shows them. Choose one with --cluster-number.`,
       );
     case 'two-writers': {
-      const pairs = refusal.pairs.map((pair) =>
+      const pairs = rejection.pairs.map((pair) =>
         pair
           .map(({ name, sinceMs, untilMs }) => `${name} (${secondText(sinceMs)} to ${secondText(untilMs)})`)
           .join(' and '),
@@ -273,17 +277,17 @@ function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string
     case 'no-such-writer':
       return new CommandFailure(
         EXIT.usage,
-        `The backup has no second writer "${refusal.writer}". Nothing was changed.${refusal.found.length > 0 ? ` The conflicting writers are ${refusal.found.join(', ')}.` : ''}`,
+        `The backup has no second writer "${rejection.writer}". Nothing was changed.${rejection.found.length > 0 ? ` The conflicting writers are ${rejection.found.join(', ')}.` : ''}`,
       );
     case 'both-writers':
       return new CommandFailure(
         EXIT.usage,
-        `${refusal.writers.join(' and ')} are the two sides of one conflict, so one of them must stay. Nothing was changed. "meridian status" in production names the one to exclude.`,
+        `${rejection.writers.join(' and ')} are the two sides of one conflict, so one of them must stay. Nothing was changed. "meridian status" in production names the one to exclude.`,
       );
     case 'no-such-cluster':
       return new CommandFailure(
         EXIT.usage,
-        `The backup has no cluster ${refusal.number}. It has ${refusal.found.join(', ')}.`,
+        `The backup has no cluster ${rejection.number}. It has ${rejection.found.join(', ')}.`,
       );
     case 'cluster-open':
       return new CommandFailure(
@@ -293,20 +297,20 @@ function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string
     case 'no-such-role':
       return new CommandFailure(
         EXIT.conflict,
-        `The token "${refusal.token}" has the role "${refusal.role}", which was in the former cluster file. Create that role first. Nothing was changed.`,
+        `The token "${rejection.token}" has the role "${rejection.role}", which was in the former cluster file. Create that role first. Nothing was changed.`,
       );
     case 'name-taken':
       return new CommandFailure(
         EXIT.conflict,
-        `The namespace "${refusal.namespace}" exists. Choose another name for --as.`,
+        `The namespace "${rejection.namespace}" exists. Choose another name for --as.`,
       );
     case 'no-live-namespace':
       return new CommandFailure(
         EXIT.notFound,
-        `There is no namespace "${refusal.namespace}" to restore keys into. Leave out --prefix to restore the whole namespace.`,
+        `There is no namespace "${rejection.namespace}" to restore keys into. Leave out --prefix to restore the whole namespace.`,
       );
     case 'cluster-not-empty': {
-      const { namespaces, written } = refusal;
+      const { namespaces, written } = rejection;
       const mayResume = written.length < namespaces.length;
       const advice =
         written.length === 0
@@ -319,29 +323,29 @@ function refusalFailure({ refusal, alternatives }: RestoreRefused, given: string
     }
     case 'not-restored': {
       const others =
-        refusal.empty.length > 0
-          ? ` To keep them instead, restore only ${refusal.empty.join(', ')}, each with --namespace.`
+        rejection.empty.length > 0
+          ? ` To keep them instead, restore only ${rejection.empty.join(', ')}, each with --namespace.`
           : '';
       return new CommandFailure(
         EXIT.conflict,
-        `The keys in ${refusal.namespaces.join(', ')} were not restored from this restore point, or clients have changed them since. Nothing was changed. To get the keys of the backup, stop what writes there, and add --replace. ${REPLACED}${others}`,
+        `The keys in ${rejection.namespaces.join(', ')} were not restored from this restore point, or clients have changed them since. Nothing was changed. To get the keys of the backup, stop what writes there, and add --replace. ${REPLACED}${others}`,
       );
     }
     case 'moment-needed':
       return new CommandFailure(
         EXIT.conflict,
-        `--resume cannot tell which restore point the interrupted restore used: the one that was read is only a copy of the current namespace ${refusal.namespace}. Nothing was changed. Run the command that the interrupted restore has printed, or pass its restore point as a time with --at.`,
+        `--resume cannot tell which restore point the interrupted restore used: the one that was read is only a copy of the current namespace ${rejection.namespace}. Nothing was changed. Run the command that the interrupted restore has printed, or pass its restore point as a time with --at.`,
       );
     case 'needs-upgrade':
       return new CommandFailure(
         EXIT.failed,
-        `The namespace ${refusal.namespace} has the local reads "home", which need release 0.8.0. Nothing was changed. Upgrade all nodes, run "meridian upgrade finish", and restore again.`,
+        `The namespace ${rejection.namespace} has the local reads "home", which need release 0.8.0. Nothing was changed. Upgrade all nodes, run "meridian upgrade finish", and restore again.`,
         { code: 'UPGRADE_NOT_READY' },
       );
     case 'no-room':
       return new CommandFailure(
         EXIT.failed,
-        `The store ${refusal.store} has ${bytesText(refusal.bytesFree)} left, and this needs ${bytesText(refusal.bytesNeeded)}. Nothing was changed.`,
+        `The store ${rejection.store} has ${bytesText(rejection.bytesFree)} left, and this needs ${bytesText(rejection.bytesNeeded)}. Nothing was changed.`,
       );
   }
 }

@@ -53,15 +53,15 @@ function isTmpfs(place: string): boolean {
 }
 
 function newFolder(places: readonly string[]): string {
-  const refusals: string[] = [];
+  const rejections: string[] = [];
   for (const place of places) {
     try {
       return mkdtempSync(join(place, 'meridian-backup-'));
     } catch (error) {
-      refusals.push(`${place} (${(error as NodeJS.ErrnoException).code})`);
+      rejections.push(`${place} (${(error as NodeJS.ErrnoException).code})`);
     }
   }
-  const text = `This command needs scratch space, but cannot write to ${refusals.join(' or ')}. ${ADVICE}`;
+  const text = `This command needs scratch space, but cannot write to ${rejections.join(' or ')}. ${ADVICE}`;
   throw new CommandFailure(EXIT.failed, text);
 }
 

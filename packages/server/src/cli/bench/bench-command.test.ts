@@ -21,7 +21,7 @@ const namespaces = (): readonly string[] => {
   const { namespaces, drops } = node.simulated.service;
   return [...namespaces.all().map(({ name }) => name), ...drops.restorable().map(() => 'a dropped one')];
 };
-const refusal = (status: number, code: string, more = {}): Reply => ({
+const rejection = (status: number, code: string, more = {}): Reply => ({
   status,
   body: { code, detail: 'No.', ...more },
 });
@@ -84,7 +84,7 @@ it('shares the rate among endpoints, and takes those of a region together', asyn
 
 it('shows errors by code beside the histogram, repeats no request, and fails', async () => {
   let reads = 0;
-  node.intercept = (_, url) => (isRecord(url) && reads++ < 3 ? refusal(429, 'RATE_LIMITED') : undefined);
+  node.intercept = (_, url) => (isRecord(url) && reads++ < 3 ? rejection(429, 'RATE_LIMITED') : undefined);
   const { code, out, err } = await bench('--workload', 'c');
   expect([code, reads]).toEqual([1, 20]);
   expect(out).toMatch(/^us-east .*\n +OPERATION +PER SECOND +P50.*\n +read .*\n\n +UP TO +COUNT +SHARE\n.*% +[█-▏]/m);
@@ -109,10 +109,10 @@ it.each([
 });
 
 it('removes the namespace after a failure, and says how to do so if it cannot', async () => {
-  node.intercept = (method) => (method === 'POST' ? refusal(400, 'VALUE_TOO_LARGE') : undefined);
+  node.intercept = (method) => (method === 'POST' ? rejection(400, 'VALUE_TOO_LARGE') : undefined);
   expect(await bench()).toMatchObject({ code: 1, err: expect.stringContaining('VALUE_TOO_LARGE') });
   expect(namespaces()).toEqual(['default']);
-  node.intercept = (method) => (method === 'DELETE' ? refusal(401, 'UNAUTHENTICATED') : undefined);
+  node.intercept = (method) => (method === 'DELETE' ? rejection(401, 'UNAUTHENTICATED') : undefined);
   const { code, err } = await bench();
   expect(code).toBe(1);
   expect(err).toContain(`meridian namespace drop ${namespaces().find((name) => name !== 'default')} --purge`);
@@ -120,9 +120,9 @@ it('removes the namespace after a failure, and says how to do so if it cannot', 
 
 it('says which rights it needs, and does without the right to see regions', async () => {
   node.intercept = (method, { pathname }) =>
-    method === 'PUT' ? refusal(403, 'FORBIDDEN', { verb: 'admin', namespace: OWN.exec(pathname)?.[1] }) : undefined;
+    method === 'PUT' ? rejection(403, 'FORBIDDEN', { verb: 'admin', namespace: OWN.exec(pathname)?.[1] }) : undefined;
   expect(await bench()).toMatchObject({ code: 1, err: expect.stringContaining("'admin,read,write,list:bench-*'") });
-  node.intercept = (_, { pathname }) => (pathname === '/health' ? refusal(403, 'FORBIDDEN') : undefined);
+  node.intercept = (_, { pathname }) => (pathname === '/health' ? rejection(403, 'FORBIDDEN') : undefined);
   expect(JSON.parse((await bench('--json')).out)).toMatchObject({ regions: [{ region: node.address }] });
 });
 

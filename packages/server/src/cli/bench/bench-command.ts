@@ -52,7 +52,7 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
       localReadsOf,
     )
     .option('--max-staleness <TIME>', 'the maximum staleness of reads, such as 5s')
-    .addOption(new Option('--namespace <NAME>').hideHelp().argParser(refuseNamespace));
+    .addOption(new Option('--namespace <NAME>').hideHelp().argParser(rejectNamespace));
   addClientOptions(addSettings(command, ['consistency']))
     .addHelpText('after', WORKLOADS_HELP)
     .addHelpText(
@@ -94,7 +94,7 @@ function timeOption(flags: string, description: string, msMin: number): Option {
   return new Option(flags, description).argParser(parsed({ expected: 'seconds, or a time such as 30s or 5m', parse }));
 }
 
-function refuseNamespace(name: string): never {
+function rejectNamespace(name: string): never {
   throw new InvalidArgumentError(
     `bench never writes to a namespace that exists. For one with the same settings, use --like ${name}.`,
   );

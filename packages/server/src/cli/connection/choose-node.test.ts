@@ -83,10 +83,10 @@ it.each([
 });
 
 it('stays with the usual node if that answers, also with a refusal', async () => {
-  const refusal = JSON.stringify({ code: 'FORBIDDEN', detail: 'No.' });
+  const rejection = JSON.stringify({ code: 'FORBIDDEN', detail: 'No.' });
   const headers = { 'content-type': 'application/problem+json', 'meridian-region': 'us-east' };
   const usual = await listening(
-    createHttpServer((_request, response) => response.writeHead(403, headers).end(refusal)),
+    createHttpServer((_request, response) => response.writeHead(403, headers).end(rejection)),
   );
   expect([(await runAmong([usual, node.address], 'put k 1')).code, node.requests]).toEqual([1, []]);
 });

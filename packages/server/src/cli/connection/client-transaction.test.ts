@@ -7,7 +7,7 @@ const node = ServedNode.forEachTest();
 it.each([
   ['throws', () => Promise.reject(new Error('too little'))],
   ['writes nothing', () => Promise.resolve('too little')],
-])('a transaction that is called again does not hide its first call if its function now %s', async (_name, refuse) => {
+])('a transaction that is called again does not hide its first call if its function now %s', async (_name, reject) => {
   await node.putNamespace('exact', { mode: 'strong' });
   const client = new MeridianClient({ endpoint: node.endpoint, namespace: 'exact' });
   await client.put('a', 40);
@@ -16,7 +16,7 @@ it.each([
       .transaction(
         async (tx) => {
           const balance = (await tx.get<number>('a')) ?? 0;
-          if (balance < 30) return refuse();
+          if (balance < 30) return reject();
           tx.put('a', balance - 30);
           return 'paid';
         },

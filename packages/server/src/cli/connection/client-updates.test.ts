@@ -145,8 +145,8 @@ describe('an update', () => {
   });
 
   it('writes whole beside nodes that cannot check a merge', async () => {
-    const refusal = { status: 400, body: { code: 'INVALID_PARAMETER', detail: 'unknown' } };
-    node.intercept = () => (node.requests.at(-1)?.headers['meridian-overlap'] === 'refuse-all' ? refusal : undefined);
+    const rejection = { status: 400, body: { code: 'INVALID_PARAMETER', detail: 'unknown' } };
+    node.intercept = () => (node.requests.at(-1)?.headers['meridian-overlap'] === 'refuse-all' ? rejection : undefined);
     await setting({ n: 1 });
     expect(node.requests.at(-1)).toMatchObject({ method: 'PUT', headers: { 'meridian-overlap': 'refuse' } });
   });

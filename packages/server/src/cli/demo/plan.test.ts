@@ -124,7 +124,7 @@ describe('the folder of a demo', () => {
 
 describe('meridian demo leaves the data alone', () => {
   /** The first port is taken, so no node starts even if the refusal is missing. */
-  async function expectRefusal(flags: string, why: string): Promise<void> {
+  async function expectRejection(flags: string, why: string): Promise<void> {
     const [port, before] = [await freeBasePort(1), read('cluster.yaml')];
     await listening(createServer(), port);
     const { code, err } = await runCommand([
@@ -150,28 +150,28 @@ describe('meridian demo leaves the data alone', () => {
     ['--reset --cache memcached', 'expected redis or off'],
     ['--reset --engine postgres --cache redis', 'apt install redis-server'],
     ['--reset --regions us-est', "did you mean 'us-east'"],
-  ])('and refuses %s', (flags, why) => expectRefusal(flags, why));
+  ])('and refuses %s', (flags, why) => expectRejection(flags, why));
 
   it('and refuses other ports after it has changed its layout', async () => {
     pinPorts(dataDir);
-    await expectRefusal('--regions us-east,eu-west', 'use --base-port 7001');
+    await expectRejection('--regions us-east,eu-west', 'use --base-port 7001');
   });
 
   it('and takes the engine from the directory, if none is named', async () => {
     resetDemo(dataDir);
     afterDemo({ engine: 'postgres' });
-    await expectRefusal('--regions us-east', 'holds data of eu-west too');
+    await expectRejection('--regions us-east', 'holds data of eu-west too');
   });
 
   it('of another cluster, despite --reset', async () => {
     writeFileSync(join(dataDir, 'cluster.yaml'), clusterFileOf('a.example:1'));
-    await expectRefusal('--reset', 'does not belong to a demo');
+    await expectRejection('--reset', 'does not belong to a demo');
   });
 
   it('of a demo that runs, despite --reset', async () => {
     const lock = lockFile(join(dataDir, 'demo.lock'));
     onTestFinished(() => lock?.free());
-    await expectRefusal('--reset', 'Another demo uses');
+    await expectRejection('--reset', 'Another demo uses');
   });
 });
 

@@ -50,9 +50,9 @@ describe('meridian increment', () => {
   it.each([['1,5'], ['.'], [''], ['[1]'], ['one'], ['1', '--min', 'x'], ['-1e3']])(
     'refuses %j before it is sent',
     async (...args) => {
-      const refused = await meridian(['increment', 'n', ...args]);
-      expect([refused.code, refused.out, node.requests]).toEqual([2, '', []]);
-      expect(refused.err).not.toBe('');
+      const rejected = await meridian(['increment', 'n', ...args]);
+      expect([rejected.code, rejected.out, node.requests]).toEqual([2, '', []]);
+      expect(rejected.err).not.toBe('');
     },
   );
 

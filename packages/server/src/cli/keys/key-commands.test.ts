@@ -351,11 +351,11 @@ describe('exit codes', () => {
     const unreachable = await meridian(['get', 'k', '--endpoint', 'http://127.0.0.1:9']);
     expect(unreachable.code).toBe(5);
     expect(unreachable.err).toMatch(/^meridian: http:\/\/127\.0\.0\.1:9 does not answer: [^\n]+\n$/);
-    const refused = new MeridianUnreachableError('http://a', 'nothing listens there', {
+    const rejected = new MeridianUnreachableError('http://a', 'nothing listens there', {
       isTimeout: false,
       wasSent: false,
     });
-    expect(failureText(refused, false)).toMatch(/^meridian: http:\/\/a does not answer: [^\n]+ with --endpoint\.\n$/);
+    expect(failureText(rejected, false)).toMatch(/^meridian: http:\/\/a does not answer: [^\n]+ with --endpoint\.\n$/);
   });
 
   it('of requests to another server are 1, not 3', async () => {

@@ -81,16 +81,16 @@ function explainError(
   operations: readonly GivenOperation[],
   idempotencyKey: string | undefined,
 ): unknown {
-  const refusal = error instanceof MeridianRequestError ? error : undefined;
-  const fields = refusal && { ...refusal.figures, code: refusal.code, status: refusal.status };
-  if (refusal?.failed) {
-    const { index, key, reason } = refusal.failed;
+  const rejection = error instanceof MeridianRequestError ? error : undefined;
+  const fields = rejection && { ...rejection.figures, code: rejection.code, status: rejection.status };
+  if (rejection?.failed) {
+    const { index, key, reason } = rejection.failed;
     const [why, exitCode] = REASONS[reason] ?? [reason, EXIT.conflict];
     const { op, line } = operations[index] ?? {};
-    const message = `Operation ${index + 1} failed, ${op} ${shownKey(key)} in line ${line}: ${why}. Nothing was written. (${refusal.code})`;
+    const message = `Operation ${index + 1} failed, ${op} ${shownKey(key)} in line ${line}: ${why}. Nothing was written. (${rejection.code})`;
     return new CommandFailure(exitCode, message, fields);
   }
-  if (refusal?.code === 'UPGRADE_NOT_READY') return new CommandFailure(EXIT.failed, errorLine(error), fields);
+  if (rejection?.code === 'UPGRADE_NOT_READY') return new CommandFailure(EXIT.failed, errorLine(error), fields);
   if (idempotencyKey === undefined || !isOutcomeUnknown(error)) return error;
   const advice = `It may have been applied. To apply it exactly once, run the command again with --idempotency-key ${shellWord(idempotencyKey)}`;
   const withKey = { ...fields, idempotencyKey };

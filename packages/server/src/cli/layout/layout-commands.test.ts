@@ -138,8 +138,8 @@ Meanwhile all current replicas stay in use. If a store fails, the change waits, 
 
 describe('layout accept-loss', () => {
   it('warns and asks first, and says if there is nothing to accept', async () => {
-    const refused = await meridian(['layout', 'accept-loss'], 'n\n');
-    expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('revoked tokens may be valid again') });
+    const rejected = await meridian(['layout', 'accept-loss'], 'n\n');
+    expect(rejected).toMatchObject({ code: 1, err: expect.stringContaining('revoked tokens may be valid again') });
     const { code, out } = await meridian(['layout', 'accept-loss', '--yes']);
     expect([code, out]).toEqual([0, expect.stringMatching(/knows of no loss.*revoked tokens may work again/s)]);
   });

@@ -73,8 +73,8 @@ describe('meridian namespace', () => {
 
   it('changes an existing namespace only with --update', async () => {
     await createShop();
-    const refused = await meridian('create', 'shop', '--default-ttl', 'null', '--json');
-    expect([refused.code, JSON.parse(refused.err).code]).toEqual([4, 'NAMESPACE_CONFLICT']);
+    const rejected = await meridian('create', 'shop', '--default-ttl', 'null', '--json');
+    expect([rejected.code, JSON.parse(rejected.err).code]).toEqual([4, 'NAMESPACE_CONFLICT']);
     expect(node.requests.filter(({ method }) => method !== 'GET')).toEqual([]);
     // Someone who got no answer to the first command sends it again.
     const repeated = await meridian('create', 'shop', '--mode', SHOP.mode);
@@ -148,8 +148,8 @@ describe('meridian namespace', () => {
   it('asks a person before it removes data for good, and does not hold up scripts', async () => {
     const env = { MERIDIAN_ENDPOINT: node.endpoint };
     const purge = ['namespace', 'drop', 'shop', '--purge'];
-    const refused = await runCommand(purge, { env, stdin: '\n', isInteractive: true });
-    expect(refused).toMatchObject({
+    const rejected = await runCommand(purge, { env, stdin: '\n', isInteractive: true });
+    expect(rejected).toMatchObject({
       code: 1,
       err: expect.stringContaining('Remove shop with all its keys? Nobody can'),
     });

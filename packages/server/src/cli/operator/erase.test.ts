@@ -14,7 +14,7 @@ const ENDED: ErasureStatus = {
   unerased: { keyCount: 0, keys: [], restores: [] },
   problem: null,
 };
-const REFUSED: Reply = { status: 403, body: { code: 'FORBIDDEN', detail: 'No.' } };
+const REJECTED: Reply = { status: 403, body: { code: 'FORBIDDEN', detail: 'No.' } };
 const ended = (more: Partial<ErasureStatus> = {}): Reply => ({ status: 200, body: { ...ENDED, ...more } });
 
 /** Makes a cluster of two nodes, of which the second answers the steps like this. Returns the steps that begin, in their order. */
@@ -68,8 +68,8 @@ describe('meridian erase', () => {
   });
 
   it.each([
-    ['has missed the first step', REFUSED, ended(), 'No. (FORBIDDEN)'],
-    ['has missed the second step', ended(), REFUSED, 'No. (FORBIDDEN)'],
+    ['has missed the first step', REJECTED, ended(), 'No. (FORBIDDEN)'],
+    ['has missed the second step', ended(), REJECTED, 'No. (FORBIDDEN)'],
     ['has restarted', ended(), ended({ phase: 'none' }), 'the node has restarted'],
     ['had a problem at first', ended({ problem: 'it lags' }), ended(), 'it lags'],
     ['has a problem', ended(), ended({ problem: 'its disk is full' }), 'its disk is full'],

@@ -41,12 +41,12 @@ it('hands back a row that never gets through, and does not count a retry as a re
 });
 
 it('knows an expired row by the words of an earlier release too', async () => {
-  const refusals = ['The time in "expiresAt" has passed.', 'No.'].map((detail) => ({
+  const rejections = ['The time in "expiresAt" has passed.', 'No.'].map((detail) => ({
     status: 400,
     code: 'INVALID_BODY',
     detail,
   }));
-  expect(await sent(refusals)).toMatchObject({ written: 0, expired: 1, failed: [{ detail: 'No.' }] });
+  expect(await sent(rejections)).toMatchObject({ written: 0, expired: 1, failed: [{ detail: 'No.' }] });
 });
 
 it('trusts no answer that lacks results', async () => {

@@ -21,7 +21,7 @@ const importing = (flags = '', options: CommandOptions = {}) =>
 const stored = async () => [...(await node.values())].map(([key, { bytes }]) => `${key}=${bytes.toString()}`);
 const putOld = (...keys: readonly string[]) => Promise.all(keys.map((key) => node.put(key, 'old', 'text/plain')));
 const failure = (text: string) => ({ code: 1, err: expect.stringContaining(text) });
-const rowRefused = (status: number, code: string): Reply => ({ status: 200, body: { results: [{ status, code }] } });
+const rowRejected = (status: number, code: string): Reply => ({ status: 200, body: { results: [{ status, code }] } });
 
 describe('an import from a server', () => {
   it('overwrites keys only with --replace, and deletes none without --prune', async () => {
@@ -46,7 +46,7 @@ describe('an import from a server', () => {
   it('goes on after the last page that was written, but only into the same place', async () => {
     for (const key of 'bcdefghi') etcd.values[key] = 'new';
     node.intercept = (_method, _url, body) =>
-      body.includes('"key":"i"') ? rowRefused(507, 'QUOTA_EXCEEDED') : undefined;
+      body.includes('"key":"i"') ? rowRejected(507, 'QUOTA_EXCEEDED') : undefined;
     expect(await importing()).toMatchObject(failure('QUOTA_EXCEEDED'));
     await expect.poll(() => readdirSync(folder)).toHaveLength(1);
     node.intercept = () => undefined;
@@ -56,7 +56,7 @@ describe('an import from a server', () => {
   });
 
   it('names the keys that a node refuses', async () => {
-    node.intercept = (_method, _url, body) => (body.includes('"put"') ? rowRefused(403, 'FORBIDDEN') : undefined);
+    node.intercept = (_method, _url, body) => (body.includes('"put"') ? rowRejected(403, 'FORBIDDEN') : undefined);
     expect(await importing()).toMatchObject(failure('rejected with FORBIDDEN: 1 ("a")'));
   });
 

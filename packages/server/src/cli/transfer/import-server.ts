@@ -126,7 +126,7 @@ async function surveyAndReport(
 }
 
 /** After a cut-over, Meridian has the newer values. */
-async function refuseToReplace(copying: CopyContext): Promise<void> {
+async function ensureNoExistingKeys(copying: CopyContext): Promise<void> {
   const shared = KeyExamples.of((await keysInMeridian(copying, true)).keys);
   if (shared.count === 0) return;
   const advice =
@@ -152,7 +152,7 @@ async function migrate(
   const say = (line: string) => printNote(dependencies.stderr, line, flags);
   const [startedMs, total, reached] = [performance.now(), survey.keys - survey.unmovable, bookmark.read()];
   if (reached) await say(`Resuming after ${plural(reached.written, 'key')}. To begin again, delete ${bookmark.name}.`);
-  else if (!flags.replace) await refuseToReplace(copying);
+  else if (!flags.replace) await ensureNoExistingKeys(copying);
   if (extra.length > 0) {
     const question = `Delete ${countText(extra.length)} of ${plural(present, 'key')}?`;
     await confirm(question, flags, dependencies, { loss: { keys: extra.length, of: present } });
@@ -167,7 +167,7 @@ async function migrate(
     if (place !== undefined) canResume = bookmark.write({ place, written: before + sending.written });
     progress.update(before + sending.written, before + sending.written);
   };
-  const refused = await copy(copying, reached?.place, onPage)
+  const rejected = await copy(copying, reached?.place, onPage)
     .finally(() => progress.stop())
     .catch(async (error: unknown) => {
       if (canResume) await say('The import stops here. To resume, run the same command in this directory.');
@@ -175,14 +175,14 @@ async function migrate(
     });
   bookmark.remove();
   const tookMs = Math.round(performance.now() - startedMs);
-  for (const [code, keys] of refused) await say(keys.line(`were rejected with ${code}`));
+  for (const [code, keys] of rejected) await say(keys.line(`were rejected with ${code}`));
   progress = startProgress(dependencies, 'compare', total, flags);
   const comparison = await compare(copying, (compared) => progress.update(compared, compared)).finally(() =>
     progress.stop(),
   );
   const { written, expired } = sending;
   const perSecond = Math.round((written * 1_000) / Math.max(1, tookMs));
-  const failed = [...refused.values()].reduce((sum, { count }) => sum + count, 0);
+  const failed = [...rejected.values()].reduce((sum, { count }) => sum + count, 0);
   const { compared, differing, onlyHere } = comparison;
   const behind = copying.regions.filter(({ problem }) => problem !== undefined);
   if (flags.json) {

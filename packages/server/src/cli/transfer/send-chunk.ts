@@ -59,9 +59,9 @@ export async function sendChunk(
     if (!isRepeated) sending.replaced += outcome.replaced;
     isRepeated ||= !isRateLimited(error);
     sending.written += left.length - outcome.failed.length - again.length;
-    const refused = outcome.failed.filter((one) => !hasExpired(one));
-    sending.expired += outcome.failed.length - refused.length;
-    failed.push(...refused);
+    const rejected = outcome.failed.filter((one) => !hasExpired(one));
+    sending.expired += outcome.failed.length - rejected.length;
+    failed.push(...rejected);
     if (again.length === 0) return failed;
     const pauseMs = retryPolicy.after(error, again.length, sending.written);
     if (pauseMs === undefined && error !== undefined) throw error;
@@ -92,7 +92,7 @@ async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): 
     const why = { code: NOT_SENT, detail: errorLine(results.error), isTemporary: true };
     return { replaced: 0, failed: [], again: rows.map((row) => ({ row, ...why })), ...results };
   }
-  if (results instanceof MeridianRequestError) return splitRefused(client, rows, results);
+  if (results instanceof MeridianRequestError) return bisectRejectedBatch(client, rows, results);
   if (results.length !== rows.length)
     throw new MeridianRequestError(
       200,
@@ -110,7 +110,7 @@ async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): 
   };
 }
 
-async function splitRefused(
+async function bisectRejectedBatch(
   client: MeridianClient,
   rows: readonly PlacedRow[],
   error: MeridianRequestError,

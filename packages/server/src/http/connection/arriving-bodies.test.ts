@@ -35,10 +35,10 @@ function sendUnfinished(key: string, from = '10.0.0.1'): { readonly socket: Sock
 
 it('incomplete bodies beyond the limit are refused, but small requests still work', async () => {
   const unfinished = ['a', 'b', 'c'].map((key) => sendUnfinished(key));
-  const refused = () => unfinished.filter(({ answer: response }) => response() === 'HTTP/1.1 429');
-  await expect.poll(() => refused().length).toBe(1);
+  const rejected = () => unfinished.filter(({ answer: response }) => response() === 'HTTP/1.1 429');
+  await expect.poll(() => rejected().length).toBe(1);
   expect((await opened.put('/kv/small', { value: 1 })).statusCode).toBe(201);
-  for (const one of unfinished) if (!refused().includes(one)) one.socket.write('x');
+  for (const one of unfinished) if (!rejected().includes(one)) one.socket.write('x');
   await expect
     .poll(() => unfinished.map(({ answer: response }) => response()).toSorted())
     .toEqual(['HTTP/1.1 201', 'HTTP/1.1 201', 'HTTP/1.1 429']);

@@ -77,7 +77,7 @@ export class ArrivingBodies {
 
   /** Counts the body as so many bytes in all, until `release`. @throws RATE_LIMITED */
   admit(request: IncomingMessage, bytes: number): void {
-    if (bytes > this.roomFor(request)) throw this.refusal();
+    if (bytes > this.roomFor(request)) throw this.rejection();
     const share = this.#shares.get(request) ?? { client: this.#clientOf(request), bytes: 0 };
     this.#shares.set(request, share);
     this.#budget.take(share.client, bytes - share.bytes);
@@ -92,7 +92,7 @@ export class ArrivingBodies {
     this.#budget.release(share.client, share.bytes);
   }
 
-  refusal(): MeridianError {
+  rejection(): MeridianError {
     const { bytesMax } = this.#budget;
     return new MeridianError(
       'RATE_LIMITED',

@@ -49,7 +49,7 @@ describe('readJson', () => {
   });
 
   it('stops at the first unknown field and at the first item too many, and says where', () => {
-    const refusal = (text: string): unknown => {
+    const rejection = (text: string): unknown => {
       try {
         return read(text, BATCH);
       } catch (error) {
@@ -57,12 +57,12 @@ describe('readJson', () => {
         throw error;
       }
     };
-    expect(refusal('{"operations":[{},{"ttl":1,"more":{,')).toEqual([
+    expect(rejection('{"operations":[{},{"ttl":1,"more":{,')).toEqual([
       'operations.1',
       'more',
       'has the unknown field "more"',
     ]);
-    expect(refusal('{"operations":[{},{},{,')).toEqual(['operations', undefined, 'must not have more than 2 items']);
+    expect(rejection('{"operations":[{},{},{,')).toEqual(['operations', undefined, 'must not have more than 2 items']);
     const vector: ContainerShape = { others: 'plain', max: 1 };
     expect(() => read('{"a":1,"b":2,', vector)).toThrow('must not have more than 1 fields');
     const records: ContainerShape = { items: { others: ALL, partsMax: 3 } };

@@ -49,7 +49,7 @@ const NAME = /^content-disposition:.*?[;\s]name="?([^";\r\n]*)/im;
  * named a type, the body is stored as it is. Returns the body. Pauses with `yield`.
  * @throws UNSUPPORTED_MEDIA_TYPE
  */
-export function* refuseBareEnvelope(body: Buffer, type: string | undefined): Generator<void, Buffer> {
+export function* rejectBareEnvelope(body: Buffer, type: string | undefined): Generator<void, Buffer> {
   if (!(yield* isBareEnvelope(body, type))) return body;
   const found = type === undefined ? 'the request has no "Content-Type"' : `its type is "${type}"`;
   throw new MeridianError(

@@ -10,7 +10,7 @@ import { readBody } from '../connection/read-body.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { ALL, type JsonShape, PartError, readJson, readLoneValue, withoutByteOrderMark } from '../json/reader.ts';
 import { envelopeBytesMax, RESTORE_BYTES_MAX } from '../limits.ts';
-import { refuseBareEnvelope } from './bare-envelope.ts';
+import { rejectBareEnvelope } from './bare-envelope.ts';
 import { BATCH, CONTEXT, EDIT, ENVELOPE, RECORDS, RECORDS_ADVICE, RESTORE, TRANSACTION } from './body-shapes.ts';
 import { BodyDecompressor } from './expansions.ts';
 import { fingerprintBody } from './fingerprint.ts';
@@ -142,7 +142,7 @@ function decode(
   try {
     if (bytes.length > SHORT_BYTES) arriving.admit(request.raw, bytes.length);
     if (shape) body = (shape === ENVELOPE ? readLoneValue(bytes) : undefined) ?? jsonIn(bytes, shape);
-    else body = inTimeSlices(refuseBareEnvelope(bytes, request.headers['content-type']));
+    else body = inTimeSlices(rejectBareEnvelope(bytes, request.headers['content-type']));
   } catch (error) {
     fail(error);
     return;

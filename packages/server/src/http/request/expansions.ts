@@ -25,7 +25,7 @@ export class BodyDecompressor {
   async contentOf(request: IncomingMessage, bytes: Buffer, coding: Coding, bytesMax: number): Promise<Buffer> {
     const [bodies, compressor] = [this.#bodies, this.#compressor];
     const counted = (content: Expanded): Buffer => {
-      if (typeof content === 'string') throw refusalOf(content, coding, bytesMax);
+      if (typeof content === 'string') throw rejectionOf(content, coding, bytesMax);
       bodies.admit(request, content.length);
       return Buffer.from(content.buffer, content.byteOffset, content.length);
     };
@@ -38,7 +38,7 @@ export class BodyDecompressor {
       if (request.socket.destroyed) throw connectionLost();
       const roomBytes = Math.max(1, Math.min(bytesMax, bodies.roomFor(request)));
       const content = await compressor.expand(bytes, coding, roomBytes);
-      if (content === 'too-large' && roomBytes < bytesMax) throw bodies.refusal();
+      if (content === 'too-large' && roomBytes < bytesMax) throw bodies.rejection();
       return counted(content);
     });
     // Without its result, which would stay in memory until the next large body.
@@ -49,7 +49,7 @@ export class BodyDecompressor {
 
 function ignore(): void {}
 
-function refusalOf(problem: Extract<Expanded, string>, coding: Coding, bytesMax: number): MeridianError {
+function rejectionOf(problem: Extract<Expanded, string>, coding: Coding, bytesMax: number): MeridianError {
   if (problem === 'too-large')
     return new MeridianError('VALUE_TOO_LARGE', `The body has more than ${bytesMax} bytes after decompression.`, {
       bytesMax,

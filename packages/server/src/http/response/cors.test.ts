@@ -70,6 +70,6 @@ it('no page is allowed if no origin is set', async () => {
   const response = await closed.call('GET', '/health/live', { headers: { origin: PAGE } });
   expect([response.statusCode, response.headers['access-control-allow-origin']]).toEqual([200, undefined]);
   const asked = { origin: PAGE, 'access-control-request-method': 'PUT' };
-  const refused = await closed.call('OPTIONS', '/kv/a', { headers: asked });
-  expect([refused.statusCode, refused.json().detail]).toEqual([405, expect.stringContaining('--cors-origins')]);
+  const rejected = await closed.call('OPTIONS', '/kv/a', { headers: asked });
+  expect([rejected.statusCode, rejected.json().detail]).toEqual([405, expect.stringContaining('--cors-origins')]);
 });

@@ -263,7 +263,7 @@ function isOfEventSource({ method, url = '', headers }: IncomingMessage): boolea
 }
 
 /** Refuses a request that the router has not seen yet. */
-export function refuse(
+export function reject(
   http: HttpContext,
   request: IncomingMessage,
   response: ServerResponse,
@@ -292,8 +292,8 @@ function hintsFor({ compressor }: HttpContext, status: number, { method, headers
 const UNLOGGED: ReadonlySet<ErrorCode> = new Set(['NOT_BUILT', 'SHUTTING_DOWN']);
 
 /** A broken link makes thousands of requests fail in the same way. One line a second for each code is enough. */
-const REFUSAL_LOG_INTERVAL_MS = 1000;
-const refusalLoggedMs = new Map<ErrorCode, number>();
+const REJECTION_LOG_INTERVAL_MS = 1000;
+const rejectionLoggedMs = new Map<ErrorCode, number>();
 
 function logFailure(
   http: HttpContext,
@@ -311,8 +311,8 @@ function logFailure(
   }
   if (error.status < 500 || UNLOGGED.has(error.code) || error instanceof UnknownWrite) return;
   const nowMs = performance.now();
-  if (nowMs - (refusalLoggedMs.get(error.code) ?? -Infinity) < REFUSAL_LOG_INTERVAL_MS) return;
-  refusalLoggedMs.set(error.code, nowMs);
+  if (nowMs - (rejectionLoggedMs.get(error.code) ?? -Infinity) < REJECTION_LOG_INTERVAL_MS) return;
+  rejectionLoggedMs.set(error.code, nowMs);
   http.log.warn(
     { event: 'http.request_rejected', requestId, traceId: traceIdOf(request), code: error.code, detail: error.message },
     'a request was rejected with a 5xx status; look up its error code in the runbooks',

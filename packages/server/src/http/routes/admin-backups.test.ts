@@ -64,8 +64,8 @@ describe('/admin/restore', () => {
     [{ into: 'shop', records: [{ key: 'k', values: [{ ...VALUE, expiresAtMs: -1 }] }] }, 'INVALID_BODY'],
     [{ into: 'shop', records: [{ key: 'k', values: [{ ...VALUE, contentType: 'a\nb' }] }] }, 'INVALID_BODY'],
   ])('refuses %j', async (body, code) => {
-    const refused = await post('/admin/restore', body);
-    expect([refused.statusCode, refused.json().code]).toEqual([400, code]);
+    const rejected = await post('/admin/restore', body);
+    expect([rejected.statusCode, rejected.json().code]).toEqual([400, code]);
     expect(opened.node.namesOfCalls).toEqual([]);
   });
 });

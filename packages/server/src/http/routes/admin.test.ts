@@ -140,8 +140,8 @@ describe('/admin/upgrade', () => {
     const waiting = { isFinished: false, waitingFor: ['eu-central-1'] };
     expect((await get('/admin/upgrade')).json()).toEqual({ version: 'simulated', ...waiting });
     expect((await get('/health/')).json().upgrade).toEqual(waiting);
-    const refused = await post('{"action":"finish"}');
-    expect([refused.statusCode, refused.json()]).toMatchObject([
+    const rejected = await post('{"action":"finish"}');
+    expect([rejected.statusCode, rejected.json()]).toMatchObject([
       409,
       { code: 'UPGRADE_NOT_READY', waitingFor: ['eu-central-1'] },
     ]);

@@ -43,7 +43,7 @@ const READING: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
  * Makes a route that writes refuse each condition that its schema does not name, and a dry run that it would not notice. Schemas refuse
  * unknown parameters and fields, but must let unknown headers pass.
  */
-export function refuseIgnoredConditions(route: RouteOptions): void {
+export function rejectIgnoredConditions(route: RouteOptions): void {
   if ([route.method].flat().every((method) => READING.has(method))) return;
   const { handler, schema, config = {} } = route;
   const honoured = namesIn(schema?.headers);
@@ -61,7 +61,7 @@ export function refuseIgnoredConditions(route: RouteOptions): void {
       if (name !== 'Idempotency-Key' || config.rejectsIdempotencyKey) throw notSupported(name, config);
       addWarning(reply.raw, KEY_IGNORED);
     }
-    refuseMisplacedDryRun(request, fields, advice);
+    rejectMisplacedDryRun(request, fields, advice);
     return handler.call(this, request, reply);
   };
 }
@@ -80,7 +80,7 @@ function dryRunAdvice({ schema }: RouteOptions): string {
 }
 
 /** @throws INVALID_PARAMETER, INVALID_BODY */
-function refuseMisplacedDryRun(request: FastifyRequest, fields: readonly string[], advice: string): void {
+function rejectMisplacedDryRun(request: FastifyRequest, fields: readonly string[], advice: string): void {
   const { headers } = request;
   const body = request.body as Readonly<Record<string, unknown>> | null | undefined;
   const header = DRY_RUN_HEADERS.find((name) => (headers[name] ?? 'false') !== 'false');

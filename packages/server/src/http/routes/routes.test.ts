@@ -38,7 +38,7 @@ it.each<Asked & { readonly call: `${keyof Service}.${string}`; readonly with: re
     headers: { 'meridian-context': 'header', 'meridian-overlap': 'refuse-region', 'meridian-turn': 'mine' },
     body: { context: 'body' },
     call: 'keyValues.delete',
-    with: ['default', 'k', 'header', { refusesOverlap: 'region', turn: 'mine' }],
+    with: ['default', 'k', 'header', { rejectsOverlap: 'region', turn: 'mine' }],
   },
   {
     request: 'POST /kv/',

@@ -233,12 +233,12 @@ describe('a role', () => {
     onClosed(
       async (cluster) => {
         const service = admin(cluster);
-        const refused = [
+        const rejected = [
           service.access.revokeToken('admin', optionsOf()),
           service.access.putRole('of-file', [], optionsOf()),
           service.access.deleteRole('admin', optionsOf()),
         ];
-        expect(await Promise.all(refused.map(codeOf))).toEqual(Array(3).fill('ACCESS_CONFLICT'));
+        expect(await Promise.all(rejected.map(codeOf))).toEqual(Array(3).fill('ACCESS_CONFLICT'));
       },
       { us: 1 },
     ));

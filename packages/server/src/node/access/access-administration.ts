@@ -138,7 +138,7 @@ export class AccessAdministration implements AccessService {
   }
 
   async putRole(name: string, grants: readonly Grant[], options: RequestOptions): Promise<{ readonly isNew: boolean }> {
-    this.#refuseFixedRole(name);
+    this.#rejectFixedRole(name);
     let isNew = false;
     await this.#change(options, (found) => {
       const others = found.roles.filter((role) => role.name !== name);
@@ -149,7 +149,7 @@ export class AccessAdministration implements AccessService {
   }
 
   async deleteRole(name: string, options: RequestOptions): Promise<void> {
-    this.#refuseFixedRole(name);
+    this.#rejectFixedRole(name);
     await this.#change(options, (found) => {
       const roles = found.roles.filter((role) => role.name !== name);
       if (roles.length === found.roles.length)
@@ -164,7 +164,7 @@ export class AccessAdministration implements AccessService {
     });
   }
 
-  #refuseFixedRole(name: string): void {
+  #rejectFixedRole(name: string): void {
     if (BUILT_IN_ROLES.has(name)) throw conflict(`Every cluster has the role "${name}". Choose another name.`);
     if (this.#rules?.roles.has(name))
       throw conflict(

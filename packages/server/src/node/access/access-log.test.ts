@@ -24,8 +24,8 @@ function open() {
 describe('the log of refusals', () => {
   it('counts those of a client after the first lines', async () => {
     const { lines, time, log } = open();
-    for (let at = 0; at < 1_000; at++) log.refused('unknown', { requestId: `r${at}`, address: '10.0.0.1' });
-    log.refused('token shop', { requestId: 's', address: '10.0.0.2' }, { verb: 'read', namespace: 'default' });
+    for (let at = 0; at < 1_000; at++) log.rejected('unknown', { requestId: `r${at}`, address: '10.0.0.1' });
+    log.rejected('token shop', { requestId: 's', address: '10.0.0.2' }, { verb: 'read', namespace: 'default' });
     expect(lines).toHaveLength(11);
     expect(lines.at(-1)).toMatchObject({ client: 'token shop', verb: 'read', namespace: 'default' });
     await time.run(() => time.nowMs >= 10_000);
@@ -38,20 +38,20 @@ describe('the log of refusals', () => {
         refusalsNotLogged: 990,
       },
     ]);
-    log.refused('unknown', { requestId: 'next', address: '10.0.0.1' });
+    log.rejected('unknown', { requestId: 'next', address: '10.0.0.1' });
     expect(lines.at(-1)).toMatchObject({ event: 'audit.denied', message: 'access refused', requestId: 'next' });
   });
 
   it('has no line breaks from clients', () => {
     const { lines, log } = open();
-    log.refused('anonymous', { requestId: 'r' }, { verb: 'read', namespace: `a\n12:00 info ${'x'.repeat(100)}` });
+    log.rejected('anonymous', { requestId: 'r' }, { verb: 'read', namespace: `a\n12:00 info ${'x'.repeat(100)}` });
     expect(lines).toMatchObject([{ namespace: `a?12:00?info?${'x'.repeat(51)}` }]);
   });
 
   it('counts those from many addresses in one line', () => {
     const { lines, log } = open();
     for (let at = 0; at < 1_000; at++)
-      log.refused('unknown', { requestId: 'r', address: `10.0.${at >> 8}.${at & 255}` });
+      log.rejected('unknown', { requestId: 'r', address: `10.0.${at >> 8}.${at & 255}` });
     expect(lines).toHaveLength(100);
     log.stop();
     expect(lines.slice(100)).toEqual([

@@ -28,7 +28,7 @@ export class AccessLog {
   readonly #log: Log;
   readonly #clock: Clock;
   readonly #mode: AccessMode;
-  readonly #refusals = new Map<string, RejectionCount>();
+  readonly #rejections = new Map<string, RejectionCount>();
   #cancel: CancelTimer | undefined;
 
   constructor(log: Log, clock: Clock, mode: AccessMode) {
@@ -38,7 +38,7 @@ export class AccessLog {
   }
 
   /** Logs a refused request. The requested key is left out, because some applications have secrets in their keys. */
-  refused(
+  rejected(
     client: string,
     { requestId, traceId, address }: Caller,
     wanted?: Pick<WantedRight, 'verb' | 'namespace'>,
@@ -61,17 +61,17 @@ export class AccessLog {
   #countedFor(client: string, address: string | undefined): RejectionCount {
     this.#cancel ??= this.#clock.timer(PERIOD_MS, () => this.stop());
     const key = `${client} ${address}`;
-    let counted = this.#refusals.get(key);
+    let counted = this.#rejections.get(key);
     if (!counted) {
-      const isFull = this.#refusals.size >= CLIENTS_MAX;
+      const isFull = this.#rejections.size >= CLIENTS_MAX;
       counted = isFull ? this.#others() : { client, address, count: 0 };
-      this.#refusals.set(isFull ? '' : key, counted);
+      this.#rejections.set(isFull ? '' : key, counted);
     }
     return counted;
   }
 
   #others(): RejectionCount {
-    return this.#refusals.get('') ?? { client: 'others', address: undefined, count: LINES_MAX };
+    return this.#rejections.get('') ?? { client: 'others', address: undefined, count: LINES_MAX };
   }
 
   now(): string {
@@ -96,12 +96,15 @@ export class AccessLog {
   stop(): void {
     this.#cancel?.();
     this.#cancel = undefined;
-    for (const { client, address, count } of this.#refusals.values()) {
-      const refusalsNotLogged = count - LINES_MAX;
-      if (refusalsNotLogged > 0)
-        this.#log.warn({ event: 'audit.denials_suppressed', client, address, refusalsNotLogged }, 'more refusals');
+    for (const { client, address, count } of this.#rejections.values()) {
+      const rejectionsNotLogged = count - LINES_MAX;
+      if (rejectionsNotLogged > 0)
+        this.#log.warn(
+          { event: 'audit.denials_suppressed', client, address, refusalsNotLogged: rejectionsNotLogged },
+          'more refusals',
+        );
     }
-    this.#refusals.clear();
+    this.#rejections.clear();
   }
 }
 

@@ -235,7 +235,7 @@ export class ClosedAccess implements ServiceAccess {
   }
 
   refuse({ name, isUnchecked }: Identity, caller: Caller): MeridianError {
-    this.#log.refused(name, caller);
+    this.#log.rejected(name, caller);
     return isUnchecked ? uncheckable() : unauthenticated();
   }
 

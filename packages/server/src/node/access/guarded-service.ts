@@ -134,7 +134,7 @@ class ClientGuard implements Guard {
     args: readonly unknown[],
   ): Promise<readonly unknown[]> {
     const [namespace, items, caller] = args as [never, readonly never[], Caller];
-    const refusals = items.map((item) => {
+    const rejections = items.map((item) => {
       try {
         checkEach(this, caller, namespace, item);
         return undefined;
@@ -142,10 +142,10 @@ class ClientGuard implements Guard {
         return asFailure(thrown);
       }
     });
-    const permitted = items.filter((_item, at) => !refusals[at]);
+    const permitted = items.filter((_item, at) => !rejections[at]);
     const outcomes = permitted.length > 0 ? ((await call(namespace, permitted, caller)) as readonly unknown[]) : [];
     let next = 0;
-    return refusals.map((refusal) => refusal ?? outcomes[next++]);
+    return rejections.map((rejection) => rejection ?? outcomes[next++]);
   }
 
   get mayMonitor(): boolean {
@@ -184,12 +184,12 @@ class ClientGuard implements Guard {
       namespace === undefined
         ? allowsOnCluster(permissions, verb as 'monitor' | 'admin')
         : allows(permissions, verb, namespace, key ?? prefix ?? '');
-    if (!isAllowed) this.#refuse(wanted, caller, strict);
+    if (!isAllowed) this.#reject(wanted, caller, strict);
   }
 
   checkAnythingIn(namespace: string, caller: Caller): void {
     if (!allowsAnythingIn(this.#client.permissions, namespace))
-      this.#refuse({ verb: 'read', namespace }, caller, false);
+      this.#reject({ verb: 'read', namespace }, caller, false);
   }
 
   checkAhead(wanted: WantedRight | RequiredOnAnyKey, caller: Caller): void {
@@ -201,11 +201,11 @@ class ClientGuard implements Guard {
     }
     const { somewhereIn: namespace, verb } = wanted;
     if (!allowsAnythingIn(this.#client.permissions, namespace, verb && [verb]))
-      this.#refuse({ verb: verb ?? 'read', namespace }, caller, false);
+      this.#reject({ verb: verb ?? 'read', namespace }, caller, false);
   }
 
-  #refuse(wanted: WantedRight, caller: Caller, strict: boolean): void {
-    this.#log.refused(this.#client.name, caller, wanted);
+  #reject(wanted: WantedRight, caller: Caller, strict: boolean): void {
+    this.#log.rejected(this.#client.name, caller, wanted);
     if (this.mode === 'enforce' || strict) throw this.#client.isAuthenticated ? forbidden(wanted) : unauthenticated();
   }
 

@@ -9,8 +9,8 @@ async function startEmpty(cluster: TestCluster): Promise<() => void> {
   cluster.wipe('eu-1');
   for (const peer of ['us-1', 'ap-1']) cluster.split('eu-1', peer);
   await cluster.start('eu-1');
-  const refusal = { reason: 'no such node', isStranger: true };
-  return () => cluster.member('eu-1').process?.transport.handler?.onRefused?.('us-1' as NodeName, refusal);
+  const rejection = { reason: 'no such node', isStranger: true };
+  return () => cluster.member('eu-1').process?.transport.handler?.onRejected?.('us-1' as NodeName, rejection);
 }
 
 describe('a node that is outside the cluster', () => {

@@ -91,12 +91,12 @@ export class RecordImport implements ImportService {
       }
       rows.push({ key, bytes: encodeRecord(record) });
     }
-    await this.#refuseFutureWrites(named, options);
+    await this.#rejectFutureWrites(named, options);
     for (const [namespace, writes] of planned) {
-      const refusal = await this.#quotaCheck.refusalOf(namespace, writes, options);
-      if (refusal) throw refusal;
+      const rejection = await this.#quotaCheck.rejectionOf(namespace, writes, options);
+      if (rejection) throw rejection;
     }
-    await Promise.all(taken.map(({ key, record }) => this.#refuseForeignWrites(key, record)));
+    await Promise.all(taken.map(({ key, record }) => this.#rejectForeignWrites(key, record)));
     const { applied, concurrent, unconfirmed } = await this.#mergeEverywhere(rows, options);
     if (unconfirmed > 0)
       throw new MeridianError(
@@ -113,7 +113,7 @@ export class RecordImport implements ImportService {
    * Refuses imported records that name a write (store id, sequence) which that store has not made yet. Otherwise the store's next writes
    * would look superseded, and no replica could serve a session that has read such a record.
    */
-  async #refuseFutureWrites(named: ReadonlyMap<StoreId, Sequence>, options: RequestOptions): Promise<void> {
+  async #rejectFutureWrites(named: ReadonlyMap<StoreId, Sequence>, options: RequestOptions): Promise<void> {
     for (const [store, sequence] of named) {
       const issued = await this.#lastSequenceOf(store, sequence, options);
       if (issued !== undefined && sequence > issued) {
@@ -134,7 +134,7 @@ export class RecordImport implements ImportService {
    * The value is not refused if its key may simply have been deleted: the key has no record, and the dot is covered by the version vector
    * of the namespace's removed records. It is then ignored like any other old value.
    */
-  async #refuseForeignWrites(key: RecordKey, { siblings, changes }: VersionedRecord): Promise<void> {
+  async #rejectForeignWrites(key: RecordKey, { siblings, changes }: VersionedRecord): Promise<void> {
     const { catalog, appliedSequences, localStore } = this.#context;
     if (!catalog.isHeldHere(key)) return;
     const written = [...siblings.filter(({ body }) => body !== null), ...(changes?.ofKey ?? [])];

@@ -46,9 +46,9 @@ describe('a portable record', () => {
 
   it('is refused if it breaks an invariant', async () => {
     const good = { store: 'us-1.abcd', sequence: 1, timeMs: 1, body: '', contentType: 'x/y', expiresAtMs: null };
-    const refused = (siblings: readonly object[], vector: object = { 'us-1.abcd': 1 }) =>
+    const rejected = (siblings: readonly object[], vector: object = { 'us-1.abcd': 1 }) =>
       codeOf(Promise.resolve().then(() => fromPortable({ namespace: 'n', key: 'k', vector, siblings } as never)));
-    expect(await refused([good])).toBe('no error');
+    expect(await rejected([good])).toBe('no error');
     for (const wrong of [
       { sequence: 2 },
       { sequence: 0 },
@@ -58,10 +58,10 @@ describe('a portable record', () => {
       { body: '*' },
       { store: 'other.abcd' },
     ])
-      expect(await refused([{ ...good, ...wrong }])).toBe('INVALID_BODY');
-    expect(await refused([good, good])).toBe('INVALID_BODY');
+      expect(await rejected([{ ...good, ...wrong }])).toBe('INVALID_BODY');
+    expect(await rejected([good, good])).toBe('INVALID_BODY');
     for (const vector of [{ 'us-1.abcd': 0 }, { 'no store': 1 }, { 'us-1.abcd': 2 ** 53 }])
-      expect(await refused([], vector)).toBe('INVALID_BODY');
+      expect(await rejected([], vector)).toBe('INVALID_BODY');
   });
 
   it('with a time far in the future does not remove values that are hidden later from the ledger', () =>

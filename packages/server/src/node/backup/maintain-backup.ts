@@ -33,27 +33,27 @@ export async function maintainBackup(
   // To a node whose clock is far ahead, everything is old.
   const pruned = new Set(context.clusterClock.isAgreed ? namesToPrune(listing, nowMs - keepMs) : []);
   const isKept = ({ object }: Segment): boolean => !pruned.has(object.name);
-  let refusal: unknown;
+  let rejection: unknown;
   const remove = async (names: readonly string[]): Promise<void> => {
-    if (refusal) return;
+    if (rejection) return;
     await removeAll(target, names, ensureMayContinue).catch((error: unknown) => {
-      refusal = error;
+      rejection = error;
     });
   };
   await remove([...pruned]);
-  if (pruned.size > 0 && !refusal)
+  if (pruned.size > 0 && !rejection)
     await WriterLog.read(target, context.self.store)
       .then((log) =>
         removeAll(target, log.namesToPrune(listing.segments.filter(isKept), nowMs - keepMs), ensureMayContinue),
       )
       .catch(unlessDenied);
   for (const pack of listing.segments)
-    if (pack.originals && !refusal && isKept(pack)) await remove(namesOf(await redundantOriginals(target, pack)));
+    if (pack.originals && !rejection && isKept(pack)) await remove(namesOf(await redundantOriginals(target, pack)));
   for (const run of runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed()) {
     ensureMayContinue();
     if (await writePack(target, run)) await remove(namesOf(run));
   }
-  if (refusal) throw refusal;
+  if (rejection) throw rejection;
 }
 
 const namesOf = (segments: readonly Segment[]): readonly string[] => segments.map(({ object }) => object.name);

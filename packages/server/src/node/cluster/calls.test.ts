@@ -70,9 +70,9 @@ describe('a call', () => {
 
   it('fails with the error and figures that the peer names, if the error is known', async () => {
     const { calls, call } = setUp();
-    const refused = call();
+    const rejected = call();
     calls.onResponse(PEER, [RESPONSE, 101, ['STORE_FULL', 'full', '{"free":1}'], null]);
-    await expect(refused).rejects.toMatchObject({ code: 'STORE_FULL', figures: { free: 1 } });
+    await expect(rejected).rejects.toMatchObject({ code: 'STORE_FULL', figures: { free: 1 } });
     const strange = outcome(call());
     calls.onResponse(PEER, [RESPONSE, 102, ['toString', 'x', 'no json'], null]);
     expect(await strange).toBe('INTERNAL');

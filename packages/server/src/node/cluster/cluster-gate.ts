@@ -54,9 +54,9 @@ export class ClusterGate extends WrappedTransport {
         this.#membership.forget(node);
         if (wasUp) this.#handler?.onDown(node, reason);
       },
-      onRefused: (node, refusal) => {
-        if (this.#handler) this.#handler.onRefused?.(node, refusal);
-        else this.#membership.onRefused(node, refusal);
+      onRejected: (node, rejection) => {
+        if (this.#handler) this.#handler.onRejected?.(node, rejection);
+        else this.#membership.onRejected(node, rejection);
       },
       gradeOf: (node) => this.#handler?.gradeOf?.(node) ?? 0,
       onPartialMessage: (from) => {

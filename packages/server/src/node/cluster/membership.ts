@@ -12,10 +12,10 @@ import { ORIGIN_IDS_MAX } from '@meridian/core/protocol/messages';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { CLUSTER_ID_NOTE, type Store } from '../../ports/store.ts';
-import type { ConnectionRefusal } from '../../ports/transport.ts';
+import type { ConnectionRejection } from '../../ports/transport.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
-import type { Refusals } from './refusals.ts';
+import type { Rejections } from './refusals.ts';
 
 /** How long the report of another cluster's use outlasts the last sign of it, so that monitoring sees it. */
 const FOREIGN_USE_MS = 300_000;
@@ -27,7 +27,7 @@ interface Dependencies {
   readonly nameInFile: string;
   readonly store: Store;
   readonly peers: Peers;
-  readonly refusals: Refusals;
+  readonly rejections: Rejections;
   readonly layout: KnownLayout;
   readonly isNeverBootstrapped: () => boolean;
   /** Whether a store takes the file's cluster name if all others are blank, as it does in releases before 0.9.0. */
@@ -137,9 +137,9 @@ export class Membership {
   }
 
   /** Lets a node that waits for confirmation report why its peers do not connect. */
-  onRefused(node: NodeName, refusal: ConnectionRefusal | undefined): void {
+  onRejected(node: NodeName, rejection: ConnectionRejection | undefined): void {
     const peer = this.#dependencies.peers.get(node);
-    if (peer) this.#dependencies.refusals.note(peer, refusal);
+    if (peer) this.#dependencies.rejections.note(peer, rejection);
   }
 
   verdictOn(node: NodeName): 'same' | 'other' | undefined {

@@ -12,7 +12,7 @@ import type { AnnouncedLinks, AnnouncedRollback } from '@meridian/core/protocol/
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { ClaimReport } from '@meridian/core/replication/gc';
 import type { Timeline, UnusedTimeline } from '../../ports/store.ts';
-import type { ConnectionRefusal } from '../../ports/transport.ts';
+import type { ConnectionRejection } from '../../ports/transport.ts';
 import { type Grade, WELL } from './grade.ts';
 import { LinkMonitor } from './link-monitor.ts';
 import { NoticeCount } from './notice-count.ts';
@@ -38,7 +38,7 @@ export class Peer {
   warnings: readonly string[] = [];
   troubledLinks: AnnouncedLinks = [];
   /** The reason why the peer refuses connections from this node, if it does. */
-  refusal: ConnectionRefusal | undefined;
+  rejection: ConnectionRejection | undefined;
   lastMessageAtMs = Number.NEGATIVE_INFINITY;
   /** When the peer's last message arrived, on a clock that stands still while this process is paused (see `Peers`). */
   receivedAtMs = Number.NEGATIVE_INFINITY;

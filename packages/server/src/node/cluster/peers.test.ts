@@ -59,9 +59,9 @@ describe('the peers of a node', () => {
 
   it('say that this node is a stranger if one does not know its name, and no other is connected', () => {
     const { peers, peer, meet } = peersOfUs();
-    peer('eu-1').refusal = { reason: 'wrong secret', isStranger: false };
+    peer('eu-1').rejection = { reason: 'wrong secret', isStranger: false };
     expect(peers.isStranger).toBe(false);
-    peer('eu-2').refusal = { reason: 'no such node', isStranger: true };
+    peer('eu-2').rejection = { reason: 'no such node', isStranger: true };
     expect(peers.isStranger).toBe(true);
     meet('eu-3');
     expect(peers.isStranger).toBe(false);

@@ -1,22 +1,22 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
-import type { ConnectionRefusal } from '../../ports/transport.ts';
+import type { ConnectionRejection } from '../../ports/transport.ts';
 import { codeOf, onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
-const UNKNOWN: ConnectionRefusal = { reason: 'no such node', isStranger: true };
-const SECRET: ConnectionRefusal = { reason: 'wrong secret', isStranger: false, isOfSettings: true };
-const SILENT: ConnectionRefusal = { reason: 'it sends nothing', isStranger: false };
+const UNKNOWN: ConnectionRejection = { reason: 'no such node', isStranger: true };
+const SECRET: ConnectionRejection = { reason: 'wrong secret', isStranger: false, isOfSettings: true };
+const SILENT: ConnectionRejection = { reason: 'it sends nothing', isStranger: false };
 
 /** Splits `node` from the `peers`, and tells it why, as its transport would. */
-function refuse(
+function reject(
   cluster: TestCluster,
   node: string,
   peers: readonly string[],
-  refusal: ConnectionRefusal | undefined,
+  rejection: ConnectionRejection | undefined,
 ): void {
   for (const peer of peers) {
     cluster.split(node, peer);
-    cluster.member(node).process?.transport.handler?.onRefused?.(peer as NodeName, refusal);
+    cluster.member(node).process?.transport.handler?.onRejected?.(peer as NodeName, rejection);
   }
 }
 
@@ -36,16 +36,16 @@ async function isReady(cluster: TestCluster, node: string): Promise<boolean> {
 describe('a node that never had the data', () => {
   it.each([UNKNOWN, SECRET])(
     'serves nothing while it is refused ($reason), whichever empty nodes it meets',
-    (refusal) =>
+    (rejection) =>
       onCluster(THREE_REGIONS, async (cluster) => {
         await cluster.put('us-1', 'k', 'exists');
         for (const node of ['eu-1', 'ap-1']) cluster.wipe(node);
         await restart(cluster, ['eu-1', 'ap-1'], ['us-1']);
         const seen = async () => [await isReady(cluster, 'eu-1'), await codeOf(cluster.get('eu-1', 'k'))];
-        refuse(cluster, 'eu-1', ['us-1'], refusal);
+        reject(cluster, 'eu-1', ['us-1'], rejection);
         expect(await seen()).toEqual([false, 'REPLICA_UNAVAILABLE']);
         // The node that has refused it is away for a while.
-        refuse(cluster, 'eu-1', ['us-1'], undefined);
+        reject(cluster, 'eu-1', ['us-1'], undefined);
         expect(await seen()).toEqual([false, 'REPLICA_UNAVAILABLE']);
         cluster.heal();
         expect([await isReady(cluster, 'eu-1'), await cluster.get('eu-1', 'k')]).toEqual([true, ['exists']]);
@@ -56,7 +56,7 @@ describe('a node that never had the data', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const node of ['us-1', 'eu-1', 'ap-1']) cluster.wipe(node);
       await restart(cluster, ['eu-1', 'ap-1'], ['us-1']);
-      refuse(cluster, 'eu-1', ['us-1'], SILENT);
+      reject(cluster, 'eu-1', ['us-1'], SILENT);
       expect(await isReady(cluster, 'eu-1')).toBe(true);
     }));
 
@@ -64,7 +64,7 @@ describe('a node that never had the data', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.wipe('eu-1');
       await restart(cluster, ['eu-1'], ['ap-1']);
-      refuse(cluster, 'eu-1', ['ap-1'], SECRET);
+      reject(cluster, 'eu-1', ['ap-1'], SECRET);
       expect(await isReady(cluster, 'eu-1')).toBe(true);
     }));
 });
@@ -72,7 +72,7 @@ describe('a node that never had the data', () => {
 describe('a node with data', () => {
   it('is not ready while most nodes refuse it', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      refuse(cluster, 'us-1', ['eu-1', 'ap-1'], SECRET);
+      reject(cluster, 'us-1', ['eu-1', 'ap-1'], SECRET);
       expect(await isReady(cluster, 'us-1')).toBe(false);
       cluster.heal();
       expect(await isReady(cluster, 'us-1')).toBe(true);
@@ -81,30 +81,30 @@ describe('a node with data', () => {
   it('is not ready if it was restarted with wrong settings, while the node that refuses it stays ready', () =>
     onCluster({ us: 1, eu: 1 }, async (cluster) => {
       await restart(cluster, ['eu-1'], ['us-1']);
-      refuse(cluster, 'eu-1', ['us-1'], SECRET);
-      refuse(cluster, 'us-1', ['eu-1'], SECRET);
+      reject(cluster, 'eu-1', ['us-1'], SECRET);
+      reject(cluster, 'us-1', ['eu-1'], SECRET);
       expect([await isReady(cluster, 'us-1'), await isReady(cluster, 'eu-1')]).toEqual([true, false]);
     }));
 
   it('is not ready if it was removed together with another node, which it still meets', () =>
     onCluster({ us: 2, eu: 2 }, async (cluster) => {
-      refuse(cluster, 'eu-1', ['us-1', 'us-2'], UNKNOWN);
+      reject(cluster, 'eu-1', ['us-1', 'us-2'], UNKNOWN);
       expect(await isReady(cluster, 'eu-1')).toBe(false);
     }));
 
   it('stays ready while it is cut off, also after a restart', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      refuse(cluster, 'us-1', ['eu-1', 'ap-1'], SILENT);
+      reject(cluster, 'us-1', ['eu-1', 'ap-1'], SILENT);
       expect(await isReady(cluster, 'us-1')).toBe(true);
       await restart(cluster, ['us-1'], []);
-      refuse(cluster, 'us-1', ['eu-1', 'ap-1'], SILENT);
+      reject(cluster, 'us-1', ['eu-1', 'ap-1'], SILENT);
       expect(await isReady(cluster, 'us-1')).toBe(true);
     }));
 
   it('stays ready if one node has wrong settings and the other is down', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.crash('eu-1');
-      refuse(cluster, 'us-1', ['ap-1'], SECRET);
+      reject(cluster, 'us-1', ['ap-1'], SECRET);
       expect(await isReady(cluster, 'us-1')).toBe(true);
     }));
 });

@@ -88,7 +88,7 @@ export class Upgrade implements UpgradeService {
   async start(): Promise<void> {
     const { store, transport, log } = this.#dependencies;
     const isOld = Math.max(this.#noted.madeBy, this.#noted.needed) < PROTOCOL_VERSION_MIN;
-    if (isOld) await this.#refuseOldCluster();
+    if (isOld) await this.#rejectOldCluster();
     while (!this.isOn(PROTOCOL_VERSION_MIN)) {
       await store.requireVersion(PROTOCOL_VERSION_MIN);
       // Another node of a shared store may be doing the same, or be further on. Its note must not be set back.
@@ -109,7 +109,7 @@ export class Upgrade implements UpgradeService {
   }
 
   /** This node could not talk to such nodes, and could not go back to their release once it has begun to serve. */
-  async #refuseOldCluster(): Promise<void> {
+  async #rejectOldCluster(): Promise<void> {
     const reported = await this.#dependencies.transport.askVersions();
     const old = this.#others().filter(({ node }) => (reported.get(node)?.oldest ?? Infinity) < PROTOCOL_VERSION_MIN);
     if (old.length === 0) return;

@@ -4,10 +4,10 @@ import { KIND } from '@meridian/core/protocol/message-fields';
 import { GREETING, type Message, PING } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Log } from '../../ports/log.ts';
-import type { ConnectionRefusal, Lane, Transport, TransportHandler } from '../../ports/transport.ts';
+import type { ConnectionRejection, Lane, Transport, TransportHandler } from '../../ports/transport.ts';
 import { WrappedTransport } from './wrapped-transport.ts';
 
-const UNFINISHED: ConnectionRefusal = {
+const UNFINISHED: ConnectionRejection = {
   reason:
     'its upgrade to 0.6.0 is not finished. Run 0.6.0 on all nodes, this one last, and then "meridian upgrade finish"',
   isStranger: false,
@@ -17,7 +17,7 @@ const UNFINISHED: ConnectionRefusal = {
 /** A node of 0.6.0 that is connected, but not admitted. */
 interface Waiting {
   greeting?: Message;
-  isRefused?: true;
+  isRejected?: true;
 }
 
 /**
@@ -47,9 +47,9 @@ export class VersionGate extends WrappedTransport {
         const waiting = this.#waiting.get(node);
         this.#waiting.delete(node);
         if (!waiting) handler.onDown(node, reason);
-        else if (waiting.isRefused) handler.onRefused?.(node, undefined);
+        else if (waiting.isRejected) handler.onRejected?.(node, undefined);
       },
-      onRefused: (node, refusal) => handler.onRefused?.(node, refusal),
+      onRejected: (node, rejection) => handler.onRejected?.(node, rejection),
       gradeOf: (node) => handler.gradeOf?.(node) ?? 0,
       onPartialMessage: (from) => {
         if (!this.#waiting.has(from)) handler.onPartialMessage?.(from);
@@ -67,14 +67,14 @@ export class VersionGate extends WrappedTransport {
     const [, madeBy = 0, needed = 0] = extraOf(ping, EXTRA.versions, announcedVersions) ?? [];
     if (Math.max(madeBy, needed) >= PROTOCOL_VERSION_MIN) {
       this.#waiting.delete(node);
-      if (waiting.isRefused) handler.onRefused?.(node, undefined);
+      if (waiting.isRejected) handler.onRejected?.(node, undefined);
       handler.onUp(node, PROTOCOL_VERSION_MIN);
       if (waiting.greeting) handler.onMessage(node, waiting.greeting);
       handler.onMessage(node, ping);
-    } else if (!waiting.isRefused) {
-      waiting.isRefused = true;
+    } else if (!waiting.isRejected) {
+      waiting.isRejected = true;
       this.#log.warn({ event: 'upgrade.peer_too_old', peer: node }, `rejected a peer: ${UNFINISHED.reason}`);
-      handler.onRefused?.(node, UNFINISHED);
+      handler.onRejected?.(node, UNFINISHED);
     }
   }
 

@@ -23,7 +23,7 @@ import { storedKey } from '../store/context.testing.ts';
 const KEY = storedKey('key');
 const LAYOUT = definitionKey(LAYOUT_NAME);
 const ANSWERED = 'answered';
-const REFUSED = 'REPLICA_UNAVAILABLE';
+const REJECTED = 'REPLICA_UNAVAILABLE';
 const QUERY = encodeQuestions([{ kind: 'query', members: [] }]);
 const WRITE = [asked.WRITE, KEY, Buffer.from('late'), 'text/plain', null, null, [], 'eventual', 0];
 const TWO_NODES = { us: 1, ap: 1 };
@@ -80,7 +80,7 @@ it('lets a retired store read only the layout, until it knows that it must be bo
     cluster.passes = (_from, to) => to !== 'ap-1';
     cluster.heal();
     await cluster.time.sleep(1_000);
-    await expectAll(cluster, reads, REFUSED);
+    await expectAll(cluster, reads, REJECTED);
     await expectAll(cluster, { layout: [asked.REGISTER, [LAYOUT], QUERY] }, ANSWERED);
 
     // Without consensus, the others cannot take the store back.
@@ -111,7 +111,7 @@ it.each(['another cluster file', 'another phase of a change'])(
         await cluster.start('ap-1');
         await cluster.settle();
       }
-      await expectAll(cluster, data, REFUSED, extras);
+      await expectAll(cluster, data, REJECTED, extras);
       const others = {
         'the layout': [asked.MERGE, [rowOf(cluster, LAYOUT)]],
         fetch: [asked.FETCH, [LAYOUT]],
@@ -128,7 +128,7 @@ it('refuses rows of which it is no replica', () =>
     await cluster.node('us-1').service.namespaces.put('far', { placement: { ap: 1 } }, optionsOf());
     await cluster.put('ap-1', 'key', 'value', { in: 'far' });
     const key = storedKey('key', 'far');
-    expect(await outcomeOf(cluster, [asked.MERGE, [[key, cluster.disk('ap-1').durableRecord(key)]]])).toBe(REFUSED);
+    expect(await outcomeOf(cluster, [asked.MERGE, [[key, cluster.disk('ap-1').durableRecord(key)]]])).toBe(REJECTED);
     expect(cluster.disk('us-1').durableRecord(key)).toBeUndefined();
   }));
 

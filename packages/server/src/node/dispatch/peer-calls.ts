@@ -126,7 +126,7 @@ export class PeerCalls {
     const [, _id, requestId, timeoutMs, call] = request;
     const unknown = this.#unknownKeysOf(call);
     const deadline = new Deadline(this.#context.clock, timeoutMs, permit);
-    const handler = (this.#handlers[call[KIND]] as CallHandler | undefined) ?? this.#refuseUnknown;
+    const handler = (this.#handlers[call[KIND]] as CallHandler | undefined) ?? this.#rejectUnknown;
     if (unknown.length === 0) return handler(call, from, request, deadline);
     // The namespace may be so new that only the caller knows it. Look it up first, or this store would wrongly answer that it has
     // nothing.
@@ -189,6 +189,6 @@ export class PeerCalls {
   }
 
   /** A newer release may send kinds of calls that this one does not know. */
-  readonly #refuseUnknown: CallHandler = () =>
+  readonly #rejectUnknown: CallHandler = () =>
     Promise.reject(new MeridianError('NOT_BUILT', `${this.#context.self.node} does not know this call.`));
 }

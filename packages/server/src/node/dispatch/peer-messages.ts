@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, extraOf, requestEpoch } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import * as wire from '@meridian/core/protocol/messages';
-import type { ConnectionRefusal, TransportHandler } from '../../ports/transport.ts';
+import type { ConnectionRejection, TransportHandler } from '../../ports/transport.ts';
 import { AWAY } from '../cluster/grade.ts';
 import type { MessageHandler, MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -13,7 +13,7 @@ import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'lifecycle' | 'log' | 'peers' | 'refusals'>;
+type Dependencies = Pick<NodeContext, 'calls' | 'lifecycle' | 'log' | 'peers' | 'rejections'>;
 
 interface Collaborators {
   readonly heartbeat: Pick<Heartbeat, 'onUp' | 'onDown'>;
@@ -49,7 +49,7 @@ export class PeerMessages implements TransportHandler {
       this.#strangers.set(node, protocol);
       return;
     }
-    this.#context.refusals.forget(peer);
+    this.#context.rejections.forget(peer);
     this.#collaborators.notices.onPeerReconnected();
     this.#collaborators.heartbeat.onUp(peer, protocol);
   }
@@ -59,7 +59,7 @@ export class PeerMessages implements TransportHandler {
    * connected move to `#strangers`, the connected nodes outside the layout.
    */
   onPeersChange(gone: readonly Peer[]): void {
-    for (const peer of gone) this.#context.refusals.forget(peer);
+    for (const peer of gone) this.#context.rejections.forget(peer);
     for (const { node, isUp, protocol } of gone)
       if (isUp && protocol !== undefined) this.#strangers.set(node, protocol);
       else this.#collaborators.sender.onLeft(node);
@@ -78,9 +78,9 @@ export class PeerMessages implements TransportHandler {
     else this.#collaborators.sender.onLeft(node);
   }
 
-  onRefused(node: NodeName, refusal: ConnectionRefusal | undefined): void {
+  onRejected(node: NodeName, rejection: ConnectionRejection | undefined): void {
     const peer = this.#context.peers.get(node);
-    if (peer) this.#context.refusals.note(peer, refusal);
+    if (peer) this.#context.rejections.note(peer, rejection);
   }
 
   gradeOf(node: NodeName): number {

@@ -33,7 +33,7 @@ describe('a write that refuses overlaps', () => {
       const update = async (node: string): Promise<void> => {
         const read = await keysAt(cluster, node).get('carts', 'k', optionsOf());
         const next = Number(valuesOf(read)[0] ?? 0) + 1;
-        const options = { in: 'carts', context: read.head.context, refusesOverlap: true };
+        const options = { in: 'carts', context: read.head.context, rejectsOverlap: true };
         if ((await codeOf(cluster.put(node, 'k', String(next), options))) === 'CONDITION_FAILED') return update(node);
         expect(Number(await cluster.get(node, 'k', { in: 'carts' }))).toBeGreaterThanOrEqual(next);
       };
@@ -52,7 +52,7 @@ describe('a write that refuses overlaps', () => {
         const context = await contextAt(cluster, 'us-1');
         await between();
         await cluster.settle();
-        return codeOf(cluster.put('us-1', 'k', '{"a":1}', { context, refusesOverlap: true }));
+        return codeOf(cluster.put('us-1', 'k', '{"a":1}', { context, rejectsOverlap: true }));
       };
       expect(await after(() => merge(cluster, 'us-1', { b: 1 }))).toBe('no error');
       expect(await after(() => cluster.put('eu-1', 'k', '{}'))).toBe('no error');
@@ -62,7 +62,7 @@ describe('a write that refuses overlaps', () => {
       const replacedElsewhere = async () =>
         cluster.put('eu-1', 'k', '2', { context: (await cluster.put('us-1', 'k', '1')).head.context });
       expect(await after(replacedElsewhere)).toBe('CONDITION_FAILED');
-      expect(await codeOf(cluster.put('us-1', 'k', '{}', { refusesOverlap: true }))).toBe('INVALID_PARAMETER');
+      expect(await codeOf(cluster.put('us-1', 'k', '{}', { rejectsOverlap: true }))).toBe('INVALID_PARAMETER');
     }));
 
   it.each([
@@ -78,7 +78,7 @@ describe('a write that refuses overlaps', () => {
       await cluster.time.sleep(3_000);
       if (node) await count(node, 1);
       await cluster.time.sleep(500);
-      expect(await codeOf(cluster.put('us-1', 'k', '100', { context, refusesOverlap: true }))).toBe(code);
+      expect(await codeOf(cluster.put('us-1', 'k', '100', { context, rejectsOverlap: true }))).toBe(code);
       expect(await cluster.get('us-1', 'k')).toEqual([shown]);
     }),
   );
@@ -90,7 +90,7 @@ describe('a write that refuses overlaps', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       const put = (context?: string) => {
         const value = { body: bytesOf({ user: 1 }), contentType: 'application/json', ttlSeconds: 60 };
-        return keysAt(cluster, 'us-1').put('default', 'k', value, context, optionsOf({ refusesOverlap: !!context }));
+        return keysAt(cluster, 'us-1').put('default', 'k', value, context, optionsOf({ rejectsOverlap: !!context }));
       };
       await put();
       const context = await contextAt(cluster, 'us-1');

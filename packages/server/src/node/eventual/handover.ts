@@ -75,7 +75,7 @@ export class Handover {
       this.#announced.add(announced);
       try {
         if (!(await this.#announce(keys, request))) announced.isOvertaken = true;
-        await this.#refuseIfStale(all);
+        await this.#rejectIfStale(all);
       } finally {
         this.#announced.delete(announced);
       }
@@ -150,11 +150,11 @@ export class Handover {
   }
 
   /** The store's own check heeds only its own writes. Here those of its whole region count. */
-  async #refuseIfStale(all: readonly KeyAccess[]): Promise<void> {
+  async #rejectIfStale(all: readonly KeyAccess[]): Promise<void> {
     const { clusterClock, localStore, peers, self } = this.#context;
     const checked = all.filter(hasRead);
     const records = await localStore.readAllBytes(checked.map(({ key }) => key));
-    for (const [at, { key, update, refusesOverlap, context = NOTHING_SEEN }] of checked.entries()) {
+    for (const [at, { key, update, rejectsOverlap, context = NOTHING_SEEN }] of checked.entries()) {
       const bytes = records[at];
       const record = bytes && isReadable(bytes) ? decodeStored(bytes) : undefined;
       const hasOvertaken = (store: StoreId): boolean =>
@@ -162,15 +162,15 @@ export class Handover {
         (update
           ? hasWrittenSince(record, context, store)
           : hasNewerWriteAt(store, record as VersionedRecord, context, clusterClock.wallMs()) ||
-            (refusesOverlap === 'region' && hasUnseenFieldOf(store, record as VersionedRecord, context)));
+            (rejectsOverlap === 'region' && hasUnseenFieldOf(store, record as VersionedRecord, context)));
       if ([...(record?.vector.keys() ?? [])].some(hasOvertaken)) throw changedSinceRead(key);
     }
   }
 }
 
 /** Whether a write holds only if its key is still as it was read. */
-function hasRead({ update, refusesOverlap }: KeyAccess): boolean {
-  return update !== undefined || Boolean(refusesOverlap);
+function hasRead({ update, rejectsOverlap }: KeyAccess): boolean {
+  return update !== undefined || Boolean(rejectsOverlap);
 }
 
 /** Whether this is an edit such as `INCR`. Its effect merges with any other, but its answer is right only if it has seen those before it. */

@@ -64,7 +64,7 @@ export class ReadBeforeWrite {
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
     const { key, mutation, context } = write;
     if (!context || !mutation) return false;
-    if (mutation.kind === 'edit') return Boolean(write.refusesOverlap);
+    if (mutation.kind === 'edit') return Boolean(write.rejectsOverlap);
     return context.own !== undefined || needsAllChanges(context) || this.#isLastWriterWins(key);
   }
 
@@ -120,12 +120,12 @@ export class ReadBeforeWrite {
 
   /** Fetches and merges the versions that the client's context names and this store lacks, if the write needs them. */
   async #readContext(
-    { key, mutation, context, refusesOverlap }: KeyAccess,
+    { key, mutation, context, rejectsOverlap }: KeyAccess,
     request: RunningRequest,
   ): Promise<ReadOutcome | undefined> {
     const isLastWriterWins = this.#isLastWriterWins(key);
     const isEdit = mutation?.kind === 'edit';
-    if (!context || (isEdit && !refusesOverlap)) return undefined;
+    if (!context || (isEdit && !rejectsOverlap)) return undefined;
     const needsAll = isEdit || needsAllChanges(context);
     if (!(context.own || needsAll || isLastWriterWins)) return undefined;
     const held = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));

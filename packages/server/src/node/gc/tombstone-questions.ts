@@ -90,8 +90,8 @@ export class TombstoneQuestions {
       const response = await calls.call(node, 'removal', TIMEOUT_MS, call, agreementResult).catch(() => undefined);
       const [id, agreed = [], promisedRound] = response ?? [];
       if (id !== storeId || agreed.length !== some.length) return some.map(() => undefined);
-      const refused = some.filter((_tombstone, at) => !agreed[at]);
-      const rows = refused.map(({ key, ballot, value }) => chosenRow(key, ballot, value));
+      const rejected = some.filter((_tombstone, at) => !agreed[at]);
+      const rows = rejected.map(({ key, ballot, value }) => chosenRow(key, ballot, value));
       // A failure can be ignored: the replica will refuse again in the next pass, and is then sent the tombstones again.
       await sendRows(calls, node, rows, OPTIONS).catch(() => undefined);
       return agreed.map((agrees) => (agrees ? promisedRound : undefined));

@@ -47,6 +47,6 @@ export interface CommitResult {
 }
 
 /** Whether a commit was refused for what it would write, which other values might have changed. An outage or overload refuses any commit. */
-export function isRefusal(error: unknown): boolean {
+export function isRejection(error: unknown): boolean {
   return error instanceof MeridianError && (error.status < 429 || error.status === 507);
 }

@@ -89,9 +89,9 @@ describe('a change under an idempotency key', () => {
   it('does not invite to make the change twice under a new key', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients) => {
       await clients.put('us-1', 'key', 'paid 5', ORDER);
-      const refused = await clients.put('us-1', 'key', 'paid 5.00', ORDER).catch((error: MeridianError) => error);
-      expect(refused).toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' });
-      expect((refused as MeridianError).message).toMatch(/earlier change .* was applied.* Read the key first/);
+      const rejected = await clients.put('us-1', 'key', 'paid 5.00', ORDER).catch((error: MeridianError) => error);
+      expect(rejected).toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' });
+      expect((rejected as MeridianError).message).toMatch(/earlier change .* was applied.* Read the key first/);
       expect(ERRORS.IDEMPOTENCY_KEY_REUSED.retry).toBe('check');
     }));
 

@@ -1,5 +1,5 @@
 import { createsKey, type Edit } from '@meridian/core/record/edits/edit';
-import { refusedEdit } from '@meridian/core/record/edits/edit-refusals';
+import { editRejectionError } from '@meridian/core/record/edits/edit-refusals';
 import { countedJsonOf } from '@meridian/core/record/edits/edit-value';
 import { DELETE, type Mutation } from '@meridian/core/record/mutation';
 import type { KeyLocks } from '../runtime/key-locks.ts';
@@ -9,7 +9,7 @@ import {
   type KeyValueService,
   type KeyWriteResult,
   type PutValue,
-  RefusedError,
+  RejectedError,
   type Updater,
 } from '../service/key-values.ts';
 import { type Outcome, resultOf } from '../service/outcome.ts';
@@ -154,8 +154,8 @@ function forClient(
   if (outcome instanceof Error) return outcome;
   if (mutation.kind === 'create' && outcome.existed) {
     const detail = `The key has a value already, as read at level ${level}, perhaps from an earlier try of this request. Nothing was written.`;
-    return new RefusedError('KEY_EXISTS', detail, { key, level }, outcome.head);
+    return new RejectedError('KEY_EXISTS', detail, { key, level }, outcome.head);
   }
   if (mutation.kind !== 'edit') return outcome;
-  return outcome.existed || createsKey(mutation.edit) ? outcome : refusedEdit('absent', key);
+  return outcome.existed || createsKey(mutation.edit) ? outcome : editRejectionError('absent', key);
 }

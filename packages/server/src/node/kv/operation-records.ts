@@ -2,7 +2,7 @@ import { type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import type { Meter } from '../../ports/meter.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { roundMs } from '../runtime/timing.ts';
-import { type KeyOperation, type KeyOperationResult, type Receipt, RefusedError } from '../service/key-values.ts';
+import { type KeyOperation, type KeyOperationResult, type Receipt, RejectedError } from '../service/key-values.ts';
 import type { Outcome } from '../service/outcome.ts';
 import type { Level } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -26,7 +26,7 @@ export interface EndedOperation {
 }
 
 /** With these errors, one key of a step can make all of it fail. */
-const REFUSALS_OF_ONE_KEY: ReadonlySet<string> = new Set<ErrorCode>([
+const REJECTIONS_OF_ONE_KEY: ReadonlySet<string> = new Set<ErrorCode>([
   'QUOTA_EXCEEDED',
   'RATE_LIMITED',
   'VALUE_TOO_LARGE',
@@ -52,7 +52,7 @@ export class OperationRecords {
 
   add({ requestId, traceId, trace, deadline, isTentative }: RunningRequest, ended: EndedOperation): void {
     const { operation, namespace, level, outcome, head, count = 1 } = ended;
-    if (isTentative && REFUSALS_OF_ONE_KEY.has(outcome)) return;
+    if (isTentative && REJECTIONS_OF_ONE_KEY.has(outcome)) return;
     const { catalog, clusterClock, metrics } = this.#context;
     const tookMs = deadline.spentMs;
     if (outcome === 'OUTCOME_UNKNOWN') metrics.outcomesUnknown += count;
@@ -107,7 +107,7 @@ export class OperationRecords {
       if (!(result instanceof Error)) request.trace?.addHops(result.head.receipt.hops, request.deadline.startedAtMs);
       const next = operations[at + 1];
       if (next && nameOf(next) === operation && outcomeOf(outcomes[at + 1]) === outcome) continue;
-      const head = result instanceof Error ? (result instanceof RefusedError ? result.head : undefined) : result.head;
+      const head = result instanceof Error ? (result instanceof RejectedError ? result.head : undefined) : result.head;
       this.add(request, { operation, namespace, level, outcome, head, count });
       count = 0;
     }

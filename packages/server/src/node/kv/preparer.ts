@@ -11,7 +11,7 @@ import type { NodeContext } from '../store/context.ts';
 import type { ClientCommit, CommitOperation, PreparedOperation } from './commit.ts';
 import type { QuotaCheck } from './quota-check.ts';
 import type { Tokens } from './tokens.ts';
-import { refusalIfExpired, withDefaultTtl, withTtl } from './ttl.ts';
+import { rejectionIfExpired, withDefaultTtl, withTtl } from './ttl.ts';
 import { wholeMutationOf } from './whole-mutation.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'valueCompressor'>;
@@ -77,17 +77,17 @@ export class Preparer {
     const { action } = asked;
     if (typeof action === 'string') return this.#prepared(run, asked, found, undefined, undefined);
 
-    if (request.refusesOverlap && asked.context === undefined) throw overlapNeedsContext();
-    if (namespace.mode !== 'strong') refuseInEventual(action, asked.context, request.conditions);
+    if (request.rejectsOverlap && asked.context === undefined) throw overlapNeedsContext();
+    if (namespace.mode !== 'strong') rejectInEventual(action, asked.context, request.conditions);
     const value = valueIn(action);
-    const refusal = value && refusalIfExpired(value, this.#context.clusterClock);
+    const rejection = value && rejectionIfExpired(value, this.#context.clusterClock);
     // A value that keeps the TTL that was read has run out since. The next attempt finds the key without it.
-    if (refusal && checks) throw new Conflict();
-    if (refusal && !mayBeRetry(request)) throw refusal;
+    if (rejection && checks) throw new Conflict();
+    if (rejection && !mayBeRetry(request)) throw rejection;
     const mutation = this.#toStore(namespace, action);
     return mutation instanceof Promise
-      ? mutation.then((later) => this.#prepared(run, asked, found, later, refusal))
-      : this.#prepared(run, asked, found, mutation, refusal);
+      ? mutation.then((later) => this.#prepared(run, asked, found, later, rejection))
+      : this.#prepared(run, asked, found, mutation, rejection);
   }
 
   #prepared(
@@ -95,7 +95,7 @@ export class Preparer {
     asked: CommitOperation,
     found: KeyReadResult | undefined,
     mutation: Mutation | undefined,
-    refusal: MeridianError | undefined,
+    rejection: MeridianError | undefined,
   ): PreparedOperation {
     const key = recordKey(namespace.id, asked.key);
     const context = found ? found.head.unsignedContext : this.#tokens.openContext(key, asked.context);
@@ -103,7 +103,16 @@ export class Preparer {
       hadValue: found.values.length > 0,
       edits: asked.edits?.map((edit) => withDefaultTtl(edit, namespace)) ?? [],
     };
-    return { key, mutation, context, session, update, refusesOverlap: request.refusesOverlap, asked, refusal };
+    return {
+      key,
+      mutation,
+      context,
+      session,
+      update,
+      rejectsOverlap: request.rejectsOverlap,
+      asked,
+      refusal: rejection,
+    };
   }
 
   /** A strong key cannot change between its read and its write, so all that an update does to it is one put or delete. */
@@ -136,8 +145,8 @@ export class Preparer {
     const groups = commit.kind === 'each' ? valid.map((operation) => [operation]) : [valid];
     const leavesRecord = commit.kind === 'transaction' && request.conditions?.idempotencyKey !== undefined;
     const checking = groups.map(async (group) => {
-      const refusal = await this.#quotaCheck.refusalOfOperations(namespace, group, request, leavesRecord);
-      for (const operation of group) operation.refusal ??= refusal;
+      const rejection = await this.#quotaCheck.rejectionOfOperations(namespace, group, request, leavesRecord);
+      for (const operation of group) operation.refusal ??= rejection;
     });
     await Promise.all(checking);
     return admitted(prepared, commit, request);
@@ -154,7 +163,7 @@ function withChecks({ operations, checks }: ClientCommit): readonly CommitOperat
 
 /** Turns refusals into failures, unless they have to be held back. @throws the first failure of an atomic commit */
 function admitted(prepared: Prepared, { kind }: ClientCommit, request: RunningRequest): Prepared {
-  if (prepared.every(isUnrefused)) return prepared;
+  if (prepared.every(isAccepted)) return prepared;
   return prepared.map((operation) => {
     const outcome = operation instanceof Error || mayBeRetry(request) ? operation : (operation.refusal ?? operation);
     return kind === 'each' ? outcome : resultOf(outcome);
@@ -165,7 +174,7 @@ function mayBeRetry({ conditions, writeId }: RunningRequest): boolean {
   return conditions?.idempotencyKey !== undefined || writeId?.isRetry === true;
 }
 
-function isUnrefused(operation: Outcome<PreparedOperation>): boolean {
+function isAccepted(operation: Outcome<PreparedOperation>): boolean {
   return !(operation instanceof Error) && operation.refusal === undefined;
 }
 
@@ -173,7 +182,7 @@ function isUnrefused(operation: Outcome<PreparedOperation>): boolean {
  * Refuses what an eventual namespace cannot do. Preconditions, idempotency keys and the bounds of counters are refused because only one
  * replica would check them. A delete whose context saw no value is refused because it has nothing to delete.
  */
-function refuseInEventual(
+function rejectInEventual(
   mutation: Mutation<PutValue>,
   contextText: string | undefined,
   conditions: WriteConditions | undefined,

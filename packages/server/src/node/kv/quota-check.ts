@@ -54,7 +54,7 @@ export class QuotaCheck {
    * Returns QUOTA_EXCEEDED if the writes do not fit, and otherwise `undefined`. Only if the namespace is nearly full does it read the
    * keys, to subtract the values that the writes replace.
    */
-  async refusalOf(
+  async rejectionOf(
     namespace: Namespace,
     writes: readonly PlannedWrite[],
     options: RequestOptions,
@@ -73,7 +73,7 @@ export class QuotaCheck {
   }
 
   /** The same for operations that take effect together. With `leavesRecord` they also need room for an idempotency record, unless they only delete. */
-  async refusalOfOperations(
+  async rejectionOfOperations(
     namespace: Namespace,
     operations: readonly PreparedOperation[],
     options: RequestOptions,
@@ -87,7 +87,7 @@ export class QuotaCheck {
     const record = leavesRecord ? [{ key: recordKey(namespace.id, IDEMPOTENCY_RECORD_PREFIX), valueBytes: 0 }] : [];
     return growing.length === 0
       ? undefined
-      : this.refusalOf(namespace, [...growing, ...deleted.values(), ...record], options);
+      : this.rejectionOf(namespace, [...growing, ...deleted.values(), ...record], options);
   }
 
   async #growthOf(write: PlannedWrite, namespace: Namespace, request: RunningRequest): Promise<number> {

@@ -2,18 +2,18 @@ import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
-import { type PutValue, RefusedError } from '../service/key-values.ts';
+import { type PutValue, RejectedError } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 
 const value: PutValue = { body: new TextEncoder().encode('told'), contentType: 'text/plain' };
 
 /** The session of who is told why nothing was written. */
-async function sessionOf(refused: Promise<unknown>): Promise<string> {
-  const error = await refused.then(
+async function sessionOf(rejected: Promise<unknown>): Promise<string> {
+  const error = await rejected.then(
     () => undefined,
     (thrown: unknown) => thrown,
   );
-  if (!(error instanceof RefusedError)) throw new Error(`it was not refused: ${String(error)}`);
+  if (!(error instanceof RejectedError)) throw new Error(`it was not refused: ${String(error)}`);
   return error.head.session;
 }
 
@@ -40,7 +40,7 @@ describe('a client whose write was refused', () => {
       const options = (more: Partial<RequestOptions> = {}) =>
         optionsOf({ level: 'session', isDefaultLevel: true, ...more });
       const other = options({ conditions: { ifMatch: '"r1-99"' } });
-      const refusals: readonly (readonly [string, () => Promise<unknown>])[] = [
+      const rejections: readonly (readonly [string, () => Promise<unknown>])[] = [
         ['loose', () => cluster.node(node).service.keyValues.create('loose', 'answer', value, undefined, options())],
         ['exact', () => cluster.node(node).service.keyValues.create('exact', 'answer', value, undefined, options())],
         ['exact', () => cluster.node(node).service.keyValues.put('exact', 'answer', value, undefined, other)],
@@ -48,8 +48,8 @@ describe('a client whose write was refused', () => {
       ];
       await askAndResponse(cluster, 'loose');
       await askAndResponse(cluster, 'exact');
-      for (const [, refuse] of refusals) {
-        const session = await sessionOf(refuse());
+      for (const [, reject] of rejections) {
+        const session = await sessionOf(reject());
         expect(await cluster.get('ap-1', 'question', { level: 'session', session })).toEqual(['asked']);
       }
     }),

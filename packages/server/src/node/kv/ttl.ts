@@ -35,7 +35,7 @@ export function withDefaultTtl(edit: Edit, { defaultTtlSeconds }: Namespace): Ed
 }
 
 /** The error for a value whose time of expiry has passed already, or `undefined` for any other value. */
-export function refusalIfExpired({ expiresAtMs }: PutValue, clock: WallClock): MeridianError | undefined {
+export function rejectionIfExpired({ expiresAtMs }: PutValue, clock: WallClock): MeridianError | undefined {
   if (expiresAtMs === undefined || expiresAtMs > clock.wallMs()) return undefined;
   return invalidBody(
     // Clients up to 0.5.0 know this refusal by its first words, so those must stay.

@@ -1,5 +1,5 @@
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { refusedEdit } from '@meridian/core/record/edits/edit-refusals';
+import { editRejectionError } from '@meridian/core/record/edits/edit-refusals';
 import { editValueInTurn, type PlainValue } from '@meridian/core/record/edits/edit-value';
 import type { WallClock } from '../../ports/clock.ts';
 import type { PutValue, SeenValue, Updated, UpdateMutation } from '../service/key-values.ts';
@@ -37,7 +37,7 @@ export function wholeMutationOf(
     ...valueCompressor.synchronous,
     compress: (value) => value,
   });
-  if (typeof edited === 'string') throw refusedEdit(edited, key);
+  if (typeof edited === 'string') throw editRejectionError(edited, key);
   if (!edited.value) return { kind: 'delete' };
   const { body, contentType, expiresAtMs } = edited.value;
   return {

@@ -114,7 +114,7 @@ export class Writes {
       } else if (namespace.mode === 'strong') {
         committed = { outcomes: await this.#applyEachStrong(run, prepared as Mutations) };
       } else {
-        const written = await recordWrites.writeEach(unrefused(prepared as Mutations), request);
+        const written = await recordWrites.writeEach(accepted(prepared as Mutations), request);
         committed = { outcomes: this.#buildResults(run, prepared, written) };
       }
       for (const at of throttled ?? []) {
@@ -136,8 +136,13 @@ export class Writes {
   ): CommitResult['outcomes'] | Promise<CommitResult['outcomes']> {
     return mapAll<Outcome<PreparedWrite>, Outcome<KeyOperationResult>>(prepared, (write) => {
       if (write instanceof Error) return write;
-      const { asked, refusal } = write;
-      const asAsked = { asked: asked.action as Mutation<PutValue>, sawNoValue: asked.context === '', refusal, session };
+      const { asked, refusal: rejection } = write;
+      const asAsked = {
+        asked: asked.action as Mutation<PutValue>,
+        sawNoValue: asked.context === '',
+        refusal: rejection,
+        session,
+      };
       return this.#collaborators.strong.write(namespace, write, asAsked, request).catch(asFailure);
     });
   }
@@ -224,7 +229,7 @@ function isWrite(one: Outcome<PreparedWrite>): one is PreparedWrite {
   return !(one instanceof Error);
 }
 
-function unrefused(prepared: Mutations): readonly PreparedWrite[] {
+function accepted(prepared: Mutations): readonly PreparedWrite[] {
   return prepared.every(isWrite) ? prepared : prepared.filter(isWrite);
 }
 

@@ -70,19 +70,19 @@ describe('the plan of a layout', () => {
 
   it('is refused for a layout that cannot be, or would lose data', async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
-      const refusal = (regions: readonly PlacedRegion[]) =>
+      const rejection = (regions: readonly PlacedRegion[]) =>
         cluster
           .node('us-1')
           .service.layout.plan(regions, optionsOf())
           .then(String, (error: { code: string; message: string }) => `${error.code}: ${error.message}`);
       await cluster.node('us-1').service.namespaces.put('local', { placement: { ap: 1 } }, optionsOf());
-      expect(await refusal([...present, regionOf('us', [['us-9', 1]])])).toMatch(/^INVALID_BODY: Two regions/);
-      expect(await refusal(present.slice(0, 2))).toMatch(/^LAYOUT_CONFLICT: The only copy of keys in local is/);
+      expect(await rejection([...present, regionOf('us', [['us-9', 1]])])).toMatch(/^INVALID_BODY: Two regions/);
+      expect(await rejection(present.slice(0, 2))).toMatch(/^LAYOUT_CONFLICT: The only copy of keys in local is/);
       const unversioned = regionOf('us', [
         ['us-1', 1],
         ['us-2', 1],
       ]);
-      expect(await refusal([unversioned, ...present.slice(1)])).toBe(
+      expect(await rejection([unversioned, ...present.slice(1)])).toBe(
         'LAYOUT_CONFLICT: The store us-2 is new: give it "joined: 2" in the cluster file, so that it waits for the cluster.',
       );
     });

@@ -19,7 +19,7 @@ import type { LayoutPlanResult } from '../service/layout.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
-import { refuseStranded } from './stranded-namespaces.ts';
+import { rejectStranded } from './stranded-namespaces.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'placement' | 'self' | 'store' | 'storeChunks'>;
 
@@ -45,7 +45,7 @@ export async function planChange(
 ): Promise<LayoutPlanResult> {
   const { catalog, self, clock, hashes } = context;
   const { version } = await agreement.agreed(options);
-  refuseDifferingNodes(agreement);
+  rejectDifferingNodes(agreement);
   if (catalog.layout.isChanging)
     throw new MeridianError(
       'LAYOUT_CONFLICT',
@@ -62,7 +62,7 @@ export async function planChange(
   const change = { before, after, namespaces, measuredAt: self.store, isLost };
   const outcome = await inTimeSlices(clock, planLayout(change));
   if ('problem' in outcome) throw new MeridianError('LAYOUT_CONFLICT', outcome.problem, { version });
-  refuseStranded(
+  rejectStranded(
     catalog,
     (namespace) =>
       hasReplicas(namespace.placement, before.layout.regions) &&
@@ -123,7 +123,7 @@ async function usageOf({ storeChunks, store, catalog }: Dependencies, id: Namesp
 }
 
 /** Refuses to plan while cluster files differ from the agreed layout, because the plan would start from a layout that not all nodes use. */
-function refuseDifferingNodes(agreement: LayoutAgreement): void {
+function rejectDifferingNodes(agreement: LayoutAgreement): void {
   const nodes = agreement.differingNodes();
   if (nodes.length === 0) return;
   throw new MeridianError(

@@ -26,8 +26,8 @@ describe('a store', () => {
       expect(await codeOf(retire(cluster, 'us-1', 'ap-1'))).toBe('LAYOUT_CONFLICT');
       cluster.split('us-1', 'ap-1');
       await cluster.settle();
-      const refused = retire(cluster, 'us-1', 'ap-1');
-      await expect(refused).rejects.toMatchObject({ code: 'LAYOUT_CONFLICT', figures: { reachedBy: ['eu-1'] } });
+      const rejected = retire(cluster, 'us-1', 'ap-1');
+      await expect(rejected).rejects.toMatchObject({ code: 'LAYOUT_CONFLICT', figures: { reachedBy: ['eu-1'] } });
       cluster.crash('ap-1');
       await cluster.settle();
       expect(await retire(cluster, 'us-1', 'ap-1')).toMatchObject({ version: 2, retired: [{ store: 'ap-1' }] });
@@ -44,8 +44,8 @@ describe('a store', () => {
       await cluster.node('us-1').service.namespaces.put('pair', { placement: { ap: 1, eu: 1 } }, optionsOf());
       cluster.crash('ap-1');
       await cluster.settle();
-      const refused = retire(cluster, 'us-1', 'ap-1');
-      await expect(refused).rejects.toMatchObject({ code: 'LAYOUT_CONFLICT', figures: { namespaces: ['local'] } });
+      const rejected = retire(cluster, 'us-1', 'ap-1');
+      await expect(rejected).rejects.toMatchObject({ code: 'LAYOUT_CONFLICT', figures: { namespaces: ['local'] } });
       await cluster.node('us-1').service.drops.drop('local', optionsOf());
       await retire(cluster, 'us-1', 'ap-1');
     });

@@ -34,8 +34,8 @@ export async function retireStore(
   if (store === undefined)
     throw invalidBody(`The layout has no store "${wanted}". Its stores are ${stores.join(', ')}.`);
   const agreed = await agreement.agreed(options);
-  refuseLive(context, store);
-  refuseOnlyHolder(context, store);
+  rejectLive(context, store);
+  rejectOnlyHolder(context, store);
   const changing = agreement.change(options, (found = agreed) => {
     const isAway = found.retired.some((entry) => entry.store === store && entry.returnedAs === undefined);
     return isAway ? undefined : withRetired(found, store, idsOf(context, knownStores, store), clusterClock.wallMs());
@@ -53,7 +53,7 @@ function rejectWithAdvice(error: unknown, store: StoreName): never {
   );
 }
 
-function refuseLive(context: Dependencies, store: StoreName): void {
+function rejectLive(context: Dependencies, store: StoreName): void {
   const witnesses = reachedBy(context, store);
   if (witnesses.length === 0) return;
   throw new MeridianError(
@@ -72,7 +72,7 @@ function reachedBy({ self, peers }: Dependencies, store: StoreName): readonly No
   return others.filter(({ layout }) => !layout?.unreachable.includes(store)).map(({ node }) => node);
 }
 
-function refuseOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
+function rejectOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
   const namespaces = namespacesLostWith(catalog, store);
   if (namespaces.length > 0)
     throw new MeridianError(

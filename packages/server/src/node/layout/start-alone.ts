@@ -12,6 +12,6 @@ export async function startAlone({ emptyStart, membership, self, status }: Depen
   if (status.mayRead) return { node: self.node, wasWaiting };
   const reason = membership.isOutvoted
     ? `its store belongs to the cluster ${membership.bothClusters()}; restart it with its own store or an empty one`
-    : status.refusal;
+    : status.rejection;
   throw new MeridianError('LAYOUT_CONFLICT', `${self.node} cannot start alone: ${reason}.`);
 }

@@ -61,7 +61,7 @@ export function isStrandedBy(name: string, definition: Definition, running: Runn
 }
 
 /** @throws LAYOUT_CONFLICT if a new layout leaves a namespace without replicas. Dropped ones count as long as they can be restored */
-export function refuseStranded(
+export function rejectStranded(
   catalog: Catalog,
   isStrandedNow: (namespace: Namespace, isDropped: boolean) => boolean,
 ): void {

@@ -100,7 +100,7 @@ export class Links {
         this.#bulk.delete(node);
         handler.onDown(node, reason);
       },
-      onRefused: (node, refusal) => handler.onRefused?.(node, refusal),
+      onRejected: (node, rejection) => handler.onRejected?.(node, rejection),
       gradeOf: (node) => handler.gradeOf?.(node) ?? 0,
       onPartialMessage: (from) => handler.onPartialMessage?.(from),
       onMessage: (from, message) => this.#onMessage(from, message, handler),

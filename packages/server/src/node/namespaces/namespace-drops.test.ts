@@ -184,9 +184,9 @@ describe('a dropped namespace', () => {
       await make('first');
       await node.service.drops.drop('shop', optionsOf());
       await make('second');
-      const refused = await node.service.drops.restore('shop', undefined, optionsOf()).catch((error: Error) => error);
-      expect(refused).toMatchObject({ code: 'NAMESPACE_CONFLICT' });
-      expect((refused as Error).message).toContain('meridian namespace restore shop --id shop.1');
+      const rejected = await node.service.drops.restore('shop', undefined, optionsOf()).catch((error: Error) => error);
+      expect(rejected).toMatchObject({ code: 'NAMESPACE_CONFLICT' });
+      expect((rejected as Error).message).toContain('meridian namespace restore shop --id shop.1');
       await node.service.drops.drop('shop', optionsOf());
       expect(node.service.drops.restorable().map(({ id }) => id)).toEqual(['shop.1', 'shop.2']);
       expect((await node.service.drops.restore('shop', 'shop.1', optionsOf())).id).toBe('shop.1');

@@ -24,9 +24,9 @@ describe('namespaces', () => {
         cluster.node('ap-1').service.namespaces.put('race', { conflict: 'siblings', placement: 'all' }, optionsOf()),
       ]);
       const made = [left, right].filter((outcome) => outcome.status === 'fulfilled').map(({ value }) => value);
-      const refused = [left, right].filter((outcome) => outcome.status === 'rejected');
+      const rejected = [left, right].filter((outcome) => outcome.status === 'rejected');
       // Its placement cannot become the other's.
-      expect(refused.map(({ reason }) => (reason as { code: string }).code)).toEqual(['NAMESPACE_CONFLICT']);
+      expect(rejected.map(({ reason }) => (reason as { code: string }).code)).toEqual(['NAMESPACE_CONFLICT']);
       expect(made.map(({ isNew }) => isNew)).toEqual([true]);
       await cluster.settle();
       for (const node of NODES)
@@ -174,23 +174,23 @@ describe('namespaces', () => {
   it('refuse invalid names and settings', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const node = cluster.node('us-1');
-      const refused = (name: string, change: object) => codeOf(node.service.namespaces.put(name, change, optionsOf()));
-      expect(await refused('_catalog', {})).toBe('INVALID_NAMESPACE');
-      expect(await refused('Shop', {})).toBe('INVALID_NAMESPACE');
-      expect(await refused('shop', { placement: { us: 2 } })).toBe('INVALID_NAMESPACE');
-      expect(await refused('shop', { placement: { mars: 1 } })).toBe('INVALID_NAMESPACE');
-      expect(await refused('shop', { placement: { us: 0 } })).toBe('INVALID_NAMESPACE');
-      expect(await refused('shop', { defaultTtlSeconds: 0.5 })).toBe('INVALID_NAMESPACE');
+      const rejected = (name: string, change: object) => codeOf(node.service.namespaces.put(name, change, optionsOf()));
+      expect(await rejected('_catalog', {})).toBe('INVALID_NAMESPACE');
+      expect(await rejected('Shop', {})).toBe('INVALID_NAMESPACE');
+      expect(await rejected('shop', { placement: { us: 2 } })).toBe('INVALID_NAMESPACE');
+      expect(await rejected('shop', { placement: { mars: 1 } })).toBe('INVALID_NAMESPACE');
+      expect(await rejected('shop', { placement: { us: 0 } })).toBe('INVALID_NAMESPACE');
+      expect(await rejected('shop', { defaultTtlSeconds: 0.5 })).toBe('INVALID_NAMESPACE');
       await node.service.namespaces.put('shop', { placement: { us: 1 } }, optionsOf());
-      expect(await refused('shop', { mode: 'strong' })).toBe('NAMESPACE_CONFLICT');
-      expect(await refused('shop', { mode: 'eventual' })).toBe('no error');
-      expect(await refused('shop', { placement: { us: 1, eu: 0 } })).toBe('no error');
+      expect(await rejected('shop', { mode: 'strong' })).toBe('NAMESPACE_CONFLICT');
+      expect(await rejected('shop', { mode: 'eventual' })).toBe('no error');
+      expect(await rejected('shop', { placement: { us: 1, eu: 0 } })).toBe('no error');
       expect(await codeOf(node.service.drops.drop('default', optionsOf()))).toBe('NAMESPACE_CONFLICT');
       for (const none of ['none', 'n'.repeat(3_000), 'a\0b', 'Shop', ''])
         expect(await codeOf(node.service.drops.drop(none, optionsOf()))).toBe('NAMESPACE_NOT_FOUND');
       const century = 100 * 366 * 24 * 3600;
-      expect(await refused('shop', { defaultTtlSeconds: century, ledgerKeepSeconds: century })).toBe('no error');
-      expect(await refused('shop', { defaultTtlSeconds: century + 1 })).toBe('INVALID_NAMESPACE');
+      expect(await rejected('shop', { defaultTtlSeconds: century, ledgerKeepSeconds: century })).toBe('no error');
+      expect(await rejected('shop', { defaultTtlSeconds: century + 1 })).toBe('INVALID_NAMESPACE');
     }));
 
   it('with last-writer-wins keep hidden values, and restore them', () =>

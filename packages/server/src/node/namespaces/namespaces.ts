@@ -167,7 +167,7 @@ export class Namespaces implements NamespaceService {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       isNew = !former || former.isDropped;
       if (!former || former.isDropped) return this.#created(former, change);
-      refuseMove(catalog.placed(namespaceOf(name, former)), change);
+      rejectMove(catalog.placed(namespaceOf(name, former)), change);
       return withSettings(former, change);
     });
     return { namespace: catalog.placed(namespaceOf(name, definition)), isNew };
@@ -223,14 +223,14 @@ export class Namespaces implements NamespaceService {
     if (catalog.layout.epoch > 0) await this.#definitions.refresh(LAYOUT_NAME, options);
     const namespace = catalog.get(name);
     if (!namespace || isSamePlacement(namespace.placement, placement)) return;
-    refuseFixedSettings(namespace, change);
+    rejectFixedSettings(namespace, change);
     await this.#move(namespace, placement, options);
   }
 }
 
-function refuseMove(namespace: Namespace, change: NamespaceChange): void {
+function rejectMove(namespace: Namespace, change: NamespaceChange): void {
   const { placement } = change;
-  refuseFixedSettings(namespace, change);
+  rejectFixedSettings(namespace, change);
   if (placement === undefined || isSamePlacement(placement, namespace.placement)) return;
   throw new MeridianError(
     'NAMESPACE_CONFLICT',
@@ -239,7 +239,7 @@ function refuseMove(namespace: Namespace, change: NamespaceChange): void {
   );
 }
 
-function refuseFixedSettings(namespace: Namespace, change: NamespaceChange): void {
+function rejectFixedSettings(namespace: Namespace, change: NamespaceChange): void {
   for (const { name, apiName, byDefault, changes } of ALL_SETTINGS) {
     const value = namespace[name] ?? byDefault;
     if (changes !== 'never' || (change[name] ?? value) === value) continue;

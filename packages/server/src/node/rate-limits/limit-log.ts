@@ -21,7 +21,7 @@ export class LimitLog {
     this.#log = log;
   }
 
-  refused({ client, limit }: LimitReached, { requestId, traceId, address }: Caller, nowMs: number): void {
+  rejected({ client, limit }: LimitReached, { requestId, traceId, address }: Caller, nowMs: number): void {
     if (this.#clients.size === 0) this.#startedAtMs = nowMs;
     if (this.#clients.has(client) || this.#clients.size >= LINES_MAX) {
       this.#notLogged += 1;

@@ -39,20 +39,20 @@ describe('the limits of a node', () => {
     const { limits } = open();
     limits.countAddress('10.0.0.1', 45);
     const reached = limits.countAddress('10.0.0.1', 1);
-    expect(reached && limits.refuse(reached, { requestId: 'r' })).toMatchObject({
+    expect(reached && limits.reject(reached, { requestId: 'r' })).toMatchObject({
       code: 'RATE_LIMITED',
       message:
         'All clients at your address together may send 10 requests per second to this region. Nothing was done. Try again in 3 s.',
       figures: { limit: 'perAddress', perSecond: 10, burst: 20, retryAfterSeconds: 3 },
     });
-    expect(limits.refused).toEqual({ perAddress: 1, perToken: 0 });
+    expect(limits.rejected).toEqual({ perAddress: 1, perToken: 0 });
   });
 
   it('log a client once in ten seconds, and count its other refusals', () => {
     const { limits, lines, passed } = open();
-    const refuse = (client: string, requestId: string) =>
-      limits.refuse({ limit: 'perToken', client, perSecond: 1, burst: 1, waitMs: 1 }, { requestId, address: '::1' });
-    for (const id of ['r1', 'r2', 'r3']) refuse('token shop', id);
+    const reject = (client: string, requestId: string) =>
+      limits.reject({ limit: 'perToken', client, perSecond: 1, burst: 1, waitMs: 1 }, { requestId, address: '::1' });
+    for (const id of ['r1', 'r2', 'r3']) reject('token shop', id);
     expect(lines).toEqual([
       {
         event: 'rate_limit.exceeded',
@@ -62,12 +62,12 @@ describe('the limits of a node', () => {
         limit: 'perToken',
       },
     ]);
-    for (let at = 0; at < 1_000; at++) refuse(`token ${at}`, 'r');
+    for (let at = 0; at < 1_000; at++) reject(`token ${at}`, 'r');
     expect(lines).toHaveLength(20);
     passed.ms = 10_000;
     limits.onTick();
     expect(lines.slice(20)).toMatchObject([{ refusalsNotLogged: 983 }]);
-    refuse('token shop', 'r4');
+    reject('token shop', 'r4');
     expect(lines).toHaveLength(22);
   });
 });

@@ -36,7 +36,7 @@ export class RequestLimiter implements service.RequestLimits {
   readonly #addresses = new RateBuckets(COUNTED_CLIENTS_MAX);
   readonly #clients = new RateBuckets(COUNTED_CLIENTS_MAX);
   /** Requests that were refused, by limit. */
-  readonly refused: Record<LimitName, number> = { perAddress: 0, perToken: 0 };
+  readonly rejected: Record<LimitName, number> = { perAddress: 0, perToken: 0 };
 
   constructor(limits: RateLimits, clock: Clock, log: Log) {
     this.#limits = limits;
@@ -60,9 +60,9 @@ export class RequestLimiter implements service.RequestLimits {
     return waitMs === 0 ? undefined : { ...rate, limit, client, waitMs };
   }
 
-  refuse(reached: LimitReached, caller: Caller): MeridianError {
-    this.refused[reached.limit] += 1;
-    this.#log.refused(reached, caller, this.#clock.monotonicMs());
+  reject(reached: LimitReached, caller: Caller): MeridianError {
+    this.rejected[reached.limit] += 1;
+    this.#log.rejected(reached, caller, this.#clock.monotonicMs());
     return tooManyRequests(reached);
   }
 

@@ -11,8 +11,8 @@ it.each<[Partial<RequestOptions>, Grade, string]>([
   [{ level: 'eventual' }, SLOW, 'stays'],
   [{ level: 'eventual' }, VERY_SLOW, 'leaves'],
   [{ isOrderedWithUpdates: true }, VERY_SLOW, 'stays'],
-  [{ refusesOverlap: true }, VERY_SLOW, 'stays'],
-  [{ refusesOverlap: true }, AWAY, 'leaves'],
+  [{ rejectsOverlap: true }, VERY_SLOW, 'stays'],
+  [{ rejectsOverlap: true }, AWAY, 'leaves'],
 ])('a request with %j, in a region whose replica has grade %i, %s', (options, grade, choice) => {
   const order = compareRegions(
     { grade, distance: 0 },

@@ -20,8 +20,8 @@ export function compareRegions(one: Choice, other: Choice, tolerated: Grade): nu
  * The worst grade that a request bears before it goes to another region, which may lack the latest writes of an eventual key. That does not
  * matter to one that asks a majority. But a counter would give a number twice there, so what needs the decider stays while it can.
  */
-export function gradeToleratedBy({ level, isOrderedWithUpdates, refusesOverlap }: RequestOptions): Grade {
-  if (isOrderedWithUpdates || refusesOverlap) return VERY_SLOW;
+export function gradeToleratedBy({ level, isOrderedWithUpdates, rejectsOverlap }: RequestOptions): Grade {
+  if (isOrderedWithUpdates || rejectsOverlap) return VERY_SLOW;
   return level === 'quorum' || level === 'strong' ? WELL : SLOW;
 }
 

@@ -21,7 +21,7 @@ export function tooStale(stalenessMs: number | null, { maxStalenessMs }: Request
  * because the majority may lack writes that were made at lower levels, however old those writes are.
  * @throws INVALID_PARAMETER
  */
-export function refuseBoundOnMajority({ level, maxStalenessMs }: RequestOptions): void {
+export function rejectBoundOnMajority({ level, maxStalenessMs }: RequestOptions): void {
   if (maxStalenessMs === undefined || level === 'eventual' || level === 'session') return;
   throw new MeridianError(
     'INVALID_PARAMETER',

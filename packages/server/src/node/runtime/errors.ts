@@ -70,10 +70,10 @@ export function noReplicaHere(): MeridianError {
 }
 
 /** The error for a request to a node that may not read, because it is outside the cluster. */
-export function notInLayout({ refusal }: NodeStatus): MeridianError {
+export function notInLayout({ rejection }: NodeStatus): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
-    `${refusal?.replace(/^it/, 'This node')}. Nothing was done. Ask another node.`,
+    `${rejection?.replace(/^it/, 'This node')}. Nothing was done. Ask another node.`,
   );
 }
 

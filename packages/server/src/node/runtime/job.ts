@@ -12,7 +12,7 @@ const BEHIND_MS = 300_000;
 /** The `behindAfterMs` of a job that goes through a whole store in one pass. */
 export const WHOLE_STORE_MS = 6 * 3_600_000;
 /** The cluster refuses work whenever nodes come and go, so that is worth a warning only after so many times in a row. */
-const REFUSALS_TO_WARN = 4;
+const REJECTIONS_TO_WARN = 4;
 
 /** What a pass may say about itself. Without any of it, the pass has done all that was due. */
 export interface PassEnd {
@@ -176,7 +176,7 @@ export class Job {
   #log(error: unknown): void {
     const times = (this.#failing?.times ?? 0) + 1;
     if (this.#isStopped || !Number.isInteger(Math.log2(times))) return;
-    const level = error instanceof MeridianError && times < REFUSALS_TO_WARN ? 'debug' : 'warn';
+    const level = error instanceof MeridianError && times < REJECTIONS_TO_WARN ? 'debug' : 'warn';
     const reason = error instanceof Error ? error.message : String(error);
     this.#context.log[level](
       { event: 'job.failed', what: this.#work.name, reason, times },

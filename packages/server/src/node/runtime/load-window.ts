@@ -46,7 +46,7 @@ export class LoadWindow {
   }
 
   /** Counts a request that has found no room in time, and returns its error. */
-  refusal(detail: string): MeridianError {
+  rejection(detail: string): MeridianError {
     this.#shedding.refused += 1;
     return new MeridianError('RATE_LIMITED', detail, { limit: 'nodeLoad' });
   }

@@ -13,7 +13,7 @@ export interface RequestLimits {
   countAddress(address: string, count: number, counted?: number): LimitReached | undefined;
   countClient(client: ClientIdentity, count: number, counted?: number): LimitReached | undefined;
   /** Logs the refusal, and returns the error for the client. */
-  refuse(reached: LimitReached, caller: Caller): MeridianError;
+  reject(reached: LimitReached, caller: Caller): MeridianError;
 }
 
 /** The limit that a client has reached. */

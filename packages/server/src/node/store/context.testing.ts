@@ -23,10 +23,10 @@ export function stub<Whole>(parts: NoInfer<Parts<Whole>>): Whole {
 
 /** A clock that a test sets, for code that starts no timers. */
 export function manualClock(nowMs = 0): Clock & { nowMs: number } {
-  const refuse = (): never => {
+  const reject = (): never => {
     throw new Error('a manual clock has no timers');
   };
-  const clock = { nowMs, wallMs: () => clock.nowMs, monotonicMs: () => clock.nowMs, timer: refuse, soon: refuse };
+  const clock = { nowMs, wallMs: () => clock.nowMs, monotonicMs: () => clock.nowMs, timer: reject, soon: reject };
   return clock;
 }
 

@@ -572,13 +572,13 @@ describe('a database that is away', () => {
       database(cluster).isDown = true;
       await cluster.time.sleep(3_000);
       const askedAtMs = cluster.time.nowMs;
-      const refused = async (node: string, namespace: string) => {
+      const rejected = async (node: string, namespace: string) => {
         const level = namespace === 'exact' ? 'strong' : 'quorum';
         const of = { in: namespace, level } as const;
         expect(await codeOf(cluster.put(node, 'key', 'value', of))).toBe('QUORUM_UNAVAILABLE');
         expect(await codeOf(cluster.get(node, 'key', of))).toBe('QUORUM_UNAVAILABLE');
       };
-      for (const namespace of ['two', 'exact']) for (const node of ['us-1', 'eu-1']) await refused(node, namespace);
+      for (const namespace of ['two', 'exact']) for (const node of ['us-1', 'eu-1']) await rejected(node, namespace);
       expect(cluster.time.nowMs - askedAtMs).toBeLessThan(1_000);
       expect(await cluster.get('us-1', 'key', { in: 'two' })).toEqual([]);
       database(cluster).isDown = false;
@@ -608,8 +608,8 @@ describe('a database that is away', () => {
       await cluster.settle();
       database(cluster).isDown = true;
       await cluster.time.sleep(2_000);
-      const refused = cluster.put('eu-1', 'key', 'value', { in: 'here', timeoutMs: 20_000 });
-      expect(await codeOf(refused)).toBe('STORE_UNAVAILABLE');
+      const rejected = cluster.put('eu-1', 'key', 'value', { in: 'here', timeoutMs: 20_000 });
+      expect(await codeOf(rejected)).toBe('STORE_UNAVAILABLE');
       database(cluster).isDown = false;
       await cluster.time.sleep(5_000);
       await cluster.put('eu-1', 'key', 'value', { in: 'here' });

@@ -121,7 +121,7 @@ export class WatchSource {
     if (store.id !== request.store || !status.mayVote) throw notReady();
     if (!namespace || namespace === 'dropped')
       throw new MeridianError('REPLICA_UNAVAILABLE', 'This store does not hold the namespace. Try again later.');
-    for (const scope of request.keys.scopes) lostKeys.refuse(...rangeOf(request, scope));
+    for (const scope of request.keys.scopes) lostKeys.rejectIfLost(...rangeOf(request, scope));
     return namespace;
   }
 

@@ -8,7 +8,7 @@ import type { PageEntry } from './pages.ts';
 import { Watcher } from './watcher.ts';
 
 const FORBIDDEN = new MeridianError('FORBIDDEN', 'The right is missing.');
-const refuse = (): never => {
+const reject = (): never => {
   throw FORBIDDEN;
 };
 const ENTRIES = ['a', 'b', 'c'].map((key) => ({ event: { key }, bytes: 5, partsUntilMs: 0 }) as PageEntry);
@@ -47,9 +47,9 @@ it('sends a page in batches while the client has room, and the cursor only with 
 });
 
 it.each<[string, Reidentify]>([
-  ['its token is revoked', refuse],
-  ['its role has lost the right', () => ({ checkAhead: refuse })],
-  ['a new check of its token shows that it lacks the right', async () => ({ checkAhead: refuse })],
+  ['its token is revoked', reject],
+  ['its role has lost the right', () => ({ checkAhead: reject })],
+  ['a new check of its token shows that it lacks the right', async () => ({ checkAhead: reject })],
 ])('ends within a page if %s', async (_why, later) => {
   const { watcher, sink, parts, deliver } = newWatcher();
   sink.reidentify.mockImplementation(later).mockReturnValueOnce({ checkAhead() {} });

@@ -6,7 +6,7 @@ import { Calls } from '../cluster/calls.ts';
 import { ClusterClock } from '../cluster/cluster-clock.ts';
 import { Membership } from '../cluster/membership.ts';
 import { Peers } from '../cluster/peers.ts';
-import { Refusals } from '../cluster/refusals.ts';
+import { Rejections } from '../cluster/refusals.ts';
 import { sharedCallsOf } from '../cluster/shared-calls.ts';
 import { Upgrade } from '../cluster/upgrade.ts';
 import type { PeerCalls } from '../dispatch/peer-calls.ts';
@@ -119,7 +119,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       ),
   });
   const { deferredClaims } = localStore;
-  const refusals = new Refusals(peers);
+  const rejections = new Rejections(peers);
   const self: Self = { node, region, store: storeName, whoAmI: () => ({ node, region, store: store.id }) };
   const components: Omit<NodeContext, 'status'> = {
     self,
@@ -151,12 +151,12 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     ),
     splitStore: new SplitStore({ clock, log, peers, store }),
     catchUp: new CatchUp({ bootstrap, clock, deferredClaims, isRetired, peers, region }),
-    refusals,
+    rejections,
     membership: new Membership({
       nameInFile: placement.layout.cluster,
       store,
       peers,
-      refusals,
+      rejections,
       layout: catalog.layout,
       isNeverBootstrapped: () => bootstrap.isNeverBootstrapped,
       blanksConfirmRename: options.emptyNodesWaitFromMs === undefined,

@@ -36,7 +36,8 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 2 * MINUTE,
     label: 'region',
     summary: '{}: more than 1% of the requests fail',
-    find: ({ requests, self }) => (requests.failedShare > 0.01 && requests.refusedPerSecond > 0.1 ? [self.region] : []),
+    find: ({ requests, self }) =>
+      requests.failedShare > 0.01 && requests.rejectedPerSecond > 0.1 ? [self.region] : [],
   },
   {
     name: 'MeridianTakesNoWrites',
@@ -269,7 +270,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'node',
     summary: '{} rejects connections with a wrong secret',
-    find: ofNode(({ hasRisen }) => hasRisen('secretsRefused', 15 * MINUTE)),
+    find: ofNode(({ hasRisen }) => hasRisen('secretsRejected', 15 * MINUTE)),
   },
   {
     name: 'MeridianBug',

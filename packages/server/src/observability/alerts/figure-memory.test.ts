@@ -17,7 +17,7 @@ async function after(minutes: number, at: (minute: number) => Now): Promise<Figu
   for (let minute = 0; minute <= minutes; minute++) {
     const { bytesFree = 90, bytesUsed = 10, outcomes = {} } = at(minute);
     const node = { recordsDamaged: 0, ofStore: async () => ({ bytesFree, bytesUsed }) };
-    const figures = { node, outcomes: new Map(Object.entries(outcomes)), secretsRefused: 0 };
+    const figures = { node, outcomes: new Map(Object.entries(outcomes)), secretsRejected: 0 };
     seen = await memory.observe(figures as unknown as AlertMetrics, minute * MINUTE, 0);
   }
   return seen as FiguresSeen;
@@ -41,9 +41,9 @@ it('counts what failed in the last five minutes', async () => {
   const failing = (minute: number) => ({ outcomes: { ok: 540 * minute, KEY_EXISTS: minute, STORE_FULL: 60 * minute } });
   const { requests } = await after(30, failing);
   expect(requests.failedShare).toBeCloseTo(60 / 601);
-  expect(requests.refusedPerSecond).toBeCloseTo(61 / 60);
+  expect(requests.rejectedPerSecond).toBeCloseTo(61 / 60);
   const healed = await after(30, (minute) => failing(Math.min(minute, 20)));
-  expect(healed.requests).toEqual({ failedShare: 0, refusedPerSecond: 0 });
+  expect(healed.requests).toEqual({ failedShare: 0, rejectedPerSecond: 0 });
 });
 
 it('remembers the first error for a while', async () => {

@@ -11,14 +11,14 @@ export interface AlertMetrics {
   /** Key operations, by their outcome. */
   readonly outcomes: ReadonlyMap<string, number>;
   /** Connections with a wrong secret. */
-  readonly secretsRefused: number;
+  readonly secretsRejected: number;
   /** Of the first certificate that expires. `Infinity` without one. */
   readonly certificateExpiresAtMs: number;
   /** The valid tokens that have an end. */
   readonly tokenEnds?: readonly TokenExpiry[];
 }
 
-type Counter = 'recordsDamaged' | 'secretsRefused' | 'internalErrors';
+type Counter = 'recordsDamaged' | 'secretsRejected' | 'internalErrors';
 
 export interface NodePlace {
   readonly node: NodeName;
@@ -30,7 +30,7 @@ export interface FiguresSeen extends AlertMetrics {
   readonly self: NodePlace;
   readonly wallMs: number;
   /** In the last minutes: the share of requests that failed because of the cluster, and how many were not answered with success. */
-  readonly requests: { readonly failedShare: number; readonly refusedPerSecond: number };
+  readonly requests: { readonly failedShare: number; readonly rejectedPerSecond: number };
   readonly isDiskFullSoon: boolean;
   readonly hasRisen: (counter: Counter, withinMs: number) => boolean;
 }
@@ -59,11 +59,11 @@ export class FigureMemory {
   }
 
   async observe(figures: AlertMetrics, nowMs: number, wallMs: number): Promise<FiguresSeen> {
-    const { outcomes, secretsRefused, node } = figures;
+    const { outcomes, secretsRejected, node } = figures;
     const count = (codes: Iterable<string>): number =>
       [...codes].reduce((sum, code) => sum + (outcomes.get(code) ?? 0), 0);
     this.#noteRise('recordsDamaged', node.recordsDamaged, nowMs);
-    this.#noteRise('secretsRefused', secretsRefused, nowMs);
+    this.#noteRise('secretsRejected', secretsRejected, nowMs);
     this.#noteRise('internalErrors', count(['INTERNAL']), nowMs);
     const all = count(outcomes.keys());
     const values = [all, count(COUNTED_FROM_START), all - count(['ok'])];
@@ -101,9 +101,9 @@ function since(samples: readonly Sample[], fromMs: number): readonly Sample[] {
 
 function ratesOf(samples: readonly Sample[]): FiguresSeen['requests'] {
   const [first, last] = [samples[0] as Sample, samples.at(-1) as Sample];
-  const [all = 0, failed = 0, refused = 0] = last.values.map((value, at) => value - (first.values[at] ?? 0));
+  const [all = 0, failed = 0, rejected = 0] = last.values.map((value, at) => value - (first.values[at] ?? 0));
   const seconds = (last.atMs - first.atMs) / 1_000;
-  return { failedShare: all === 0 ? 0 : failed / all, refusedPerSecond: seconds === 0 ? 0 : refused / seconds };
+  return { failedShare: all === 0 ? 0 : failed / all, rejectedPerSecond: seconds === 0 ? 0 : rejected / seconds };
 }
 
 /** Where the line through the samples is at this time (least squares, as `predict_linear` in Prometheus). */

@@ -32,7 +32,7 @@ const WELL = {
   node: NODE,
   self: { node: 'us-1', region: 'us' },
   wallMs: 0,
-  requests: { failedShare: 0.01, refusedPerSecond: 1 },
+  requests: { failedShare: 0.01, rejectedPerSecond: 1 },
   isDiskFullSoon: false,
   certificateExpiresAtMs: 14 * DAY,
   tokenEnds: [{ name: 'app', expiresAtMs: 14 * DAY }],
@@ -45,7 +45,7 @@ const peer = (change: object) => node({ peers: [{ ...PEER, ...change }] });
 const risen = (name: string) => ({ hasRisen: (counter: string) => counter === name });
 
 it.each([
-  ['RequestsFail us', { requests: { failedShare: 0.011, refusedPerSecond: 0.11 } }],
+  ['RequestsFail us', { requests: { failedShare: 0.011, rejectedPerSecond: 0.11 } }],
   ['TakesNoWrites us-1', node({ isWritable: false })],
   ['StoreDamaged us-1', node({ isDamaged: true })],
   ['StoreIncomplete us-1', node({ isIncomplete: true })],
@@ -75,8 +75,8 @@ it.each([
   ['StoreNotFilled us-1', node({ isFilled: false })],
   ['DiskDamagesData us-1', node({ filesDamaged: 1 })],
   ['DiskDamagesData us-1', risen('recordsDamaged')],
-  ['SecretRefused us-1', risen('secretsRefused')],
-  ['Bug us-1', { ...risen('internalErrors'), requests: { failedShare: 1, refusedPerSecond: 0.1 } }],
+  ['SecretRefused us-1', risen('secretsRejected')],
+  ['Bug us-1', { ...risen('internalErrors'), requests: { failedShare: 1, rejectedPerSecond: 0.1 } }],
 ])('finds %s and nothing else, at once if the receivers know of it (%#)', (alert, change) => {
   expect(new OwnAlerts().evaluate(seen(change), 0, () => true).map(idOf)).toEqual([`Meridian${alert}`]);
 });

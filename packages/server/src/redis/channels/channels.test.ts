@@ -134,15 +134,15 @@ describe('rights on channels', () => {
 
   it('are those of keys, and a command that lacks one subscribes to nothing', async () => {
     const { connect, inTime } = await open({ rules });
-    const refused = [
+    const rejected = [
       ...['PUBLISH other 1', 'SPUBLISH other 1', 'SUBSCRIBE mine/a other', 'SSUBSCRIBE other', 'PSUBSCRIBE m*'],
       ...['PUBSUB CHANNELS', 'PUBSUB NUMSUB other', 'PUBSUB NUMPAT', 'PUBSUB SHARDCHANNELS', 'PUBSUB SHARDNUMSUB a'],
       ...['SUBSCRIBE __keyevent@0__:set', 'SUBSCRIBE __keyspace@0__:other', 'PSUBSCRIBE __keyspace@1__:mine/*'],
     ];
     const allowed = ['PUBSUB CHANNELS mine/*', 'PSUBSCRIBE mine/*', 'PSUBSCRIBE __keyspace@0__:mine/*'];
-    expect(await inTime(connect().pipeline('AUTH neighbours', ...refused, ...allowed))).toEqual([
+    expect(await inTime(connect().pipeline('AUTH neighbours', ...rejected, ...allowed))).toEqual([
       '+OK',
-      ...refused.map(() => error('NOPERM')),
+      ...rejected.map(() => error('NOPERM')),
       [],
       ['psubscribe', 'mine/*', 1],
       ['psubscribe', '__keyspace@0__:mine/*', 2],
@@ -228,9 +228,9 @@ describe('events of keys', () => {
 
   it('are on for Spring Session, and those that never come are refused', async () => {
     const { connect } = await open();
-    const refused = ['CONFIG SET notify-keyspace-events El', 'SUBSCRIBE __keyevent@0__:hset', 'CONFIG SET save 1'];
+    const rejected = ['CONFIG SET notify-keyspace-events El', 'SUBSCRIBE __keyevent@0__:hset', 'CONFIG SET save 1'];
     const asked = ['CONFIG GET notify-keyspace-events', 'CONFIG SET notify-keyspace-events Egx'];
-    expect(await connect().pipeline(...asked, ...refused, 'PUBLISH __keyevent@0__:del k')).toEqual([
+    expect(await connect().pipeline(...asked, ...rejected, 'PUBLISH __keyevent@0__:del k')).toEqual([
       ['notify-keyspace-events', 'g$xKE'],
       '+OK',
       ...Array.from({ length: 4 }, () => error('UNSUPPORTED')),

@@ -9,7 +9,7 @@ import {
 import { permissionsToWatch } from '../../node/service/watch.ts';
 import { type Client, DATABASES, namespaceOf } from '../client.ts';
 import { nameMatcherOf } from '../commands/glob.ts';
-import { hasCode, RedisError, refusal, unsupported } from '../protocol/replies.ts';
+import { hasCode, RedisError, rejection, unsupported } from '../protocol/replies.ts';
 import { copyOf } from '../protocol/values.ts';
 import { isAboutKeys, KeyEvents, watchedBy } from './key-events.ts';
 import { confirmation, sharedMessages } from './pushes.ts';
@@ -105,7 +105,7 @@ class Subscriptions implements ChannelSink {
     const { keySubscriptionsMax } = frontEnd.limits;
     const known = this.#keyEvents.get(id);
     if (known && known.count >= keySubscriptionsMax)
-      throw refusal(
+      throw rejection(
         'VALUE_TOO_LARGE',
         `A connection may have ${keySubscriptionsMax} subscriptions to the events of the same keys.`,
       );

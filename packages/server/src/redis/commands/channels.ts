@@ -6,7 +6,7 @@ import type { Client } from '../client.ts';
 import { alone, type CommandWork, replying } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import { ReplyOutput } from '../protocol/output.ts';
-import { RedisError, type Reply, refusal, unsupported } from '../protocol/replies.ts';
+import { RedisError, type Reply, rejection, unsupported } from '../protocol/replies.ts';
 import { copyOf } from '../protocol/values.ts';
 import { type Command, type Commands, quoted, withoutKey, wrongArity } from './command.ts';
 import { globOf, nameMatcherOf } from './glob.ts';
@@ -65,7 +65,7 @@ function countPlanned({ frontEnd }: Client, copies: WorkingCopies, bytes: number
   const { commandBytesMax } = frontEnd.limits;
   const sum = (plannedBytes.get(copies) ?? 0) + PLANNED_BYTES + bytes;
   if (sum > commandBytesMax)
-    throw refusal('VALUE_TOO_LARGE', `A transaction or a script may publish at most ${commandBytesMax} bytes.`);
+    throw rejection('VALUE_TOO_LARGE', `A transaction or a script may publish at most ${commandBytesMax} bytes.`);
   plannedBytes.set(copies, sum);
 }
 

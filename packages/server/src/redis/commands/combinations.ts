@@ -5,7 +5,7 @@ import { ReplyGathering } from '../execution/gathering.ts';
 import { atomicallyOr, changingAll, keyByKey, reading } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import type { WorkingCopy } from '../execution/working-copy.ts';
-import { type Reply, refusal } from '../protocol/replies.ts';
+import { type Reply, rejection } from '../protocol/replies.ts';
 import { type Command, type Commands, onKeys, onTwoKeys } from './command.ts';
 import { addFields } from './hashes.ts';
 
@@ -128,7 +128,7 @@ class Combination {
     if (this.members.has(member)) return;
     const { unionMembersMax } = this.#client.frontEnd.limits;
     if (this.members.size >= unionMembersMax)
-      throw refusal(
+      throw rejection(
         'VALUE_TOO_LARGE',
         `A union may have at most ${unionMembersMax} members. Ask for fewer sets at once.`,
       );

@@ -2,7 +2,7 @@ import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { changeLike } from '@meridian/core/cluster/placement/namespace-settings';
 import { type Client, DATABASES } from '../client.ts';
 import { alone, replying } from '../execution/work.ts';
-import { hasCode, OK, RedisError, type Reply, refusal, StatusReply } from '../protocol/replies.ts';
+import { hasCode, OK, RedisError, type Reply, rejection, StatusReply } from '../protocol/replies.ts';
 import { copyOf } from '../protocol/values.ts';
 import { type Command, type Commands, quoted, syntaxError, withoutKey, wrongArity } from './command.ts';
 import { REDIS_VERSION } from './info.ts';
@@ -72,7 +72,7 @@ export const CONNECTION: Commands = {
 
 function nameOf(name: string): string {
   if (name.length > NAME_LENGTH_MAX)
-    throw refusal('VALUE_TOO_LARGE', `The name of a client may have at most ${NAME_LENGTH_MAX} bytes.`);
+    throw rejection('VALUE_TOO_LARGE', `The name of a client may have at most ${NAME_LENGTH_MAX} bytes.`);
   if (!/^[!-~]*$/.test(name))
     throw new RedisError('ERR Client names cannot contain spaces, newlines or special characters.');
   return copyOf(name);
@@ -142,8 +142,8 @@ async function ensureDatabase(client: Client): Promise<Reply> {
       const like = await service.namespaces.find(client.user, options);
       await service.namespaces.put(name, changeLike(like), options);
       return OK;
-    } catch (refusal) {
-      throw hasCode(refusal, 'FORBIDDEN', 'UNAUTHENTICATED') ? thrown : refusal;
+    } catch (rejection) {
+      throw hasCode(rejection, 'FORBIDDEN', 'UNAUTHENTICATED') ? thrown : rejection;
     }
   }
 }

@@ -2,7 +2,7 @@ import { amountOfWhole, amountText } from '@meridian/core/record/values/amount';
 import { type CommandWork, changing } from '../execution/work.ts';
 import type { WorkingCopy } from '../execution/working-copy.ts';
 import type { Keyspace } from '../keyspace.ts';
-import { hasCode, RedisError, type Reply, refusal } from '../protocol/replies.ts';
+import { hasCode, RedisError, type Reply, rejection } from '../protocol/replies.ts';
 import { type Commands, onKey } from './command.ts';
 import { decimalOf, fits64Bits, integerOf, sumOf } from './numbers.ts';
 
@@ -51,7 +51,7 @@ async function incrementCounter(space: Keyspace, key: string, by: number): Promi
   if (wasInteger && fits64Bits(sum)) return sum;
   // The node counts with more digits than Redis, so the step is taken back.
   await space.edit(key, { kind: 'increment', by: -by }).catch(() => {
-    throw refusal('OUTCOME_UNKNOWN', 'The number does not fit 64 bits, and the increment could not be undone.');
+    throw rejection('OUTCOME_UNKNOWN', 'The number does not fit 64 bits, and the increment could not be undone.');
   });
   throw new RedisError(
     wasInteger ? 'ERR increment or decrement would overflow' : 'ERR value is not an integer or out of range',

@@ -76,7 +76,7 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
     const isImpossible =
       thrown instanceof NotAtomic || thrown === NAMES_NO_KEYS || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
     if (!isImpossible || watched || (await space.namespace()).mode === 'strong') throw thrown;
-    for (const work of works) await refuseBetweenStores(client, work);
+    for (const work of works) await rejectBetweenStores(client, work);
     return space.runNonAtomic('multi', thrown, inOrder);
   } finally {
     gathering.end();
@@ -84,7 +84,7 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
 }
 
 /** Throws if a command is sure to be refused. Otherwise `DEL live` would run, and the `RENAME new live` behind it would not. */
-async function refuseBetweenStores(client: Client, { keys, needsOneStore, hasScript }: CommandWork): Promise<void> {
+async function rejectBetweenStores(client: Client, { keys, needsOneStore, hasScript }: CommandWork): Promise<void> {
   if (!(needsOneStore || hasScript) || keys === ALONE || keys.length < 2) return;
   await inAtomicBatch(client, keys, () => null, { isReadOnly: true }).catch((thrown: unknown) => {
     if (thrown instanceof NotAtomic && thrown.obstacle === 'placement') throw thrown;

@@ -1,7 +1,7 @@
 import type { Coroutine } from '@meridian/core/base/coroutine';
 import { Matcher, partsOf, startOf } from '@meridian/core/base/glob';
 import { KEY_BYTES_MAX } from '../../admission/check-key.ts';
-import { refusal } from '../protocol/replies.ts';
+import { rejection } from '../protocol/replies.ts';
 import { utf8StartOf } from '../protocol/values.ts';
 
 /** A pattern of `SCAN` and `KEYS`. Patterns and names are binary text. */
@@ -15,7 +15,7 @@ export interface Glob {
 /** @throws RedisError */
 export function checkPattern(pattern: string): string {
   if (pattern.length > 2 * KEY_BYTES_MAX)
-    throw refusal('VALUE_TOO_LARGE', `A pattern may have at most ${2 * KEY_BYTES_MAX} bytes.`);
+    throw rejection('VALUE_TOO_LARGE', `A pattern may have at most ${2 * KEY_BYTES_MAX} bytes.`);
   return pattern;
 }
 

@@ -4,7 +4,7 @@ import { type Client, DATABASES, namespaceOf } from '../client.ts';
 import { ReplyGathering } from '../execution/gathering.ts';
 import { alone } from '../execution/work.ts';
 import type { Keyspace } from '../keyspace.ts';
-import { OK, partlyDone, RedisError, type Reply, refusal } from '../protocol/replies.ts';
+import { OK, partlyDone, RedisError, type Reply, rejection } from '../protocol/replies.ts';
 import { binaryOfKey, typeOf } from '../protocol/values.ts';
 import { type Commands, quoted, syntaxError, withoutKey } from './command.ts';
 import { checkPattern, type Glob, globOf } from './glob.ts';
@@ -85,7 +85,7 @@ async function scan(space: Keyspace, cursor: string, { pattern, count, type }: S
   const { frontEnd, service, name, options } = space;
   const start = Number(cursor) === 0 ? '' : frontEnd.cursors.get(`${name} ${cursor}`);
   if (start === undefined)
-    throw refusal(
+    throw rejection(
       'INVALID_CURSOR',
       'This node has not issued the cursor, or has forgotten it. Begin again with 0, and ask one node.',
     );
@@ -129,7 +129,7 @@ export async function allKeys(
         keys.push(key);
       }
       if (keys.length > listedKeysMax)
-        throw refusal('VALUE_TOO_LARGE', `More than ${listedKeysMax} keys match. Use SCAN, outside of scripts.`);
+        throw rejection('VALUE_TOO_LARGE', `More than ${listedKeysMax} keys match. Use SCAN, outside of scripts.`);
     }
     return keys;
   } finally {

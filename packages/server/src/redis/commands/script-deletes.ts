@@ -5,7 +5,7 @@ import { inAtomicBatch } from '../execution/atomic-batch.ts';
 import { ReplyGathering } from '../execution/gathering.ts';
 import { type CommandWork, runAll } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
-import { type CommandReply, OK, RedisError, type Reply, refusal } from '../protocol/replies.ts';
+import { type CommandReply, OK, RedisError, type Reply, rejection } from '../protocol/replies.ts';
 
 /** What it takes to remember a key, besides its name. */
 const KEY_BYTES = 128;
@@ -141,7 +141,7 @@ export class ScriptDeletes {
     const failure = await this.#forEach(this.unread, (key) => space.delete(key).then(Number));
     for (const effect of this.#effects) effect();
     if (!failure) return reply;
-    return refusal(
+    return rejection(
       'OUTCOME_UNKNOWN',
       `The script has run, but some keys that it deletes may be left: ${failure.message}`,
     );

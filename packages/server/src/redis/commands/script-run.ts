@@ -14,9 +14,9 @@ import {
   OK,
   type Protocol,
   RedisError,
-  Refusal,
+  Rejection,
   type Reply,
-  refusal,
+  rejection,
   unsupported,
 } from '../protocol/replies.ts';
 import { type Command, quoted } from './command.ts';
@@ -86,7 +86,7 @@ export function runScript(
   };
   function* handleCommand(words: readonly string[], protocol: Protocol): Coroutine<string | Promise<string>> {
     if (++count > argumentsMax)
-      throw refusal('VALUE_TOO_LARGE', `A script may send at most ${argumentsMax} commands. Nothing was written.`);
+      throw rejection('VALUE_TOO_LARGE', `A script may send at most ${argumentsMax} commands. Nothing was written.`);
     bytes += bytesOfCommand(words);
     if (bytes > commandBytesMax) throw tooLarge('What a script sends', commandBytesMax);
     let reply: Reply;
@@ -153,7 +153,7 @@ function lookUpCommand(client: Client, find: FindCommand, words: readonly string
  * errors, and a script that continued could silently do only half of its work.
  */
 function* respOf(reply: Reply, protocol: Protocol, bytesMax: number): Coroutine<string> {
-  if (reply instanceof Refusal) throw reply;
+  if (reply instanceof Rejection) throw reply;
   const output = new ReplyOutput();
   const count = (bytes: number): void => {
     if (output.bytes + bytes > bytesMax) throw tooLarge('A reply to a script', bytesMax);
@@ -205,14 +205,14 @@ async function replyOf(
 }
 
 /** The error for a stopped script. No message begins with `ERR`, because phpredis hides such errors. Only `busy` is worth a retry. */
-function stopped(limit: ScriptLimit, { frontEnd: { limits } }: Client): Refusal {
+function stopped(limit: ScriptLimit, { frontEnd: { limits } }: Client): Rejection {
   if (limit === 'busy')
-    return refusal('RATE_LIMITED', 'Too many long scripts are running. Nothing was written. Try again later.');
+    return rejection('RATE_LIMITED', 'Too many long scripts are running. Nothing was written. Try again later.');
   const what = {
     time: `ran longer than ${limits.scriptMsMax} ms`,
     memory: 'took too much memory, for its own values or for its reply',
     stack: 'recursed too deeply',
     reply: `returned more than ${limits.scriptAnswerBytesMax} bytes`,
   }[limit];
-  return new Refusal(`script ${limit}`, `SCRIPT_STOPPED The script ${what}. Nothing was written.`);
+  return new Rejection(`script ${limit}`, `SCRIPT_STOPPED The script ${what}. Nothing was written.`);
 }

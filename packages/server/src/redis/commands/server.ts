@@ -6,7 +6,7 @@ import { OK, type Reply, StatusReply } from '../protocol/replies.ts';
 import { type Command, type Commands, withoutKey, wrongArity } from './command.ts';
 import { checkPattern, globOf } from './glob.ts';
 import { info } from './info.ts';
-import { refuse, withSubcommands } from './unsupported.ts';
+import { reject, withSubcommands } from './unsupported.ts';
 
 /** Settings of Redis that clients ask for, with the values that describe Meridian. */
 const CONFIG: Readonly<Record<string, string>> = {
@@ -56,7 +56,7 @@ export function serverCommands(all: () => ReadonlyMap<string, Command>): Command
       set: ([name = '', flags, ...more], client) => {
         if (flags === undefined) throw wrongArity('config|set');
         if (name.toLowerCase() !== 'notify-keyspace-events' || more.length > 0)
-          throw refuse(client, 'config', 'only notify-keyspace-events can be set', 'CONFIG SET');
+          throw reject(client, 'config', 'only notify-keyspace-events can be set', 'CONFIG SET');
         checkKeyEventFlags(flags);
         return OK;
       },

@@ -4,7 +4,7 @@ import { type CommandWork, changing, reading } from '../execution/work.ts';
 import type { WorkingCopy } from '../execution/working-copy.ts';
 import type { Keyspace } from '../keyspace.ts';
 import type { RespLimits } from '../limits.ts';
-import { RedisError, type Reply, refusal } from '../protocol/replies.ts';
+import { RedisError, type Reply, rejection } from '../protocol/replies.ts';
 import { COMBINATIONS } from './combinations.ts';
 import { type Commands, onKey, syntaxError } from './command.ts';
 import { globOf } from './glob.ts';
@@ -87,7 +87,7 @@ function withRepeats(
   random: Draws,
 ): Coroutine<readonly string[]> {
   if (count > limits.listedKeysMax)
-    throw refusal('VALUE_TOO_LARGE', `SRANDMEMBER returns at most ${limits.listedKeysMax} members.`);
+    throw rejection('VALUE_TOO_LARGE', `SRANDMEMBER returns at most ${limits.listedKeysMax} members.`);
   const places = members.length === 0 ? [] : new Array<string>(count).fill('');
   return mapWithPauses(places, () => members[random.uint32() % members.length] as string);
 }

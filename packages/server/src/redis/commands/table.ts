@@ -13,7 +13,7 @@ import { SETS } from './sets.ts';
 import { STRINGS } from './strings.ts';
 import { transactions } from './transactions.ts';
 import { TTLS } from './ttls.ts';
-import { checkSubcommand, NO_MODULES, refuse, whyUnsupported } from './unsupported.ts';
+import { checkSubcommand, NO_MODULES, reject, whyUnsupported } from './unsupported.ts';
 
 /** All commands. `COMMAND`, `meridian redis-check` and the test of docs/guide/redis.md read this too. */
 export const GROUPS: Readonly<Record<string, Commands>> = {
@@ -51,7 +51,7 @@ export function commandOf(client: Client, words: readonly string[]): readonly [n
   if (!command) {
     const reason = whyUnsupported(name);
     const counted = reason === NO_MODULES ? 'module' : name;
-    throw refuse(client, reason ? counted : 'other', reason ?? 'Meridian does not know it', sent);
+    throw reject(client, reason ? counted : 'other', reason ?? 'Meridian does not know it', sent);
   }
   if (command.arity < 0 ? words.length < -command.arity : words.length !== command.arity) throw wrongArity(name);
   // Checked here, so that a transaction is refused while it is queued.

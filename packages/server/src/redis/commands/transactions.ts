@@ -8,7 +8,7 @@ import { versionOf } from '../execution/working-copies.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { bytesOfCommand, tooLarge } from '../protocol/parser.ts';
-import { OK, RedisError, type Reply, refusal, StatusReply, unsupported } from '../protocol/replies.ts';
+import { OK, RedisError, type Reply, rejection, StatusReply, unsupported } from '../protocol/replies.ts';
 import { copyOf, keyOf, utf8TextOf } from '../protocol/values.ts';
 import { type Command, type Commands, onKeys, quoted, withoutKey } from './command.ts';
 import { executing } from './exec.ts';
@@ -100,14 +100,14 @@ export function queued(
   const bytes = transaction.bytes + bytesOfCommand(command);
   const { argumentsMax } = frontEnd.limits;
   if (transaction.commands.length >= argumentsMax)
-    throw refusal('VALUE_TOO_LARGE', `A transaction may have at most ${argumentsMax} commands. Nothing was written.`);
+    throw rejection('VALUE_TOO_LARGE', `A transaction may have at most ${argumentsMax} commands. Nothing was written.`);
   if (bytes > frontEnd.limits.commandBytesMax) throw tooLarge('A transaction', frontEnd.limits.commandBytesMax);
   checkKeys(known, command);
   transaction.bytes = bytes;
   const words = command.map(kept);
   transaction.commands.push(words);
   transaction.mayWrite ||= known.effect === 'write';
-  return passesKeyLimit(transaction, known, words) ? alone(() => refuseIfStrong(client, transaction)) : REPLY_QUEUED;
+  return passesKeyLimit(transaction, known, words) ? alone(() => rejectIfStrong(client, transaction)) : REPLY_QUEUED;
 }
 
 /** Redis takes any key, so clients do not look for this error among the replies of `EXEC`. To check more keys would hold up others. */
@@ -138,7 +138,7 @@ function passesKeyLimit({ keys }: MultiTransaction, known: Command, words: reado
 }
 
 /** Clients expect a refusal while they queue commands. phpredis hangs if it comes only as the answer to `EXEC`. */
-async function refuseIfStrong(client: Client, transaction: MultiTransaction): Promise<Reply> {
+async function rejectIfStrong(client: Client, transaction: MultiTransaction): Promise<Reply> {
   // If the namespace cannot be found, `EXEC` says so.
   const namespace = await client
     .keyspace()
@@ -146,7 +146,7 @@ async function refuseIfStrong(client: Client, transaction: MultiTransaction): Pr
     .catch(() => undefined);
   if (namespace?.mode !== 'strong') return QUEUED;
   transaction.isAborted = true;
-  throw refusal(
+  throw rejection(
     'VALUE_TOO_LARGE',
     `In a strong namespace, a transaction may name at most ${TRANSACTION_KEYS_MAX} keys. Nothing was written. If the commands need not be atomic together, send smaller transactions, or a pipeline without MULTI.`,
   );
@@ -158,7 +158,7 @@ function kept(word: string): string {
 }
 
 /** A refused command spoils its transaction. A refused `EXEC` still ends it, because the client takes it as ended. */
-export function onRefused(client: Client, name: string): void {
+export function onRejected(client: Client, name: string): void {
   if (!client.transaction) return;
   client.transaction.isAborted = true;
   if (/^(?:exec|discard)$/i.test(name)) endTransaction(client, name);
@@ -178,7 +178,7 @@ async function watch(client: Client, space: Keyspace, watched: Watched, keys: re
     throw unsupported('watch', 'The keys that are watched must all be in one database.');
   const added = [...new Set(keys)].filter((key) => !versions.has(key));
   if (versions.size + added.length > STEP_KEYS_MAX)
-    throw refusal('VALUE_TOO_LARGE', `A connection may watch at most ${STEP_KEYS_MAX} keys.`);
+    throw rejection('VALUE_TOO_LARGE', `A connection may watch at most ${STEP_KEYS_MAX} keys.`);
   const noting = (key: string): CommandWork => ({
     keys: [key],
     run: () => space.get(key, (found) => versions.set(key, versionOf(found)) && OK),

@@ -1,7 +1,7 @@
 import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
 import { replying } from '../execution/work.ts';
-import { RedisError, Refusal, type Reply, unsupported } from '../protocol/replies.ts';
+import { RedisError, Rejection, type Reply, unsupported } from '../protocol/replies.ts';
 import { type Command, quoted, withoutKey } from './command.ts';
 
 /** The commands of Redis that Meridian refuses, by the reason. A test compares docs/guide/redis.md with this. */
@@ -44,7 +44,7 @@ const PROBES: ReadonlySet<string> = new Set(['asking', 'cluster', 'sentinel', 'o
  * Counts the refusal, and returns its error. That says "unknown command" as in Redis, because clients look for these words. `counted`: a
  * name from the code, so that clients cannot make the metric grow without end.
  */
-export function refuse(
+export function reject(
   { frontEnd }: Client,
   counted: string,
   reason: string,
@@ -52,7 +52,7 @@ export function refuse(
 ): RedisError {
   frontEnd.refused.set(counted, (frontEnd.refused.get(counted) ?? 0) + 1);
   const detail = `unknown command ${quoted(sent)}: ${reason}.`;
-  return PROBES.has(counted) ? new Refusal(counted, `ERR ${detail}`) : unsupported(counted, detail);
+  return PROBES.has(counted) ? new Rejection(counted, `ERR ${detail}`) : unsupported(counted, detail);
 }
 
 /** Clients try these subcommands of `CLIENT` with each connection, and do without them. So they are not counted. */
@@ -63,7 +63,7 @@ export function checkSubcommand(client: Client, name: string, subcommands: reado
   const word = sent.toLowerCase();
   if (subcommands.includes(word)) return;
   if (OPTIONAL_SUBCOMMANDS.includes(word)) throw new RedisError(`ERR unknown subcommand ${quoted(sent)}`);
-  throw refuse(
+  throw reject(
     client,
     name,
     `Meridian has only ${subcommands.join(', ').toUpperCase()}`,

@@ -12,7 +12,7 @@ import {
 import type { Reserve } from '../budget.ts';
 import type { Client } from '../client.ts';
 import { type Keyspace, writtenBytesOf } from '../keyspace.ts';
-import { hasCode, type Reply, refusal } from '../protocol/replies.ts';
+import { hasCode, type Reply, rejection } from '../protocol/replies.ts';
 import { KeptListings } from './kept-listings.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { EndOfAttempt, MissingKey, WorkingCopies } from './working-copies.ts';
@@ -80,7 +80,7 @@ async function searchInTurn(step: AtomicBatch): Promise<Reply> {
   return outcome.value;
 }
 
-const NO_TURN = refusal(
+const NO_TURN = rejection(
   'RATE_LIMITED',
   'Too many scripts are waiting for the same keys. Nothing was written. Try again later.',
 );
@@ -95,7 +95,7 @@ async function search(step: AtomicBatch): Promise<Reply> {
       addMissing(step, thrown);
     }
   }
-  throw refusal(
+  throw rejection(
     'VALUE_TOO_LARGE',
     `A script is run again up to ${SEARCHES_MAX} times to find the keys that are not in KEYS. So their names must not change from run to run, as they do with TIME. Nothing was written.`,
   );

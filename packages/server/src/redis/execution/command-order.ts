@@ -103,11 +103,11 @@ export class CommandOrder<Command extends WaitingCommand> {
     return this.#overdueCount > 0;
   }
 
-  refuseOverdue(): void {
-    const refused = this.#waiting.splice(this.#firstRefusable, this.#overdueCount);
+  rejectOverdue(): void {
+    const rejected = this.#waiting.splice(this.#firstRefusable, this.#overdueCount);
     const reply = this.#client.failed(overloaded());
-    this.#client.frontEnd.refusedForLoad += refused.length;
-    for (const command of refused) this.#receiver.answer(command, reply);
+    this.#client.frontEnd.rejectedForLoad += rejected.length;
+    for (const command of rejected) this.#receiver.answer(command, reply);
     this.#receiver.onReplied();
   }
 

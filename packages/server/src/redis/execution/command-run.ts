@@ -7,7 +7,7 @@ import type { KeyReadResult } from '../../node/service/key-values.ts';
 import { type Outcome, resultOf } from '../../node/service/outcome.ts';
 import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../../node/service/several-keys.ts';
 import type { Client } from '../client.ts';
-import { hasCode, RedisError, Refusal, type Reply, refusal, type SingleReply } from '../protocol/replies.ts';
+import { hasCode, RedisError, Rejection, type Reply, rejection, type SingleReply } from '../protocol/replies.ts';
 import { inAtomicBatch } from './atomic-batch.ts';
 import { ReplyGathering } from './gathering.ts';
 import { type CommandWork, type PlainCommand, runEach } from './work.ts';
@@ -23,7 +23,7 @@ export type CommandRunOutcome =
 /** How often a run is tried while other writes keep coming between its read and its commit, before it takes a safer way. */
 const ATTEMPTS_MAX = 3;
 const CONTENDED = new RedisError('ERR There is too much contention on these keys.');
-const UNREAD = refusal(
+const UNREAD = rejection(
   'REPLICA_UNAVAILABLE',
   'The writes that were sent with this read got no reply. Nothing was read.',
 );
@@ -99,7 +99,7 @@ function afterFailure(
   if (thrown instanceof MustCut) return { kind: 'cut', before: thrown.before };
   if (thrown instanceof NotAtomic && thrown.obstacle !== 'size') return { kind: 'no-steps' };
   if (thrown === CONTENDED || hasCode(thrown, 'RATE_LIMITED')) return { kind: 'cut', before: [...works.keys()] };
-  if (thrown instanceof Refusal && failedAt < works.length) return { kind: 'cut', before: [failedAt, failedAt + 1] };
+  if (thrown instanceof Rejection && failedAt < works.length) return { kind: 'cut', before: [failedAt, failedAt + 1] };
   const isUntouched =
     thrown instanceof RedisError ||
     (thrown instanceof MeridianError && !hasCode(thrown, 'OUTCOME_UNKNOWN', 'INTERNAL'));

@@ -1,32 +1,32 @@
 import type { Coroutine } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
 import { ReplyOutput } from '../protocol/output.ts';
-import { encodeList, isList, type RedisError, type Reply, refusal, type SingleReply } from '../protocol/replies.ts';
+import { encodeList, isList, type RedisError, type Reply, rejection, type SingleReply } from '../protocol/replies.ts';
 
 /** Counts what one answer holds while it is put together: for the limit on answers, and for that on the memory of all connections. */
 export class ReplyGathering {
   readonly #client: Client;
   #bytes = 0;
-  #refusal: RedisError | undefined;
+  #rejection: RedisError | undefined;
 
   constructor(client: Client) {
     this.#client = client;
   }
 
   /** Set once the answer has become too long. */
-  get refusal(): RedisError | undefined {
-    return this.#refusal;
+  get rejection(): RedisError | undefined {
+    return this.#rejection;
   }
 
   /** @throws RedisError if the answer would become too long */
   readonly count = (bytes: number): void => {
     const { answerBytesMax: replyBytesMax } = this.#client.frontEnd.limits;
     if (this.#bytes + bytes > replyBytesMax)
-      this.#refusal ??= refusal(
+      this.#rejection ??= rejection(
         'VALUE_TOO_LARGE',
         `A reply may have at most ${replyBytesMax} bytes. Ask for fewer values at once.`,
       );
-    if (this.#refusal) throw this.#refusal;
+    if (this.#rejection) throw this.#rejection;
     this.#bytes += bytes;
     this.#client.budget.gather(bytes);
   };

@@ -13,7 +13,7 @@ interface ReplySlot extends WaitingCommand {
 }
 
 /** The commands of a connection that wait for its earlier ones. */
-export type Backlog = Pick<CommandOrder<WaitingCommand>, 'watch' | 'refuseOverdue'>;
+export type Backlog = Pick<CommandOrder<WaitingCommand>, 'watch' | 'rejectOverdue'>;
 
 /** The commands of one connection that have been read. They are answered in the order in which they came. */
 export class Pipeline {

@@ -10,7 +10,7 @@ import {
   isList,
   partlyDone,
   RedisError,
-  Refusal,
+  Rejection,
   type Reply,
   type SingleReply,
   unsupported,
@@ -178,7 +178,7 @@ export async function keyByKey(
   const failure = replies.find((reply) => reply instanceof RedisError);
   if (!failure) return combine(replies);
   const isUntouched = (reply: SingleReply): boolean =>
-    reply instanceof Refusal && reply.kind !== 'OUTCOME_UNKNOWN' && reply.kind !== 'INTERNAL';
+    reply instanceof Rejection && reply.kind !== 'OUTCOME_UNKNOWN' && reply.kind !== 'INTERNAL';
   return verb === 'read' || replies.every(isUntouched) ? failure : partlyDone(failure);
 }
 
@@ -235,7 +235,7 @@ export async function runAll(client: Client, works: Iterable<CommandWork>): Prom
     }
   };
   const start = (work: CommandWork): EncodedReply => {
-    if (gathering.refusal) return gathering.refusal;
+    if (gathering.rejection) return gathering.rejection;
     const result = attempt(client, work);
     return result instanceof Promise ? result.then(counted) : counted(result);
   };
@@ -284,7 +284,7 @@ export async function runEach(
     } catch (thrown) {
       reply = failed(thrown);
     }
-    if (reply instanceof Refusal) throw reply;
+    if (reply instanceof Rejection) throw reply;
     gathering.count(bytesOf(reply));
     afterEach?.(works[replies.length] as CommandWork);
     replies.push(reply);

@@ -7,7 +7,7 @@ import type { Collection } from '@meridian/core/record/values/object-types';
 import type { PutValue, SeenValue, Updated } from '../../node/service/key-values.ts';
 import type { RespLimits } from '../limits.ts';
 import { tooLarge } from '../protocol/parser.ts';
-import { RedisError, refusal } from '../protocol/replies.ts';
+import { RedisError, rejection } from '../protocol/replies.ts';
 import { binaryOf, copyOf, replyOf, storedForm, typeOf, type ValueType, wrongType } from '../protocol/values.ts';
 import { canCount, WorkingFields } from './working-fields.ts';
 
@@ -142,7 +142,7 @@ export class WorkingCopy {
     if (this.#fields) return this.#fields;
     if (this.#read?.fields !== 'too-large')
       throw new RedisError('WRONGTYPE The value has the content type of a hash or a set, but is not a valid one');
-    throw refusal(
+    throw rejection(
       'VALUE_TOO_LARGE',
       `The value has too many entries to be read as a hash or a set: at most ${FIELD_ENTRIES_MAX} are read. It can still be replaced or deleted.`,
     );
@@ -227,7 +227,7 @@ export class WorkingCopy {
     const added = new Set<string>();
     yield* eachWithPauses(names, (name) => added.size > fieldsMax || fields.has(name) || added.add(name));
     if (added.size > 0 && fields.hasMoreThan(fieldsMax - added.size))
-      throw refusal(
+      throw rejection(
         'VALUE_TOO_LARGE',
         `A ${type} may have at most ${fieldsMax} entries. Nothing was written. Spread them over several keys.`,
       );

@@ -1,7 +1,7 @@
 import { unitAt } from '@meridian/core/base/key-map';
 import type { RespLimits } from '../limits.ts';
 import { lineArguments } from './inline.ts';
-import { RedisError, refusal } from './replies.ts';
+import { RedisError, rejection } from './replies.ts';
 
 /** Input after which nobody can tell where the next command begins. The connection must end. */
 export class ProtocolError extends RedisError {
@@ -51,7 +51,7 @@ export class CommandParser {
   /** Of the argument whose header was read. -1 before a header. */
   #length = -1;
   /** Set while the rest of a command is skipped. */
-  #refusal: RedisError | undefined;
+  #rejection: RedisError | undefined;
 
   constructor(limits: ParserLimits) {
     this.#limits = limits;
@@ -93,11 +93,11 @@ export class CommandParser {
       if (!this.#beginArray()) return undefined;
     }
     for (; this.#argumentsLeft > 0; this.#argumentsLeft--) if (!this.#readArgument(isLoggedIn)) return undefined;
-    const command = this.#refusal ?? this.#arguments;
+    const command = this.#rejection ?? this.#arguments;
     this.#arguments = NO_ARGUMENTS;
     this.#argumentsRead = 0;
     this.#commandBytes = 0;
-    this.#refusal = undefined;
+    this.#rejection = undefined;
     // It may be long, and the client may be silent for days.
     if (this.#at === this.#text.length) {
       this.#text = '';
@@ -119,7 +119,7 @@ export class CommandParser {
 
   #readArgument(isLoggedIn: boolean): boolean {
     if (this.#length < 0 && !this.#beginArgument(isLoggedIn)) return false;
-    while (this.#refusal && this.#length > 0 && this.#has(1)) {
+    while (this.#rejection && this.#length > 0 && this.#has(1)) {
       const skipped = Math.min(this.#length, this.#text.length - this.#at);
       this.#at += skipped;
       this.#length -= skipped;
@@ -128,7 +128,7 @@ export class CommandParser {
     const end = this.#at + this.#length;
     if (unitAt(this.#text, end) !== CR || unitAt(this.#text, end + 1) !== LF)
       throw new ProtocolError('an argument is longer than its length says');
-    if (!this.#refusal) this.#arguments[this.#argumentsRead++] = this.#text.slice(this.#at, end);
+    if (!this.#rejection) this.#arguments[this.#argumentsRead++] = this.#text.slice(this.#at, end);
     this.#commandBytes += this.#length;
     this.#at = end + 2;
     this.#length = -1;
@@ -144,11 +144,11 @@ export class CommandParser {
     if (length > skippedBytesMax) throw new ProtocolError('invalid bulk length');
     this.#length = length;
     const bytes = this.#commandBytes + length;
-    if (this.#refusal) return true;
+    if (this.#rejection) return true;
     if (!isLoggedIn && bytes + ARGUMENT_BYTES * this.#argumentsRead > lineBytesMax)
-      this.#refusal = new RedisError('NOAUTH Authentication required.');
-    else if (length > Math.max(valueBytesMax, lineBytesMax)) this.#refusal = tooLarge('A value', valueBytesMax);
-    else if (bytes > commandBytesMax) this.#refusal = tooLarge('A command', commandBytesMax);
+      this.#rejection = new RedisError('NOAUTH Authentication required.');
+    else if (length > Math.max(valueBytesMax, lineBytesMax)) this.#rejection = tooLarge('A value', valueBytesMax);
+    else if (bytes > commandBytesMax) this.#rejection = tooLarge('A command', commandBytesMax);
     return true;
   }
 
@@ -209,5 +209,5 @@ export class CommandParser {
 }
 
 export function tooLarge(what: string, bytesMax: number): RedisError {
-  return refusal('VALUE_TOO_LARGE', `${what} may have at most ${bytesMax} bytes. Nothing was written.`);
+  return rejection('VALUE_TOO_LARGE', `${what} may have at most ${bytesMax} bytes. Nothing was written.`);
 }

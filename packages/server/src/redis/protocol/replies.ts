@@ -113,7 +113,7 @@ function* flattened(map: ReadonlyMap<string, Reply>): Iterable<Reply> {
  * An error that Redis would not have given. It never begins with `ERR`: phpredis turns such a reply into `false`, which also means that
  * there is no such key.
  */
-export class Refusal extends RedisError {
+export class Rejection extends RedisError {
   /** A name from the code, never from a client. The node logs the first refusal of each kind. */
   readonly kind: string;
 
@@ -130,22 +130,22 @@ const WORDS: Partial<Record<ErrorCode, string>> = { FORBIDDEN: 'NOPERM', QUOTA_E
  * Begins with the word of Redis for this cause, or else with the code. go-redis sends a command again by itself after `TRYAGAIN`, so
  * only codes that promise that nothing was written get that word.
  */
-export function refusal(code: ErrorCode, detail: string): Refusal {
+export function rejection(code: ErrorCode, detail: string): Rejection {
   const { retry } = ERRORS[code];
   const word = WORDS[code] ?? (retry === 'retry' || retry === 'later' ? 'TRYAGAIN' : undefined);
-  return new Refusal(code, word ? `${word} ${code}: ${detail}` : `${code} ${detail}`);
+  return new Rejection(code, word ? `${word} ${code}: ${detail}` : `${code} ${detail}`);
 }
 
 /** For what Meridian never does. `kind`: a short name of that, for the log. */
-export function unsupported(kind: string, detail: string): Refusal {
-  return new Refusal(kind, `UNSUPPORTED ${detail}`);
+export function unsupported(kind: string, detail: string): Rejection {
+  return new Rejection(kind, `UNSUPPORTED ${detail}`);
 }
 
 /** The error of a command that has failed after it may have written something. No client repeats it by itself. */
 export function partlyDone(failure: RedisError): RedisError {
   const detail = `${failure.message} (The command may have run for some of its keys.)`;
   return detail.startsWith('TRYAGAIN ')
-    ? refusal('OUTCOME_UNKNOWN', detail.slice('TRYAGAIN '.length))
+    ? rejection('OUTCOME_UNKNOWN', detail.slice('TRYAGAIN '.length))
     : new RedisError(detail);
 }
 
@@ -159,7 +159,7 @@ export function redisErrorOf(thrown: unknown): RedisError | undefined {
     );
   if (thrown instanceof NotAtomic && thrown.obstacle === 'placement')
     return unsupported('several stores', thrown.message);
-  return refusal(thrown.code, thrown.message);
+  return rejection(thrown.code, thrown.message);
 }
 
 export function hasCode(thrown: unknown, ...codes: readonly ErrorCode[]): boolean {

@@ -4,7 +4,7 @@ import { checkKey, KEY_BYTES_MAX } from '../../admission/check-key.ts';
 import type { SeenValue } from '../../node/service/key-values.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { binaryOfBytes } from './output.ts';
-import { RedisError, refusal } from './replies.ts';
+import { RedisError, rejection } from './replies.ts';
 
 /** How the keys and values of Redis are those of Meridian. */
 
@@ -25,7 +25,7 @@ export function wrongType(): RedisError {
 export function keyOf(argument: string): string {
   const key = utf8TextOf(argument);
   if (key !== undefined) return checkKey(key);
-  throw refusal(
+  throw rejection(
     'INVALID_KEY',
     "The key is not UTF-8. If the client serialises keys, as Spring's RedisTemplate does by default, make it send them as text.",
   );

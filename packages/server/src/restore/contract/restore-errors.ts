@@ -2,7 +2,7 @@ import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { RestoreRisk } from './doubt.ts';
 
 /** Why a backup cannot be read or restored, with the figures that explain it. */
-export type RestoreRefusal =
+export type RestoreRejection =
   /** No store has a complete copy from `atMs` or before. `firstMs` is the time of the earliest one, if there is any. */
   | { readonly kind: 'no-complete-copy'; readonly atMs: number; readonly firstMs: number | undefined }
   /** The copy of this store is damaged, and the other stores do not have every key of the namespace. */
@@ -78,16 +78,16 @@ export type RestoreAlternative =
   | { readonly kind: 'without-lost-disks' | 'without-new-disks'; readonly stores: readonly string[] };
 
 /** The restore has ended before it changed anything. `cli/backup/backup-reports.ts` has a sentence for each reason. */
-export class RestoreRefused extends Error {
+export class RestoreRejected extends Error {
   override readonly name = 'RestoreRefused';
-  readonly refusal: RestoreRefusal;
+  readonly rejection: RestoreRejection;
   readonly leads: CandidateRestorePoints | undefined;
   /** `plan/alternatives.ts` finds them. */
   alternatives: readonly RestoreAlternative[] = [];
 
-  constructor(refusal: RestoreRefusal, leads?: CandidateRestorePoints) {
-    super(`The restore was rejected: ${refusal.kind}`);
-    this.refusal = refusal;
+  constructor(rejection: RestoreRejection, leads?: CandidateRestorePoints) {
+    super(`The restore was rejected: ${rejection.kind}`);
+    this.rejection = rejection;
     this.leads = leads;
   }
 }

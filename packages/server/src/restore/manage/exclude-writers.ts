@@ -2,7 +2,7 @@ import { clusterNumbersIn, targetOfCluster } from '../../node/backup/cluster-fol
 import { listBackup } from '../../node/backup/listing.ts';
 import { type WriterEntry, WriterLog, writerName } from '../../node/backup/writer-log.ts';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
-import { RestoreRefused } from '../contract/restore-errors.ts';
+import { RestoreRejected } from '../contract/restore-errors.ts';
 import { writerFinder } from '../points/chosen-writers.ts';
 
 /** An excluded writer that has written more recently than the one that was kept, so it may be the running store. */
@@ -21,12 +21,12 @@ export async function excludeWriters(place: Backup, writers: readonly string[]):
   const pairs = logs.flatMap((log) => log.conflicts().map((conflict) => conflict.map(writerName)));
   const found = new Set(pairs.flat());
   const unknown = writers.find((writer) => !found.has(writer));
-  if (unknown !== undefined) throw new RestoreRefused({ kind: 'no-such-writer', writer: unknown, found: [...found] });
+  if (unknown !== undefined) throw new RestoreRejected({ kind: 'no-such-writer', writer: unknown, found: [...found] });
   // Two clones can also conflict with each other, and both may go if each conflicts with a writer that stays.
   const losesToKept = (name: string): boolean =>
     pairs.some((pair) => pair.includes(name) && pair.some((other) => !writers.includes(other)));
   const both = pairs.find((pair) => pair.every((name) => writers.includes(name)) && !pair.every(losesToKept));
-  if (both) throw new RestoreRefused({ kind: 'both-writers', writers: both });
+  if (both) throw new RestoreRejected({ kind: 'both-writers', writers: both });
   const later = await Promise.all(targets.map((target, at) => laterWriters(target, logs[at] as WriterLog, writers)));
   for (const target of targets)
     for (const writer of writers)

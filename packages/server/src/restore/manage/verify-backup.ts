@@ -4,7 +4,7 @@ import { isReadable } from '@meridian/core/replication/stored-record';
 import { damageName } from '../../node/backup/copy-notes.ts';
 import { copiesOf, firstAfterGap, type Segment } from '../../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
-import { RestoreRefused } from '../contract/restore-errors.ts';
+import { RestoreRejected } from '../contract/restore-errors.ts';
 import type { Observer } from '../contract/surroundings.ts';
 import { type ListedCluster, listClusters } from '../points/listed-clusters.ts';
 import { readSegments } from '../points/read-segments.ts';
@@ -32,7 +32,7 @@ export interface Verified {
 /** Reads all of a backup, and reports each damaged copy to the node that makes it. @throws RestoreRefused, and as `readSegments` */
 export async function verifyBackup(place: Backup, observer: Observer): Promise<Verified> {
   const clusters = (await listClusters(place)).filter(({ listing }) => listing.segments.some(({ isEnd }) => isEnd));
-  if (clusters.length === 0) throw new RestoreRefused({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
+  if (clusters.length === 0) throw new RestoreRejected({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
   const sum = { objects: 0, records: 0, bytes: 0, damage: [] as DamagedCopy[] };
   for (const [at, cluster] of clusters.entries()) {
     const ofLater = clusters.slice(0, at).flatMap(({ listing }) => listing.segments);

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import { BackupTargetError } from '../../ports/backup-target.ts';
-import { RestoreRefused } from '../contract/restore-errors.ts';
+import { RestoreRejected } from '../contract/restore-errors.ts';
 import type { Warning } from '../contract/surroundings.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import type { BackupSource } from '../read/read-backup.ts';
@@ -14,8 +14,8 @@ import { planOrAdvise, readOrAdvise } from './alternatives.ts';
 const NOW_MS = 100;
 /** At this moment, the backup has no keys. */
 const EMPTY_MS = 5;
-const refusal = (earlierMs: readonly number[], ...lostDisks: string[]) =>
-  new RestoreRefused({ kind: 'access-in-doubt' }, { earlierMs, lostDisks: lostDisks as StoreId[] });
+const rejection = (earlierMs: readonly number[], ...lostDisks: string[]) =>
+  new RestoreRejected({ kind: 'access-in-doubt' }, { earlierMs, lostDisks: lostDisks as StoreId[] });
 
 /** `errorAt` plays the backup. */
 async function advice(atMs: number | undefined, errorAt: (source: BackupSource) => Error | false) {
@@ -30,31 +30,31 @@ async function advice(atMs: number | undefined, errorAt: (source: BackupSource) 
     return { rows: stub<MergedRows>({ close: async () => {} }), namespaces: [{ keys: Number(one.atMs !== EMPTY_MS) }] };
   }).then(
     () => undefined,
-    ({ alternatives }: RestoreRefused) => alternatives,
+    ({ alternatives }: RestoreRejected) => alternatives,
   );
   return { ways, reads, warnings: warnings.map(({ kind }) => kind) };
 }
 
 it('says what is restored only if something is', async () => {
   expect(await advice(50, () => false)).toEqual({ ways: undefined, reads: 1, warnings: ['cut-behind'] });
-  expect(await advice(50, () => refusal([]))).toMatchObject({ ways: [], warnings: ['searching'] });
+  expect(await advice(50, () => rejection([]))).toMatchObject({ ways: [], warnings: ['searching'] });
 });
 
 it('follows the leads of each refusal, past a time that needs another key', async () => {
   const errors = new Map<number | undefined, Error>([
-    [50, refusal([40, 10])],
-    [40, refusal([30, 20])],
+    [50, rejection([40, 10])],
+    [40, rejection([30, 20])],
     [30, new BackupTargetError('LOCKED', 'locked')],
   ]);
   expect((await advice(50, ({ atMs }) => errors.get(atMs) ?? false)).ways).toEqual([{ kind: 'earlier', atMs: 20 }]);
 });
 
 it('advises no moment that restores nothing', async () => {
-  expect((await advice(undefined, ({ atMs }) => atMs !== EMPTY_MS && refusal([EMPTY_MS]))).ways).toEqual([]);
+  expect((await advice(undefined, ({ atMs }) => atMs !== EMPTY_MS && rejection([EMPTY_MS]))).ways).toEqual([]);
 });
 
 it('tries six earlier times, and then the latest', async () => {
-  expect(await advice(50, ({ atMs = 0 }) => atMs !== NOW_MS && refusal([atMs - 1]))).toMatchObject({
+  expect(await advice(50, ({ atMs = 0 }) => atMs !== NOW_MS && rejection([atMs - 1]))).toMatchObject({
     ways: [{ kind: 'latest', atMs: NOW_MS }],
     reads: 8,
   });
@@ -62,7 +62,7 @@ it('tries six earlier times, and then the latest', async () => {
 
 it('follows the leads to later times, and prefers the nearest one to the latest', async () => {
   const tooEarly = (atMs: number) =>
-    new RestoreRefused({ kind: 'access-in-doubt' }, { earlierMs: [], laterMs: [atMs + 10], lostDisks: [] });
+    new RestoreRejected({ kind: 'access-in-doubt' }, { earlierMs: [], laterMs: [atMs + 10], lostDisks: [] });
   const waysFrom = async (firstMs: number) =>
     (await advice(10, ({ atMs = 0 }) => atMs < firstMs && tooEarly(atMs))).ways;
   expect(await waysFrom(50)).toEqual([{ kind: 'later', atMs: 50 }]);
@@ -70,7 +70,7 @@ it('follows the leads to later times, and prefers the nearest one to the latest'
 });
 
 it('advises the latest moment for a namespace that was not there yet', async () => {
-  const absent = () => new RestoreRefused({ kind: 'not-in-backup', namespace: 'shop', found: [] });
+  const absent = () => new RestoreRejected({ kind: 'not-in-backup', namespace: 'shop', found: [] });
   expect(await advice(50, ({ atMs }) => atMs !== NOW_MS && absent())).toMatchObject({
     ways: [{ kind: 'latest', atMs: NOW_MS }],
     warnings: [],
@@ -81,16 +81,16 @@ it('advises the latest moment for a namespace that was not there yet', async () 
 it('leaves out the disks of one loss after the other', async () => {
   const { ways } = await advice(undefined, ({ withoutStores = [] }) => {
     const next = ['us-1.b', 'eu-1.a'].find((id) => !withoutStores.includes(id));
-    return next !== undefined && refusal([], next);
+    return next !== undefined && rejection([], next);
   });
   expect(ways).toEqual([{ kind: 'without-lost-disks', stores: ['us-1.b', 'eu-1.a'] }]);
 });
 
 it('tries sampled times last: the nearest earlier one, and then the nearest later one', async () => {
   const leads = { earlierMs: [], sampledMs: [110, 80, 70, 30, 20], lostDisks: [] };
-  const refused = () => new RestoreRefused({ kind: 'access-in-doubt' }, leads);
+  const rejected = () => new RestoreRejected({ kind: 'access-in-doubt' }, leads);
   const waysIf = async (...working: number[]) =>
-    (await advice(50, ({ atMs = 0 }) => !working.includes(atMs) && refused())).ways;
+    (await advice(50, ({ atMs = 0 }) => !working.includes(atMs) && rejected())).ways;
   expect(await waysIf(30, NOW_MS)).toEqual([{ kind: 'latest', atMs: NOW_MS }]);
   expect(await waysIf(20, 30, 70)).toEqual([{ kind: 'earlier', atMs: 30 }]);
   expect(await waysIf(70, 80)).toEqual([{ kind: 'later', atMs: 70 }]);

@@ -4,8 +4,8 @@ import type { RestoreRisk } from '../contract/doubt.ts';
 import {
   type CandidateRestorePoints,
   type RestoreAlternative,
-  type RestoreRefusal,
-  RestoreRefused,
+  RestoreRejected,
+  type RestoreRejection,
 } from '../contract/restore-errors.ts';
 import type { Caveat, Observer, Warning } from '../contract/surroundings.ts';
 import type { MergedRows, NamespaceSize } from '../merge/merged-rows.ts';
@@ -28,13 +28,13 @@ const ABOUT_RESULT = new Set<Warning['kind']>([
   'store-behind',
 ]);
 /** The backup is in no doubt about these, but another time may have what is wanted. */
-const NOT_THERE = new Set<RestoreRefusal['kind']>(['no-complete-copy', 'not-in-backup']);
+const NOT_THERE = new Set<RestoreRejection['kind']>(['no-complete-copy', 'not-in-backup']);
 
 type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
 type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
-type Refused = Partial<Pick<RestoreRefused, 'leads' | 'refusal'>>;
+type Rejected = Partial<Pick<RestoreRejected, 'leads' | 'rejection'>>;
 /** Returns the refusal, or `undefined` if this source works. */
-type Try = (source: BackupSource) => Promise<Refused | undefined>;
+type Try = (source: BackupSource) => Promise<Rejected | undefined>;
 
 /** Like `planRestore`, but a refusal has its `alternatives`. */
 export async function planOrAdvise(
@@ -65,8 +65,8 @@ export async function readOrAdvise<Result extends Read>(
     else await observer.warn(warning);
   };
   const result = await attempt(source, { ...observer, warn }).catch(async (error: unknown) => {
-    if (!(error instanceof RestoreRefused)) throw error;
-    if (!NOT_THERE.has(error.refusal.kind)) {
+    if (!(error instanceof RestoreRejected)) throw error;
+    if (!NOT_THERE.has(error.rejection.kind)) {
       if (!error.leads) throw error;
       await observer.warn({ kind: 'searching' });
     }
@@ -147,7 +147,7 @@ function trying(
       // A moment before the first key is in no doubt, and of no use.
       return namespaces.length > 0 && namespaces.every(({ keys }) => keys === 0) ? {} : undefined;
     } catch (error) {
-      if (error instanceof RestoreRefused) return error;
+      if (error instanceof RestoreRejected) return error;
       // Another time may need another key, and that must not hide why this one was refused.
       if (error instanceof BackupTargetError) return {};
       throw error;
@@ -191,17 +191,17 @@ async function earlierTime(
   for (let atMs = waiting.shift(); atMs !== undefined && seen.size < TIMES_MAX; atMs = waiting.shift()) {
     if (seen.has(atMs)) continue;
     seen.add(atMs);
-    const refused = await tried({ ...source, atMs });
-    if (!refused) return { kind: 'earlier', atMs };
-    if (seeksLostWrites && lacksCut(refused) && !(await tried({ ...source, atMs, allowsMissing: true })))
+    const rejected = await tried({ ...source, atMs });
+    if (!rejected) return { kind: 'earlier', atMs };
+    if (seeksLostWrites && lacksCut(rejected) && !(await tried({ ...source, atMs, allowsMissing: true })))
       return { kind: 'earlier-in-part', atMs };
-    waiting.unshift(...(refused.leads?.earlierMs ?? []));
+    waiting.unshift(...(rejected.leads?.earlierMs ?? []));
   }
   return undefined;
 }
 
-function lacksCut({ refusal }: Refused): boolean {
-  return refusal?.kind === 'in-doubt' && refusal.doubts.some(({ reason }) => reason === 'no-cut');
+function lacksCut({ rejection }: Rejected): boolean {
+  return rejection?.kind === 'in-doubt' && rejection.doubts.some(({ reason }) => reason === 'no-cut');
 }
 
 async function laterTime(
@@ -214,9 +214,9 @@ async function laterTime(
   for (let [lastMs, left] = [source.atMs, LATER_TIMES_MAX]; left > 0; left--) {
     const atMs = Math.min(...waiting.filter((one) => one > lastMs));
     if (atMs >= source.nowMs) break;
-    const refused = await tried({ ...source, atMs });
-    if (!refused) return { kind: 'later', atMs };
-    waiting.push(...(refused.leads?.laterMs ?? []));
+    const rejected = await tried({ ...source, atMs });
+    if (!rejected) return { kind: 'later', atMs };
+    waiting.push(...(rejected.leads?.laterMs ?? []));
     lastMs = atMs;
   }
   return (await tried({ ...source, atMs: source.nowMs })) ? undefined : { kind: 'latest', atMs: source.nowMs };
@@ -230,9 +230,9 @@ async function withoutLostDisks(
   let [leads, stores] = [first, source.withoutStores ?? []];
   for (let left = LOSSES_MAX; left > 0 && leads?.lostDisks.length; left--) {
     stores = [...new Set([...stores, ...leads.lostDisks])];
-    const refused = await tried({ ...source, withoutStores: stores });
-    if (!refused) return { kind: 'without-lost-disks', stores };
-    leads = refused.leads;
+    const rejected = await tried({ ...source, withoutStores: stores });
+    if (!rejected) return { kind: 'without-lost-disks', stores };
+    leads = rejected.leads;
   }
   return undefined;
 }

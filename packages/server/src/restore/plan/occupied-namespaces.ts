@@ -2,7 +2,7 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { EXPIRING_MS, paired } from '../compare/compare-live.ts';
 import { areSame } from '../compare/compare-reads.ts';
 import type { LiveKey, ReturnedValue } from '../contract/live-key.ts';
-import { NamespaceUnreadable, RestoreRefused } from '../contract/restore-errors.ts';
+import { NamespaceUnreadable, RestoreRejected } from '../contract/restore-errors.ts';
 import type { RestoreCluster } from '../contract/surroundings.ts';
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 
@@ -29,7 +29,7 @@ export async function occupiedIn(cluster: RestoreCluster, may: OccupiedPolicy): 
     if (await cluster.hasKeys(name).catch(unreadable(name))) ids.set(name, await cluster.namespaceId(name));
   if (ids.size === 0 || may.resumes || may.replaces) return ids;
   const written = [...ids].flatMap(([name, id]) => (isFirst(name, id) ? name : []));
-  throw new RestoreRefused({ kind: 'cluster-not-empty', namespaces: [...ids.keys()], written });
+  throw new RestoreRejected({ kind: 'cluster-not-empty', namespaces: [...ids.keys()], written });
 }
 
 /** A restore never makes the first namespace of a name. */
@@ -56,7 +56,7 @@ export async function foundRestored(
   const isOriginal = liveId === from.id;
   // A backup that goes on has whatever the earlier attempt has left undone, so a comparison with it proves nothing.
   if (isOriginal && isCopied && !isMomentFixed)
-    throw new RestoreRefused({ kind: 'moment-needed', namespace: from.name });
+    throw new RestoreRejected({ kind: 'moment-needed', namespace: from.name });
   // Other keys may be the very mistake that is to be undone.
   const mayKeepOthers = !replaces && !isOriginal;
   return hasAll && !isFirst(from.name, liveId) && (otherKeys === 0 || mayKeepOthers) ? { otherKeys } : undefined;

@@ -5,7 +5,7 @@ import {
   IDEMPOTENCY_RECORD_PREFIX,
   OVERFLOW_RECORD_PREFIX,
 } from '@meridian/core/consensus/transactions/idempotency-records';
-import { RestoreRefused } from '../contract/restore-errors.ts';
+import { RestoreRejected } from '../contract/restore-errors.ts';
 import type { RestoreCluster } from '../contract/surroundings.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 import { type BackupSource, ensureMoment, type ReadBackup, readBackup } from '../read/read-backup.ts';
@@ -27,7 +27,7 @@ export async function planRestore(
   const { cluster, observer, placement: asked, withAccess = false } = context;
   // Nobody is told to replace live keys for a moment that the backup lacks.
   const afterMoment = async (error: unknown): Promise<never> => {
-    if (error instanceof RestoreRefused) await ensureMoment(source, observer);
+    if (error instanceof RestoreRejected) await ensureMoment(source, observer);
     throw error;
   };
   // The cluster is checked first, because a large backup takes long to read.
@@ -35,7 +35,7 @@ export async function planRestore(
   const occupied =
     cluster && wanted.kind === 'all' ? await occupiedIn(cluster, wanted).catch(afterMoment) : new Map<string, string>();
   const roleNames = withAccess ? await cluster?.roleNames() : [];
-  if (cluster && !roleNames) throw new RestoreRefused({ kind: 'cluster-open' });
+  if (cluster && !roleNames) throw new RestoreRejected({ kind: 'cluster-open' });
   const regions = wanted.kind === 'keys' ? undefined : await cluster?.regions();
   if (regions && asked) ensureFits(asked, regions);
   const read = await readBackup(source, (namespace, key) => isWanted(wanted, namespace, key), observer);
@@ -91,15 +91,15 @@ export async function planRestore(
 
 async function ensurePlace(wanted: WantedRestore, cluster: RestoreCluster): Promise<void> {
   if (wanted.kind === 'copy' && (await cluster.settingsOf(wanted.as)))
-    throw new RestoreRefused({ kind: 'name-taken', namespace: wanted.as });
+    throw new RestoreRejected({ kind: 'name-taken', namespace: wanted.as });
   if (wanted.kind === 'keys' && !(await cluster.settingsOf(wanted.namespace)))
-    throw new RestoreRefused({ kind: 'no-live-namespace', namespace: wanted.namespace });
+    throw new RestoreRejected({ kind: 'no-live-namespace', namespace: wanted.namespace });
 }
 
 async function ensureSettingsKnown(chosen: readonly BackupNamespace[], cluster: RestoreCluster): Promise<void> {
   const atHome = chosen.find(({ definition }) => definition.localReads === 'home');
   if (atHome && !(await cluster.canReadAtHome()))
-    throw new RestoreRefused({ kind: 'needs-upgrade', namespace: atHome.name });
+    throw new RestoreRejected({ kind: 'needs-upgrade', namespace: atHome.name });
 }
 
 /**
@@ -133,7 +133,7 @@ function ensureRoles({ roles, tokens }: AccessDefinition, inCluster: readonly st
   const known = new Set([...inCluster, ...roles.map(({ name }) => name)]);
   for (const token of tokens) {
     const role = token.roles.find((name) => !known.has(name));
-    if (role !== undefined) throw new RestoreRefused({ kind: 'no-such-role', token: token.name, role });
+    if (role !== undefined) throw new RestoreRejected({ kind: 'no-such-role', token: token.name, role });
   }
 }
 
@@ -150,7 +150,7 @@ function isWanted(wanted: WantedRestore, namespace: string, key: string): boolea
 function ensureFits(placement: Placement, regions: Regions): void {
   for (const [region, replicas] of placement === 'all' ? [] : Object.entries(placement)) {
     const stores = regions.get(region) ?? 0;
-    if (stores === 0 || replicas > stores) throw new RestoreRefused({ kind: 'no-such-placement', region, stores });
+    if (stores === 0 || replicas > stores) throw new RestoreRejected({ kind: 'no-such-placement', region, stores });
   }
 }
 
@@ -179,5 +179,5 @@ async function chosenOfAll(
   const names = chosen.map(({ name }) => name);
   const namespaces = names.filter((name) => occupied.has(name));
   if (namespaces.length === 0 || may.replaces) return { chosen, skipped };
-  throw new RestoreRefused({ kind: 'not-restored', namespaces, empty: names.filter((name) => !occupied.has(name)) });
+  throw new RestoreRejected({ kind: 'not-restored', namespaces, empty: names.filter((name) => !occupied.has(name)) });
 }

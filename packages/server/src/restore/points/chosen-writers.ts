@@ -11,7 +11,7 @@ import {
   writerName,
 } from '../../node/backup/writer-log.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
-import { RestoreRefused, type RivalWriter } from '../contract/restore-errors.ts';
+import { RestoreRejected, type RivalWriter } from '../contract/restore-errors.ts';
 import type { Observer } from '../contract/surroundings.ts';
 import { openedAt } from './restore-point.ts';
 
@@ -41,7 +41,7 @@ export async function ofOneWriter(
       const first = log.entries.find((entry) => writerName(entry) === name);
       if (first) return log.branchOf(first);
       const found = new Set([...listed.map(({ store }) => storeNameOf(store)), ...conflicts.flat().map(writerName)]);
-      throw new RestoreRefused({ kind: 'no-such-store', store: name, found: [...found] });
+      throw new RestoreRejected({ kind: 'no-such-store', store: name, found: [...found] });
     }),
   );
   if (conflicts.length + excluded.size === 0) return listed;
@@ -79,7 +79,7 @@ export async function ofOneWriter(
   const pairs = conflicts
     .map((conflict) => conflict.flatMap((first) => describe(first) ?? []).sort((a, b) => a.sinceMs - b.sinceMs))
     .filter(({ length }) => length > 1);
-  if (pairs.length > 0) throw new RestoreRefused({ kind: 'two-writers', pairs });
+  if (pairs.length > 0) throw new RestoreRejected({ kind: 'two-writers', pairs });
 
   const leftOut = new Set(segmentsOf(excluded));
   const writers = new Set<string>();

@@ -1,7 +1,7 @@
 import { backupOfCluster, clusterNumbersIn } from '../../node/backup/cluster-folders.ts';
 import { type BackupListing, listBackup } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
-import { RestoreRefused } from '../contract/restore-errors.ts';
+import { RestoreRejected } from '../contract/restore-errors.ts';
 import { momentsIn } from './restore-point.ts';
 
 /** One of the clusters that have written to a place, one after the other. */
@@ -28,7 +28,7 @@ export function clusterAt(clusters: readonly ListedCluster[], timeMs: number, wa
   if (wanted !== undefined) {
     const found = clusters.find(({ number }) => number === wanted);
     if (found) return found;
-    throw new RestoreRefused({
+    throw new RestoreRejected({
       kind: 'no-such-cluster',
       number: wanted,
       found: clusters.map(({ number }) => number).toReversed(),
@@ -41,7 +41,7 @@ export function clusterAt(clusters: readonly ListedCluster[], timeMs: number, wa
   const beside = earlier.find(({ listing }) =>
     listing.segments.some(({ atMs }) => atMs > firstMsOf(latest) && atMs <= timeMs),
   );
-  if (beside) throw new RestoreRefused({ kind: 'two-clusters', numbers: [beside.number, latest.number] });
+  if (beside) throw new RestoreRejected({ kind: 'two-clusters', numbers: [beside.number, latest.number] });
   return latest;
 }
 

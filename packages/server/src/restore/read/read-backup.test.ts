@@ -27,7 +27,7 @@ import {
   shortHashOf,
 } from '../../node/backup/segment-summary.ts';
 import { THREE_REGIONS } from '../../node/cluster.testing.ts';
-import { RestoreRefused } from '../contract/restore-errors.ts';
+import { RestoreRejected } from '../contract/restore-errors.ts';
 import { layoutRow, namespaceRow, observerOf, range, writeSegment } from '../segments.testing.ts';
 import { type BackupSource, readBackup } from './read-backup.ts';
 
@@ -118,11 +118,11 @@ async function restored(...given: Parameters<typeof read>): Promise<string> {
         texts.push(`without ${caveat.doubts.flatMap(({ examples }) => examples).join(' ')}`);
     return texts.join(' ');
   } catch (error) {
-    if (!(error instanceof RestoreRefused)) throw error;
-    const { refusal } = error;
-    return refusal.kind === 'in-doubt'
-      ? refusal.doubts.flatMap(({ reason, examples }) => [reason, ...examples]).join(' ')
-      : refusal.kind;
+    if (!(error instanceof RestoreRejected)) throw error;
+    const { rejection } = error;
+    return rejection.kind === 'in-doubt'
+      ? rejection.doubts.flatMap(({ reason, examples }) => [reason, ...examples]).join(' ')
+      : rejection.kind;
   } finally {
     await rows.close();
   }

@@ -6,7 +6,7 @@ import { incompleteIn, isCovered, settingsOf } from '../../node/backup/copy-note
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
 import type { RestoreRisk, RiskReason } from '../contract/doubt.ts';
-import { type RestoreRefusal, RestoreRefused } from '../contract/restore-errors.ts';
+import { RestoreRejected, type RestoreRejection } from '../contract/restore-errors.ts';
 import type { Caveat, Observer, Warning } from '../contract/surroundings.ts';
 import type { BackupNamespace, MergedRows, Wants } from '../merge/merged-rows.ts';
 import { isWriterName, ofOneWriter } from '../points/chosen-writers.ts';
@@ -177,7 +177,7 @@ async function chosenSegments(
   const unknown = withoutStores.find(
     (name) => !isWriterName(name) && !stores.has(name) && !segments.some(({ store }) => store === name),
   );
-  if (unknown !== undefined) throw new RestoreRefused({ kind: 'no-such-store', store: unknown, found: [...stores] });
+  if (unknown !== undefined) throw new RestoreRejected({ kind: 'no-such-store', store: unknown, found: [...stores] });
   const chosen = segments.filter(
     ({ store }) => !withoutStores.includes(storeNameOf(store)) && !withoutStores.includes(store),
   );
@@ -197,7 +197,7 @@ function pointIn(segments: readonly Segment[], source: BackupSource): readonly S
     sampledMs: sampledTimes(segments),
     lostDisks: [],
   };
-  throw new RestoreRefused({ kind: 'no-complete-copy', atMs, firstMs }, leads);
+  throw new RestoreRejected({ kind: 'no-complete-copy', atMs, firstMs }, leads);
 }
 
 /** Names the stores whose writes a restore of this point may lack. */
@@ -235,14 +235,14 @@ async function judged(
   const settings = await Promise.all(firsts.map((first) => settingsOf(backup.target, first, listing)));
   const region = settings.find((one) => one.region !== undefined)?.region;
   const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
-  const unsure = (refusal: RestoreRefusal, doubts: readonly RestoreRisk[] = []): RestoreRefused =>
-    new RestoreRefused(
-      refusal,
-      candidatesFrom(rows, doubts, listing.segments, refusal.kind === 'not-copied' ? lacking : []),
+  const unsure = (rejection: RestoreRejection, doubts: readonly RestoreRisk[] = []): RestoreRejected =>
+    new RestoreRejected(
+      rejection,
+      candidatesFrom(rows, doubts, listing.segments, rejection.kind === 'not-copied' ? lacking : []),
     );
   const check = async (from: BackupNamespace): Promise<boolean> => {
     const { id, name: namespace } = from;
-    if (!isHeld(from)) throw new RestoreRefused({ kind: 'never-held', namespace, region: String(region) });
+    if (!isHeld(from)) throw new RestoreRejected({ kind: 'never-held', namespace, region: String(region) });
     const hasEveryKey = await rows.hasEveryKey(id);
     if (!hasEveryKey && !mayLack) {
       const [store] = rows.brokenStores;
@@ -277,10 +277,10 @@ async function judged(
     const absent = { kind: 'not-in-backup', namespace, found: all.map(({ name }) => name) } as const;
     const droppedAtMs = await rows.droppedAtMs(namespace);
     if (droppedAtMs !== undefined)
-      throw new RestoreRefused({ ...absent, isDropped: true }, { earlierMs: [droppedAtMs - 1], lostDisks: [] });
+      throw new RestoreRejected({ ...absent, isDropped: true }, { earlierMs: [droppedAtMs - 1], lostDisks: [] });
     if (areTooFew && rows.brokenStores.size > 0)
       throw unsure({ kind: 'definition-missing', namespace, stores: [...rows.brokenStores] });
-    throw new RestoreRefused(absent);
+    throw new RestoreRejected(absent);
   };
   const checkAccess = (): void => {
     if ((areTooFew && !mayLack) || (rows.risks.about(CATALOG_NAMESPACE).length > 0 && !allowsMissing))

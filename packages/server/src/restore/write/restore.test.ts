@@ -189,14 +189,14 @@ describe('a restore whose node fails', () => {
 
   it('neither retries a refused chunk nor sends all the others', async () => {
     const scene = new Scene();
-    const refusal = new MeridianRequestError(403, 'FORBIDDEN', 'The token was revoked.');
+    const rejection = new MeridianRequestError(403, 'FORBIDDEN', 'The token was revoked.');
     let writes = 0;
     scene.before = () => {
-      if (++writes === 2) throw refusal;
+      if (++writes === 2) throw rejection;
     };
     const keys = Array.from({ length: 10 * 500 }, (_, at) => `cart:${at}`);
     // Keys of the live namespace have changed, so the error must not say that clients see no change.
-    await expect(scene.run(SOME, keys)).rejects.toBe(refusal);
+    await expect(scene.run(SOME, keys)).rejects.toBe(rejection);
     expect(writes).toBeLessThan(10);
     expect(scene.nowMs).toBe(0);
   });

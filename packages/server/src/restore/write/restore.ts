@@ -1,6 +1,6 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import { withRetries } from '../../bulk/retry-policy.ts';
-import { RestoreInterrupted, RestoreRefused } from '../contract/restore-errors.ts';
+import { RestoreInterrupted, RestoreRejected } from '../contract/restore-errors.ts';
 import type { Caveat, Observer, RestoreCluster, Time } from '../contract/surroundings.ts';
 import { awayWarnings } from '../plan/consequences.ts';
 import type { PlannedNamespace, RestorePlan } from '../plan/restore-plan.ts';
@@ -104,7 +104,7 @@ async function ensureRoom({ namespaces }: RestorePlan, cluster: RestoreCluster):
   const bytesNeeded = namespaces.reduce((sum, { bytes }) => sum + bytes, 0);
   const { name, bytesFree } = await cluster.store();
   if (bytesFree !== undefined && bytesFree < bytesNeeded)
-    throw new RestoreRefused({ kind: 'no-room', store: name, bytesFree, bytesNeeded });
+    throw new RestoreRejected({ kind: 'no-room', store: name, bytesFree, bytesNeeded });
 }
 
 async function fill(

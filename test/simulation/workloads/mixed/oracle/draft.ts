@@ -42,7 +42,7 @@ export interface FieldStep {
 }
 
 /** A request is refused because of what its key holds. */
-export class Refusal extends Error {}
+export class Rejection extends Error {}
 
 /** The sequential model: one key in one place, on which the steps of a request are taken one after the other. */
 export class Draft {
@@ -86,8 +86,8 @@ export class Draft {
 
   #typeFor({ type, creates }: FieldStep): ObjectType {
     const held = this.winner?.value.type;
-    if (!held && !creates) throw new Refusal('KEY_NOT_FOUND');
-    if (held === 'text' || (held && type && held !== type)) throw new Refusal('WRONG_TYPE');
+    if (!held && !creates) throw new Rejection('KEY_NOT_FOUND');
+    if (held === 'text' || (held && type && held !== type)) throw new Rejection('WRONG_TYPE');
     return held ?? type ?? 'json';
   }
 
@@ -98,14 +98,14 @@ export class Draft {
     if (step.kind === 'touch') {
       if (!winner) {
         this.missedTouch = step;
-        throw new Refusal('KEY_NOT_FOUND');
+        throw new Rejection('KEY_NOT_FOUND');
       }
       return step.endMs > this.nowMs ? { ...winner, endMs: step.endMs } : undefined;
     }
     if (step.kind === 'increment') {
       const counter = this.counter(step.needsWhole);
       const number = counter ? numberIn(counter.value) : 0;
-      if (number === undefined) throw new Refusal('WRONG_TYPE');
+      if (number === undefined) throw new Rejection('WRONG_TYPE');
       return { value: text(number + step.by), endMs: counter?.endMs ?? step.endMs ?? this.defaultEndMs };
     }
     const type = step.type as ObjectType;
@@ -122,14 +122,14 @@ export function counterAmong(values: readonly Shown[], needsWhole = false): Show
 
 function patched(before: Json | undefined, patch: Fields, step: FieldStep, type: ObjectType): Fields {
   const { kind, removeWith = null } = step;
-  if (kind === 'count' && before !== undefined && !isObject(before)) throw new Refusal('WRONG_TYPE');
+  if (kind === 'count' && before !== undefined && !isObject(before)) throw new Rejection('WRONG_TYPE');
   let fields = isObject(before) ? before : {};
   for (const [name, given] of Object.entries(patch)) {
     let to: Json | undefined = given;
     if (isObject(given)) to = patched(fields[name], given, step, type);
     else if (kind === 'count') to = counted(type, fields[name], Number(given));
     const fits = to === removeWith || type === 'json' || (type === 'hash' ? typeof to === 'string' : to === true);
-    if (to === undefined || !fits) throw new Refusal('WRONG_TYPE');
+    if (to === undefined || !fits) throw new Rejection('WRONG_TYPE');
     fields = withField(fields, [name], to === removeWith ? undefined : to);
   }
   return fields;

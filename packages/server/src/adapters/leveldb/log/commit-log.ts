@@ -70,7 +70,7 @@ export class CommitLog {
   static async create(path: string, segmentBytes: number, salt: number): Promise<CommitLog> {
     const segments: Segment[] = [];
     try {
-      for (const file of SEGMENT_FILES) await refuseCommits(path, file);
+      for (const file of SEGMENT_FILES) await ensureNoCommits(path, file);
       for (const file of SEGMENT_FILES) {
         const handle = await open(join(path, file), constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC, 0o600);
         segments.push({ handle, end: 0, bytes: segmentBytes });
@@ -333,7 +333,7 @@ export async function salvageEntriesIn(
  * @throws StoreOpenError UNREADABLE if it has some
  */
 export async function removeEmptyLog(path: string): Promise<void> {
-  for (const file of SEGMENT_FILES) await refuseCommits(path, file);
+  for (const file of SEGMENT_FILES) await ensureNoCommits(path, file);
   for (const file of SEGMENT_FILES) await rm(join(path, file), { force: true });
 }
 
@@ -341,7 +341,7 @@ export async function removeEmptyLog(path: string): Promise<void> {
  * Protects a log that holds commits from being overwritten or deleted: throws if this segment file has one. Such a log without a LevelDB
  * folder means that the folder was moved away. If the folder is put back, it needs these commits.
  */
-async function refuseCommits(path: string, file: string): Promise<void> {
+async function ensureNoCommits(path: string, file: string): Promise<void> {
   const handle = await open(join(path, file), 'r').catch(() => undefined);
   if (!handle) return;
   try {

@@ -3,17 +3,17 @@ import { WaitBudget } from './wait-budget.ts';
 
 /** Reads for ten minutes whenever the budget allows it. Returns the share of the time in slow reads, and whether any read was refused. */
 function play(slowMs: number, oneIn: number, isCounted: boolean) {
-  let [slowReads, wasRefused] = [0, false];
+  let [slowReads, wasRejected] = [0, false];
   const budget = new WaitBudget(() => (isCounted ? slowReads : 0));
   for (let nowMs = 0, reads = 0; nowMs < 600_000; nowMs += 10) {
-    if (budget.isSpentAt(nowMs)) wasRefused = true;
+    if (budget.isSpentAt(nowMs)) wasRejected = true;
     else if (++reads % oneIn > 0) budget.add(nowMs - 0.01, nowMs, 8_192);
     else {
       slowReads += 1;
       budget.add(nowMs - slowMs, nowMs, 8_192);
     }
   }
-  return { share: (slowReads * slowMs) / 600_000, wasRefused };
+  return { share: (slowReads * slowMs) / 600_000, wasRejected };
 }
 
 it.each([
@@ -26,7 +26,7 @@ it.each([
 });
 
 it('does not take a busy processor for a disk', () => {
-  expect(play(10, 30, false).wasRefused).toBe(false);
+  expect(play(10, 30, false).wasRejected).toBe(false);
 });
 
 it('recovers within seconds from a pause of an hour', () => {

@@ -8,12 +8,12 @@ const MAGIC = 'meridian';
 
 const HELLO = 1;
 const PROOF = 2;
-const REFUSAL = 3;
+const REJECTION = 3;
 
 /**
  * Why a connection is refused, as far as the other side may know. The numbers are sent, so add new ones and never change any.
  */
-export const REFUSAL_CODES = {
+export const REJECTION_CODES = {
   version: 1,
   cluster: 2,
   secret: 3,
@@ -23,7 +23,7 @@ export const REFUSAL_CODES = {
   tls: 7,
   'second-node': 8,
 } as const;
-export type RefusalReason = keyof typeof REFUSAL_CODES;
+export type RejectionReason = keyof typeof REJECTION_CODES;
 
 /** Names both sides, and asks for a proof over a new nonce. */
 export interface Hello {
@@ -119,10 +119,10 @@ function readPurpose(reader: ByteReader): Purpose | undefined {
   return kind && { kind, session: reader.shortText(), number: reader.varint(), other: reader.shortText() };
 }
 
-export function encodeRefusal(version: number, reason: RefusalReason): Uint8Array {
-  const writer = startFrame(REFUSAL);
+export function encodeRejection(version: number, reason: RejectionReason): Uint8Array {
+  const writer = startFrame(REJECTION);
   writer.varint(version);
-  writer.uint8(REFUSAL_CODES[reason]);
+  writer.uint8(REJECTION_CODES[reason]);
   return writer.take();
 }
 
@@ -161,7 +161,7 @@ function decodeBody(reader: ByteReader, own: SpokenVersions): HandshakeFrame | u
       const purpose = readPurpose(reader);
       return purpose && { kind: 'proof', proof, purpose };
     }
-    case REFUSAL:
+    case REJECTION:
       return { kind: 'refusal', version: reader.varint(), code: reader.uint8() };
     default:
       return undefined;

@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { deriveKey } from '../../system/derive-key.ts';
 import { systemRandom } from '../../system/system-random.ts';
 import { dialerHandshake, type HandshakeSelf, type HandshakeStep, listenerHandshake } from './handshake.ts';
-import { encodeHello, encodeProof, encodeRefusal, NONCE_CHARS } from './handshake-frames.ts';
+import { encodeHello, encodeProof, encodeRejection, NONCE_CHARS } from './handshake-frames.ts';
 
 const A = 'a' as NodeName;
 const B = 'b' as NodeName;
@@ -254,7 +254,7 @@ describe('the handshake', () => {
     greeted.take(opening);
     expect(told(greeted.take(opening))).toMatch(/^garbage: /);
     expect(told(dialerHandshake(self('a'), B).take(proof))).toMatch(/^garbage: /);
-    expect(told(dialerHandshake(self('a'), B).take(encodeRefusal(10, 'unknown-node')))).toMatch(
+    expect(told(dialerHandshake(self('a'), B).take(encodeRejection(10, 'unknown-node')))).toMatch(
       /^unknown-node: the peer refused/,
     );
     fc.assert(

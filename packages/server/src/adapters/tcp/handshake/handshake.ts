@@ -8,12 +8,12 @@ import {
   decodeHandshakeFrame,
   encodeHello,
   encodeProof,
-  encodeRefusal,
+  encodeRejection,
   type HandshakeFrame,
   type Hello,
   type Purpose,
-  REFUSAL_CODES,
-  type RefusalReason,
+  REJECTION_CODES,
+  type RejectionReason,
   writePurpose,
 } from './handshake-frames.ts';
 
@@ -93,8 +93,8 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Dial
     opening,
     take: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
-      const refused = refusalStep(frame, self);
-      if (refused) return refused;
+      const rejected = rejectionStep(frame, self);
+      if (rejected) return rejected;
       if (!listenerHello) {
         if (frame?.kind !== 'hello') return unexpected(frame, self);
         if (frame.cluster !== self.cluster) return otherCluster(frame, self);
@@ -125,8 +125,8 @@ export function listenerHandshake(self: HandshakeSelf): Handshake {
   return {
     take: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
-      const refused = refusalStep(frame, self);
-      if (refused) return refused;
+      const rejected = rejectionStep(frame, self);
+      if (rejected) return rejected;
       if (!hello || !opening || !listenerHello) {
         if (frame?.kind !== 'hello') return unexpected(frame, self);
         if (frame.cluster !== self.cluster) return otherCluster(frame, self);
@@ -137,10 +137,10 @@ export function listenerHandshake(self: HandshakeSelf): Handshake {
       }
       if (frame?.kind !== 'proof') return unexpected(frame, self);
       if (self.tls === 'require')
-        return refusing(self, 'tls', `${quoted(hello.from)} does not use TLS, which this node requires`);
+        return rejectionWithReply(self, 'tls', `${quoted(hello.from)} does not use TLS, which this node requires`);
       const hellos = [opening, listenerHello] as const;
       const key = keyOf(frame.proof, self, [...hellos, frame.purpose]);
-      if (!key) return refusing(self, 'secret', `${quoted(hello.from)} does not know the cluster's secret`);
+      if (!key) return rejectionWithReply(self, 'secret', `${quoted(hello.from)} does not know the cluster's secret`);
       return admit(self, hello, frame.purpose, () => encodeProof(proofOf(key, 'listener', ...hellos)));
     },
   };
@@ -163,25 +163,25 @@ function admit(
   proof: () => Uint8Array,
 ): HandshakeStep {
   if (hello.to !== self.node)
-    return refusing(
+    return rejectionWithReply(
       self,
       'wrong-node',
       `${quoted(hello.from)} wants to connect to ${quoted(hello.to)}, but this is ${quoted(self.node)}`,
     );
   if (!self.isKnown(hello.from))
-    return refusing(self, 'unknown-node', `this cluster has no node ${quoted(hello.from)}`);
+    return rejectionWithReply(self, 'unknown-node', `this cluster has no node ${quoted(hello.from)}`);
   const peer = hello.from as NodeName;
   if (isDialer(peer, self.node) || purpose?.kind === 'relay')
     return { kind: 'proved', peer, version: newestOfBoth(self, hello), purpose, reply: proof() };
   // This is a passive dial (`Dialer.isPassive`), which no node makes while it is connected.
   const former = self.connectedAt?.(peer);
   if (former !== undefined) return secondNode(self, peer, former);
-  return refusing(self, 'wrong-direction', `${quoted(peer)} has the larger name, so it must not connect`);
+  return rejectionWithReply(self, 'wrong-direction', `${quoted(peer)} has the larger name, so it must not connect`);
 }
 
 /** The answer to a node that has proved itself, while another one of its name is connected from the address `former`. */
 export function secondNode(self: HandshakeSelf, name: NodeName, former: string): HandshakeStep {
-  return refusing(self, 'second-node', `another node ${quoted(name)} is connected from ${former}`);
+  return rejectionWithReply(self, 'second-node', `another node ${quoted(name)} is connected from ${former}`);
 }
 
 /** Sends a hello, and passes the versions in the answer to `onTold`. It proves nothing, so the other side never takes the connection. */
@@ -195,7 +195,7 @@ export function versionQueryHandshake(
     take: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
       if (frame?.kind === 'hello' && frame.cluster === self.cluster) onVersions(frame.versions);
-      if (frame?.kind === 'refusal' && frame.code === REFUSAL_CODES.version)
+      if (frame?.kind === 'refusal' && frame.code === REJECTION_CODES.version)
         onVersions({ oldest: frame.version, newest: frame.version });
       return failed('version', 'it was only asked for its versions');
     },
@@ -226,12 +226,12 @@ function proofOf(
 }
 
 function unexpected(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep {
-  if (frame?.kind === 'foreign-hello') return refusing(self, 'version', otherVersion(frame.version, self));
+  if (frame?.kind === 'foreign-hello') return rejectionWithReply(self, 'version', otherVersion(frame.version, self));
   return failed('garbage', 'it did not send a handshake');
 }
 
 function otherCluster(hello: Hello, self: HandshakeSelf): HandshakeStep {
-  return refusing(
+  return rejectionWithReply(
     self,
     'cluster',
     `it belongs to cluster ${quoted(hello.cluster)}, this node to ${quoted(self.cluster)}`,
@@ -239,9 +239,9 @@ function otherCluster(hello: Hello, self: HandshakeSelf): HandshakeStep {
 }
 
 /** Begins the text of a refusal that the other side has sent. */
-export const PEER_REFUSED = 'the peer refused: ';
+export const PEER_REJECTED = 'the peer refused: ';
 
-const REFUSED: Readonly<Record<RefusalReason, string>> = {
+const REJECTED: Readonly<Record<RejectionReason, string>> = {
   version: '',
   cluster: 'it belongs to another cluster',
   secret: 'this node does not know its secret',
@@ -252,20 +252,22 @@ const REFUSED: Readonly<Record<RefusalReason, string>> = {
   'second-node': 'another node of the same name as this one is connected to it',
 };
 
-function refusalStep(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep | undefined {
+function rejectionStep(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep | undefined {
   if (frame?.kind !== 'refusal') return undefined;
-  const reason = (Object.keys(REFUSAL_CODES) as RefusalReason[]).find((name) => REFUSAL_CODES[name] === frame.code);
+  const reason = (Object.keys(REJECTION_CODES) as RejectionReason[]).find(
+    (name) => REJECTION_CODES[name] === frame.code,
+  );
   if (!reason) return failed('garbage', `the peer refused, for reason ${frame.code}`);
-  const because = reason === 'version' ? otherVersion(frame.version, self) : REFUSED[reason];
-  return failed(reason, `${PEER_REFUSED}${because}`);
+  const because = reason === 'version' ? otherVersion(frame.version, self) : REJECTED[reason];
+  return failed(reason, `${PEER_REJECTED}${because}`);
 }
 
 function failed(reason: Rejection, text: string): HandshakeStep {
   return { kind: 'failed', reason, text };
 }
 
-function refusing(self: HandshakeSelf, reason: RefusalReason, text: string): HandshakeStep {
-  return { kind: 'failed', reason, text, reply: encodeRefusal(self.versions.newest, reason) };
+function rejectionWithReply(self: HandshakeSelf, reason: RejectionReason, text: string): HandshakeStep {
+  return { kind: 'failed', reason, text, reply: encodeRejection(self.versions.newest, reason) };
 }
 
 function otherVersion(version: number, self: HandshakeSelf): string {

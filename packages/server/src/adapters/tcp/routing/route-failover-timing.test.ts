@@ -13,7 +13,7 @@ function attemptsFor(peer: Peer, via?: string): string {
   vi.useFakeTimers({ now: 0 });
   onTestFinished(() => void vi.useRealTimers());
   const dialer = new Dialer('b' as NodeName, [], false);
-  if (peer === 'refusing') dialer.refusal = 'another secret';
+  if (peer === 'refusing') dialer.rejection = 'another secret';
   const main = () => ({
     receivedAtMs: peer === 'well' || peer === 'deaf' ? Date.now() : 0,
     pongs: peer === 'well' ? Date.now() : 1,

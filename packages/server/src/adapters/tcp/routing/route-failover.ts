@@ -103,7 +103,7 @@ export class RouteFailover {
     this.#choose(dialer, link, state);
     if (dialer.isMoving) return;
     // A refusal is the same on every route.
-    if (dialer.refusal !== undefined) return;
+    if (dialer.rejection !== undefined) return;
     const isUnchanged = (): boolean => {
       const main = this.#dependencies.linkTo(dialer.node)?.main;
       return isMissingPongs ? main?.pongs === pongs : main?.receivedAtMs === lastReceivedAtMs;
@@ -126,7 +126,7 @@ export class RouteFailover {
         newProbe: (via) => new RouteProbe((onEnd) => this.#dependencies.connectProbe(dialer.node, via, onEnd)),
       });
     const better = state.choice?.tick(link, Math.max(state.ticks, state.unansweredTicks));
-    if (!better || dialer.isMoving || dialer.refusal !== undefined) return;
+    if (!better || dialer.isMoving || dialer.rejection !== undefined) return;
     dialer.isMoving = true;
     const onEnd = (): void => {
       dialer.isMoving = false;

@@ -64,18 +64,18 @@ const BY_TEXT: readonly (readonly [RegExp, UnsupportedFormat])[] = [
 ];
 
 /** Refuses known binary formats, and says how to convert them. */
-export function refuseForeignBytes(head: Buffer, name: string): void {
+export function rejectForeignBytes(head: Buffer, name: string): void {
   const bytes = head.toString('latin1');
   const found = BY_BYTES.find(([[start, inside]]) => bytes.startsWith(start) && bytes.includes(inside));
-  if (found) throw refusal(name, found[1]);
+  if (found) throw rejection(name, found[1]);
 }
 
 /** Refuses texts of other formats, and unknown binary files. */
-export function refuseForeignText(text: string, name: string): void {
+export function rejectForeignText(text: string, name: string): void {
   const trimmed = text.trimStart();
   const found = BY_TEXT.find(([beginning]) => beginning.test(trimmed));
-  if (found) throw refusal(name, found[1]);
-  if (isBinary(text.slice(0, 4_096))) throw refusal(name, { what: 'a binary file', advice: CONVERT });
+  if (found) throw rejection(name, found[1]);
+  if (isBinary(text.slice(0, 4_096))) throw rejection(name, { what: 'a binary file', advice: CONVERT });
 }
 
 /** Text may have a few control characters. */
@@ -84,7 +84,7 @@ function isBinary(text: string): boolean {
   return controls > Math.max(4, text.length / 50) && (text.includes('\0') || text.includes(UNREADABLE));
 }
 
-function refusal(name: string, { what, advice }: UnsupportedFormat): CommandFailure {
+function rejection(name: string, { what, advice }: UnsupportedFormat): CommandFailure {
   const file = name === 'stdin' ? 'FILE' : shellWord(name);
   return new CommandFailure(EXIT.usage, `${name} is ${what}, not JSON or CSV. ${advice.replace('FILE', file)}`);
 }

@@ -7,7 +7,7 @@ import { csvRecordsOf } from './csv-records.ts';
 import { csvRowsOf } from './csv-rows.ts';
 import { type Table, type TableFlags, tableOf } from './csv-table.ts';
 import { decompressed } from './decompress.ts';
-import { refuseForeignBytes, refuseForeignText } from './foreign-files.ts';
+import { rejectForeignBytes, rejectForeignText } from './foreign-files.ts';
 import { formatOf, problemOfOneObject } from './format-of.ts';
 import { rowsOfLines, rowsOfTexts } from './json-rows.ts';
 import { type ColumnKind, numberColumns } from './number-columns.ts';
@@ -37,10 +37,10 @@ export async function readRows(
   flags: FormatFlags,
 ): Promise<Rows> {
   const { head, isWhole, bytes, unpack } = await decompressed(content, name);
-  refuseForeignBytes(head, name);
+  rejectForeignBytes(head, name);
   const encoding = encodingOf(head, flags.encoding);
   const text = await textOf(head, isWhole, encoding);
-  refuseForeignText(text, name);
+  rejectForeignText(text, name);
   const { prefix = '' } = flags;
   const pieces = decoded(bytes, encoding);
   const notes = isProbablyUtf8(head, encoding) ? [`${name} looks like UTF-8, but is read as ${encoding}.`] : [];
@@ -49,14 +49,14 @@ export async function readRows(
   const file = { name, unpack };
   const oneObject = isWhole && flags.key === undefined ? problemOfOneObject(text, file) : undefined;
   const foreign = problemOfExport(text, file, flags) ?? oneObject;
-  if (foreign !== undefined) throw refused(name, foreign);
+  if (foreign !== undefined) throw rejected(name, foreign);
   const format = formatOf(text);
   if (format === 'json lines') return { rows: rowsOfLines(pieces, prefix, flags), notes };
   const problem = wrongEncoding(head, text, encoding);
-  if (problem !== undefined) throw refused(name, problem);
+  if (problem !== undefined) throw rejected(name, problem);
   if (format === 'json values') return { rows: rowsOfTexts(pieces, prefix, flags), notes };
   const table = format === 'csv' ? await tableOf(text, isWhole, flags) : format;
-  if ('problem' in table) throw refused(name, table.problem);
+  if ('problem' in table) throw rejected(name, table.problem);
   const findKinds = async (): Promise<readonly ColumnKind[]> => {
     const whole = again ? decoded((await decompressed(again(), name)).bytes, encoding) : [text];
     return numberColumns(csvRecordsOf(withoutStart(whole, table.start), table), table.separator);
@@ -78,7 +78,7 @@ async function textOf(head: Buffer, isWhole: boolean, encoding: string): Promise
   return isWhole ? pieces.join('') : (pieces[0] ?? '');
 }
 
-function refused(name: string, problem: string): CommandFailure {
+function rejected(name: string, problem: string): CommandFailure {
   return new CommandFailure(EXIT.usage, `${name}: ${problem}`);
 }
 

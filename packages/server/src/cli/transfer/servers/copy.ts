@@ -32,13 +32,13 @@ export async function copy(
   onPage: (next: string | undefined) => void,
 ): Promise<ReadonlyMap<string, KeyExamples>> {
   const { source, client, prefix, sending } = copying;
-  const refused = new Map<string, KeyExamples>();
+  const rejected = new Map<string, KeyExamples>();
   const send = async ({ rows }: ImportChunk): Promise<void> => {
     for (const { row, code, detail, isTemporary } of await sendChunk(client, rows, sending)) {
       // Otherwise the place would move past a key that a later try could write.
       if (isTemporary || code === 'QUOTA_EXCEEDED') throw new Error(`${code}: ${detail}`);
-      refused.set(code, refused.get(code) ?? new KeyExamples());
-      refused.get(code)?.add(row.key);
+      rejected.set(code, rejected.get(code) ?? new KeyExamples());
+      rejected.get(code)?.add(row.key);
     }
   };
   const pipeline = new TaskPipeline();
@@ -50,7 +50,7 @@ export async function copy(
   } finally {
     await pipeline.end();
   }
-  return refused;
+  return rejected;
 }
 
 export interface SourceComparison {

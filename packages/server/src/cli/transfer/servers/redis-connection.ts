@@ -82,9 +82,9 @@ function failureOf({ message, code }: NodeJS.ErrnoException, problem: string, is
   const advice = isLogin
     ? ' Put the password into REDISCLI_AUTH, and a user, if there is one, into the URL: redis://user@HOST:PORT.'
     : ofProtocol;
-  const isRefusal = isLogin || isConnected || /^[A-Z]+ /.test(message);
+  const isRejection = isLogin || isConnected || /^[A-Z]+ /.test(message);
   return new CommandFailure(
-    isRefusal ? EXIT.failed : EXIT.unreachable,
+    isRejection ? EXIT.failed : EXIT.unreachable,
     `${problem}: ${(message || code)?.replace(/\.?$/, '.')}${advice}`,
   );
 }

@@ -13,7 +13,7 @@ const HASH = { TYPE: 'hash', HLEN: 1, HKEYS: bytes('f'), HPTTL: [-1], HGETALL: b
 const SET = { TYPE: 'set', SCARD: 1, SMEMBERS: bytes('m'), PTTL: -1 };
 const SKETCH = Buffer.from('HYLL\x01'.padEnd(18, '\0'));
 const HYPERLOGLOG = { ...STRING, STRLEN: SKETCH.length, GET: SKETCH, GETRANGE: SKETCH };
-const refusal = (code: string) => new Error(`Cannot read: ${code} no.`);
+const rejection = (code: string) => new Error(`Cannot read: ${code} no.`);
 
 /** A source whose server has one key on each page. */
 function sourceOf(
@@ -46,11 +46,11 @@ describe('a look at the keys of Redis', () => {
     ['a larger string', { ...STRING, STRLEN: 1_025 }, 'are larger than'],
     ['a hash that may fit', { ...HASH, MEMORY: 2_048 }, ''],
     ['a hash that cannot fit', { ...HASH, MEMORY: 2_049 }, 'are larger than'],
-    ['a hash of unknown size', { ...HASH, HLEN: 9, MEMORY: refusal('NOPERM') }, 'are larger than'],
+    ['a hash of unknown size', { ...HASH, HLEN: 9, MEMORY: rejection('NOPERM') }, 'are larger than'],
     ['the largest set', { ...SET, SCARD: 10_000, MEMORY: 1 }, ''],
     ['a larger set', { ...SET, SCARD: 10_001, MEMORY: 1 }, 'more than 10,000 entries'],
     ['a field that expires', { ...HASH, HPTTL: [0] }, 'a TTL of their own'],
-    ['a hash of an old server', { ...HASH, HPTTL: refusal('ERR unknown command') }, ''],
+    ['a hash of an old server', { ...HASH, HPTTL: rejection('ERR unknown command') }, ''],
     ['a HyperLogLog', HYPERLOGLOG, 'are HyperLogLogs'],
     ['a text that begins like one', { ...HYPERLOGLOG, GETRANGE: Buffer.from('HYLLUS, a spider') }, ''],
     ['a list', { TYPE: 'list' }, 'are lists'],
@@ -97,7 +97,7 @@ describe('reading Redis', () => {
   it.each([
     ['a key that expires meanwhile', { ...STRING, PTTL: -2 }],
     ['a set that is deleted meanwhile', { ...SET, SMEMBERS: [] }],
-    ['a key that changes its type', { ...HASH, HGETALL: refusal('WRONGTYPE') }],
+    ['a key that changes its type', { ...HASH, HGETALL: rejection('WRONGTYPE') }],
     ['a HyperLogLog', HYPERLOGLOG],
     ['a hash that cannot move', { ...HASH, HPTTL: [5] }],
     ['\xff', STRING],
@@ -106,7 +106,7 @@ describe('reading Redis', () => {
   });
 
   it('copies a HyperLogLog that it may not look for, and says so', async () => {
-    const source = await sourceOf({ a: { ...HYPERLOGLOG, GETRANGE: refusal('NOPERM') } });
+    const source = await sourceOf({ a: { ...HYPERLOGLOG, GETRANGE: rejection('NOPERM') } });
     expect(await surveyOf(source, () => undefined)).toMatchObject({ unmovable: 0 });
     expect(source.notes()).toEqual([expect.stringContaining('HyperLogLogs cannot be found')]);
     expect(await itemsOf(source)).toHaveProperty('a');
@@ -116,7 +116,7 @@ describe('reading Redis', () => {
     const sent: string[] = [];
     await sourceOf({}, 'cluster_enabled:1\r\nrole:slave', sent);
     expect(sent).toContain('READONLY');
-    const source = await sourceOf({ a: { ...STRING, MGET: refusal('CROSSSLOT') } });
+    const source = await sourceOf({ a: { ...STRING, MGET: rejection('CROSSSLOT') } });
     expect(await itemsOf(source)).toHaveProperty('a');
     expect(source.notes()).toEqual([expect.stringContaining('part of a cluster')]);
   });
@@ -125,8 +125,8 @@ describe('reading Redis', () => {
     const source = await sourceOf({
       a: { EXISTS: 1 },
       b: { EXISTS: 0 },
-      c: { EXISTS: refusal('MOVED') },
-      d: { EXISTS: refusal('NOPERM') },
+      c: { EXISTS: rejection('MOVED') },
+      d: { EXISTS: rejection('NOPERM') },
     });
     expect(await source.has(bytes('a', 'b', 'c'))).toEqual([true, false, undefined]);
     await expect(source.has(bytes('d'))).rejects.toThrow('NOPERM');

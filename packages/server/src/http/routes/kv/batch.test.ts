@@ -347,7 +347,9 @@ describe('the answer to POST /kv/batch', () => {
 
 it('names the reason of a past `expiresAt`, and keeps the words that released clients look for', async () => {
   const envelope = { value: 1, expiresAt: '2001-01-01T00:00:00.000Z' };
-  const refusal = { reason: 'expired', detail: expect.stringMatching(/^The time in "expiresAt" has passed/) };
-  expect((await opened.put('/kv/k', envelope)).json()).toMatchObject(refusal);
-  expect((await post({ operations: [{ op: 'put', key: 'k', ...envelope }] })).json().results).toMatchObject([refusal]);
+  const rejection = { reason: 'expired', detail: expect.stringMatching(/^The time in "expiresAt" has passed/) };
+  expect((await opened.put('/kv/k', envelope)).json()).toMatchObject(rejection);
+  expect((await post({ operations: [{ op: 'put', key: 'k', ...envelope }] })).json().results).toMatchObject([
+    rejection,
+  ]);
 });

@@ -17,7 +17,7 @@ describe('conditions in a strong namespace', () => {
   const put = (value: unknown, headers: Record<string, string> = {}) => opened.put(path, { value }, headers);
   const remove = (headers: Record<string, string> = {}) => call('DELETE', path, headers);
   const valueNow = async () => (await call('GET', path)).json().value;
-  const refused = (response: { statusCode: number; json(): { code: string } }) => [
+  const rejected = (response: { statusCode: number; json(): { code: string } }) => [
     response.statusCode,
     response.json().code,
   ];
@@ -28,20 +28,20 @@ describe('conditions in a strong namespace', () => {
     expect((await call('GET', path)).headers.etag).toBe(tag);
     const second = await put(2, { 'if-match': tag });
     expect([second.statusCode, second.headers.etag === tag]).toEqual([200, false]);
-    expect(refused(await put(3, { 'if-match': tag }))).toEqual([412, 'CONDITION_FAILED']);
+    expect(rejected(await put(3, { 'if-match': tag }))).toEqual([412, 'CONDITION_FAILED']);
     expect(await valueNow()).toBe(2);
     expect((await put(4, { 'if-match': `"none", ${second.headers.etag}` })).statusCode).toBe(200);
   });
 
   it('allow only one client to create a value', async () => {
     expect((await put(1, { 'if-none-match': '*' })).statusCode).toBe(201);
-    expect(refused(await put(2, { 'if-none-match': '*' }))).toEqual([412, 'CONDITION_FAILED']);
-    expect(refused(await create('/namespaces/exact/kv/', { key: 'a', value: 3 }))).toEqual([409, 'KEY_EXISTS']);
+    expect(rejected(await put(2, { 'if-none-match': '*' }))).toEqual([412, 'CONDITION_FAILED']);
+    expect(rejected(await create('/namespaces/exact/kv/', { key: 'a', value: 3 }))).toEqual([409, 'KEY_EXISTS']);
     expect(await valueNow()).toBe(1);
   });
 
   it('can require that the key has a value', async () => {
-    expect(refused(await put(1, { 'if-match': '*' }))).toEqual([412, 'CONDITION_FAILED']);
+    expect(rejected(await put(1, { 'if-match': '*' }))).toEqual([412, 'CONDITION_FAILED']);
     await put(1);
     expect((await put(2, { 'if-match': '*' })).statusCode).toBe(200);
   });
@@ -49,7 +49,7 @@ describe('conditions in a strong namespace', () => {
   it('allow only clients with the current tag to delete a value', async () => {
     const { etag } = (await put(1)).headers;
     await put(2);
-    expect(refused(await remove({ 'if-match': etag as string }))).toEqual([412, 'CONDITION_FAILED']);
+    expect(rejected(await remove({ 'if-match': etag as string }))).toEqual([412, 'CONDITION_FAILED']);
     expect((await remove({ 'if-match': (await call('GET', path)).headers.etag as string })).statusCode).toBe(204);
     expect((await call('GET', path)).statusCode).toBe(404);
   });

@@ -69,7 +69,7 @@ async function deletePrefix(
       { parameter: 'prefix' },
     );
   checkBound('prefix', prefix);
-  refuseMisplacedLimit(request);
+  rejectMisplacedLimit(request);
   const service = serviceOf(http, request);
   const options = optionsOf(http, request);
   const namespace = namespaceOf(request);
@@ -98,7 +98,7 @@ async function deletePrefix(
 }
 
 /** A `limit` in the body is ignored only if the query has one too, or asks for a dry run. @throws INVALID_BODY */
-function refuseMisplacedLimit({ body, query }: FastifyRequest): void {
+function rejectMisplacedLimit({ body, query }: FastifyRequest): void {
   const { limit, dryRun } = query as Static<typeof DeleteQuery>;
   if (limit || dryRun || !(body as { limit?: unknown } | null | undefined)?.limit) return;
   const problem = 'The body has the field "limit". Nothing was deleted.';

@@ -38,8 +38,8 @@ describe('GET /kv/{key}', () => {
     await call('GET', '/kv/a', { 'meridian-max-staleness': '2m' });
     await call('GET', '/kv/a?max-staleness=1h', { 'meridian-max-staleness': '700ms' });
     expect(opened.node.calls.map(({ options }) => options.maxStalenessMs)).toEqual([1_500, 120_000, 700]);
-    const refused = await call('GET', '/kv/a?max-staleness=5');
-    expect([refused.statusCode, refused.json().detail]).toEqual([400, expect.stringContaining('with its unit')]);
+    const rejected = await call('GET', '/kv/a?max-staleness=5');
+    expect([rejected.statusCode, rejected.json().detail]).toEqual([400, expect.stringContaining('with its unit')]);
   });
 
   it('returns the context of a key without a value', async () => {

@@ -142,8 +142,8 @@ describe('PATCH /kv/{key}', () => {
     const old = { 'meridian-context': 'c0' };
     expect(await outcome('{"increment":1}', old)).toEqual([200, 2]);
     expect(await outcome('{"ttl":60}', old)).toEqual([200, undefined]);
-    const refused = await patch('{"merge":{"a":1}}', old);
-    expect(refused.json()).toMatchObject({ status: 400, code: 'INVALID_PARAMETER', parameter: 'Meridian-Context' });
+    const rejected = await patch('{"merge":{"a":1}}', old);
+    expect(rejected.json()).toMatchObject({ status: 400, code: 'INVALID_PARAMETER', parameter: 'Meridian-Context' });
     expect(await valueAt('/kv/a')).toBe(2);
   });
 

@@ -123,16 +123,16 @@ async function patch(
   const options = overwriteOptionsOf(http, request);
   const checked = editOf(sentEditOf(request), http.limits.valueBytesMax);
   const edit = checked instanceof Promise ? await checked : checked;
-  if (!options.refusesOverlap) refuseContext(request, edit);
+  if (!options.rejectsOverlap) rejectContext(request, edit);
   // Programs may send `refuse` with every write, and releases up to 0.5.0 ignored it beside an increment or a TTL.
-  const isChecked = options.refusesOverlap === true ? edit.kind === 'merge' : options.refusesOverlap;
+  const isChecked = options.rejectsOverlap === true ? edit.kind === 'merge' : options.rejectsOverlap;
   const result = await (isChecked
     ? editIfUnchanged(writes, request, edit, options)
     : writes.edit(
         namespaceOf(request),
         key,
         edit,
-        options.refusesOverlap ? { ...options, refusesOverlap: false } : options,
+        options.rejectsOverlap ? { ...options, rejectsOverlap: false } : options,
       ));
   sendWritten(http, request, reply, result.existed ? 200 : 201, key, result);
 }
@@ -144,10 +144,10 @@ async function editIfUnchanged(
   options: RequestOptions,
 ): Promise<KeyWriteResult> {
   const mutation = { key: keyOf(request), action: { kind: 'edit', edit }, context: contextOf(request) } as const;
-  const refusesOverlap = options.refusesOverlap === 'all' ? 'all' : 'region';
+  const rejectsOverlap = options.rejectsOverlap === 'all' ? 'all' : 'region';
   const [outcome] = await writes.writeEach(namespaceOf(request), [mutation], {
     ...options,
-    refusesOverlap,
+    rejectsOverlap,
   });
   return resultOf(outcome as Outcome<KeyWriteResult>);
 }
@@ -176,7 +176,7 @@ function agreed<Value>(parameter: string, inQuery: Value | undefined, inBody: Va
  * Some programs send the context of their last read with every write. That does no harm to an increment or a TTL, which never
  * replace what others have written. A merge does, and its writer may rely on the context to prevent that.
  */
-function refuseContext(request: FastifyRequest, { kind }: Edit): void {
+function rejectContext(request: FastifyRequest, { kind }: Edit): void {
   if (kind !== 'merge' || contextOf(request) === undefined) return;
   throw new MeridianError(
     'INVALID_PARAMETER',

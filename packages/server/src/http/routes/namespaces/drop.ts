@@ -3,7 +3,7 @@ import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { allowNoBody } from '../../request/body-parser.ts';
-import { namespaceOf, refuseRewrittenKey } from '../../request/call.ts';
+import { namespaceOf, rejectRewrittenKey } from '../../request/call.ts';
 import { timeText } from '../../response/envelope.ts';
 import { headerLine } from '../../response/send.ts';
 import { type JsonResponse, jsonRoute, type RequestWith } from '../../response/typed-route.ts';
@@ -98,7 +98,7 @@ async function drop(
   options: RequestOptions,
   request: RequestWith<{ query: { purge?: boolean } }>,
 ): Promise<JsonResponse<never>> {
-  refuseRewrittenKey(request);
+  rejectRewrittenKey(request);
   const name = namespaceOf(request);
   if (request.query.purge) {
     await service.drops.purge(name, options);

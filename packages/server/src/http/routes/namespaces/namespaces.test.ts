@@ -113,8 +113,8 @@ describe('/namespaces', () => {
     await put('/namespaces/shop', {});
     await opened.call('DELETE', '/namespaces/shop');
     await put('/namespaces/shop', {});
-    const refused = await opened.call('POST', '/namespaces/shop/restore');
-    expect([refused.statusCode, refused.json().code]).toEqual([409, 'NAMESPACE_CONFLICT']);
+    const rejected = await opened.call('POST', '/namespaces/shop/restore');
+    expect([rejected.statusCode, rejected.json().code]).toEqual([409, 'NAMESPACE_CONFLICT']);
   });
 
   it('can have the mode strong', async () => {

@@ -6,7 +6,7 @@ import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { allowNoBody } from '../../request/body-parser.ts';
-import { namespaceOf, refuseRewrittenKey } from '../../request/call.ts';
+import { namespaceOf, rejectRewrittenKey } from '../../request/call.ts';
 import { type JsonOf, type JsonResponse, jsonRoute, type RequestWith } from '../../response/typed-route.ts';
 import { jsonResponse, operationResponses, responses, WRITE_ERRORS } from '../responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } from '../schemas.ts';
@@ -106,7 +106,7 @@ async function putNamespace(
   options: RequestOptions,
   request: RequestWith<{ body: Static<typeof NamespaceBody> }>,
 ): Promise<JsonResponse<JsonOf<typeof NamespaceJson>>> {
-  refuseRewrittenKey(request);
+  rejectRewrittenKey(request);
   const sent = request.body;
   const name = namespaceOf(request);
   if (sent.name !== undefined && sent.name !== name) {

@@ -7,7 +7,7 @@ import { Conflict, type KeyReadResult, type UpdateMutation, type Updater } from 
 import type { RequestOptions } from '../../service/request.ts';
 import { GuessDeclined, type KeysUpdated, type KeysUpdater, type KeyUpdated } from '../../service/several-keys.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { isRefusal } from '../commit.ts';
+import { isRejection } from '../commit.ts';
 import type { QuotaCheck } from '../quota-check.ts';
 import type { ValueReader } from '../seen-values.ts';
 import { wholeMutationOf } from '../whole-mutation.ts';
@@ -161,7 +161,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
    * values.
    */
   fail(error: unknown): void {
-    if (isRefusal(error) || this.#mayBeDueToOneKey(error)) {
+    if (isRejection(error) || this.#mayBeDueToOneKey(error)) {
       // Nothing was written, and any of them may be the cause.
       for (const update of this.#updates) update.isAlone = true;
       this.deferAll();
@@ -191,8 +191,8 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
       if (!isFirst) await updater.schedule?.(() => readResults[0] as KeyReadResult);
       const decided = await updater.decide(readResults, namespace, isGuess || !isFirst);
       const writes = decided.writes.flatMap((write) => this.#asWhole(write, found));
-      const refusal = await this.#quotaRefusal(writes, options);
-      return refusal ? { error: refusal } : { result: decided.result, writes };
+      const rejection = await this.#quotaRejection(writes, options);
+      return rejection ? { error: rejection } : { result: decided.result, writes };
     } catch (error) {
       return { error };
     }
@@ -210,14 +210,17 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   /** The puts of an update need room together, and can use that of its deletes. */
-  #quotaRefusal(writes: readonly Write[], options: RequestOptions): ReturnType<QuotaCheck['refusalOf']> | undefined {
+  #quotaRejection(
+    writes: readonly Write[],
+    options: RequestOptions,
+  ): ReturnType<QuotaCheck['rejectionOf']> | undefined {
     const planned = writes.map((write) => ({
       key: recordKey(this.namespace.id, write.key),
       valueBytes: bytesOf(write),
       isDelete: write.mutation.kind === 'delete',
     }));
     if (planned.every(({ isDelete }) => isDelete)) return undefined;
-    return this.#dependencies.quotaCheck.refusalOf(this.namespace, planned, options);
+    return this.#dependencies.quotaCheck.rejectionOf(this.namespace, planned, options);
   }
 
   #expiresSoon({ values: [value] }: KeyReadResult): boolean {

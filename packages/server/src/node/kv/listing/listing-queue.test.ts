@@ -42,10 +42,10 @@ it('refuses no listing if shedding is switched off', async () => {
 });
 
 it('runs few listings on an overloaded processor, refuses the rest, and recovers', async () => {
-  const { shedding, ends, mostRunning, begun, refused } = await outcomesIf(100);
+  const { shedding, ends, mostRunning, begun, refused: rejected } = await outcomesIf(100);
   expect(mostRunning).toBeLessThan(16);
-  expect(shedding.refused).toBe(refused.length);
-  expect(begun + refused.length).toBe(1_001);
-  expect(refused.filter(({ tookMs }) => tookMs === 0).length).toBeGreaterThan(400);
+  expect(shedding.refused).toBe(rejected.length);
+  expect(begun + rejected.length).toBe(1_001);
+  expect(rejected.filter(({ tookMs }) => tookMs === 0).length).toBeGreaterThan(400);
   expect(ends.at(-1)).toEqual({ code: 'no error', tookMs: expect.closeTo(500) });
 });

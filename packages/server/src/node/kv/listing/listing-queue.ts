@@ -38,11 +38,11 @@ export class ListingQueue {
 
   #wait(slots: number, deadline: Deadline): Promise<void> {
     const [first] = this.#waiting;
-    if (first && isOverloaded(this.#waiting.size, first.deadline.spentMs)) throw this.#window.refusal(TOO_MANY);
+    if (first && isOverloaded(this.#waiting.size, first.deadline.spentMs)) throw this.#window.rejection(TOO_MANY);
     return new Promise((resolve, reject) => {
       const cancelTimer = this.#clock.timer(deadline.leftMs / 2, () => {
         this.#waiting.delete(waiting);
-        reject(this.#window.refusal(TOO_MANY));
+        reject(this.#window.rejection(TOO_MANY));
       });
       const begin = (): void => {
         cancelTimer();

@@ -21,7 +21,7 @@ import { join } from '@meridian/core/record/causality/version-vector';
 import type { Proven } from '@meridian/core/replication/quorums/listing-proof';
 import type { KeySpan } from '../../../ports/store.ts';
 import type { Namespaces } from '../../namespaces/namespaces.ts';
-import { isFreshEnough, refuseBoundOnMajority, tooStale } from '../../routing/freshness.ts';
+import { isFreshEnough, rejectBoundOnMajority, tooStale } from '../../routing/freshness.ts';
 import { begin, type Deadline, type RunningRequest } from '../../runtime/deadline.ts';
 import { SEARCHED_BYTES_MAX, SEARCHED_ROWS_MAX } from '../../runtime/limits.ts';
 import { roundMs, yieldToOthers } from '../../runtime/timing.ts';
@@ -129,14 +129,14 @@ export class Listing implements ListingService {
    */
   async list(namespaceName: string, range: KeyRange, asked: RequestOptions): Promise<ListResult> {
     const namespace = await this.#namespaces.find(namespaceName, asked);
-    if (namespace.mode !== 'strong') refuseBoundOnMajority(asked);
+    if (namespace.mode !== 'strong') rejectBoundOnMajority(asked);
     // In a strong namespace, a listing with a bound on staleness is served at level strong. One store alone could not guarantee the bound,
     // because it cannot know which writes in the range it has missed.
     const isBounded = namespace.mode === 'strong' && asked.maxStalenessMs !== undefined;
     const level = isBounded ? 'strong' : levelIn(namespace, asked);
     const isStrong = level === 'strong';
     if (namespace.mode === 'strong' && (isStrong || level === 'quorum'))
-      this.#context.losses.refuseNamespace(namespace.id);
+      this.#context.losses.rejectIfNamespaceLost(namespace.id);
     const options = begin(this.#context.clock, { ...asked, level: isStrong ? 'quorum' : level });
     const purpose = cursorPurpose(namespace, range);
     const progress = this.#begin(namespace, range, purpose, options, isStrong);

@@ -18,7 +18,7 @@ function pageOf(kind: PageKind, { isDropped = false, countsBefore = true, counts
     stub({
       status,
       store: { scan },
-      lostKeys: { refuse: vi.fn() },
+      lostKeys: { rejectIfLost: vi.fn() },
       clock: { monotonicMs: () => 0 },
       sleeps: { sleptSinceMs: () => 0 },
       peers: { otherStores: () => [], sharingStore: () => [] },

@@ -100,7 +100,7 @@ export class LocalPages {
     // lost no writes.
     if (mustBeCurrent) await untilReady(this.#context, deadline, notReady);
     if (cover && cover.size > 0) await this.#waitFor(cover, range, deadline);
-    if (kind !== 'for comparison') this.#context.lostKeys.refuse(range.from, range.to);
+    if (kind !== 'for comparison') this.#context.lostKeys.rejectIfLost(range.from, range.to);
     const countedBefore = counts();
     const behindMs = rangeStalenessMs(this.#context, range);
     const page = await this.#read(range, kind).catch((error: unknown) => {

@@ -20,7 +20,7 @@ import { namespacesLostWith } from '../../store/catalog/only-replicas.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { layoutProgress } from '../../store/notes/layout-notes.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
-import { isStranded, losesDropped, refuseStranded } from '../stranded-namespaces.ts';
+import { isStranded, losesDropped, rejectStranded } from '../stranded-namespaces.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'peers' | 'placement' | 'self' | 'store'>;
 
@@ -125,7 +125,7 @@ export class LayoutChanges {
   #ensureReplicas(definition: LayoutDefinition): LayoutDefinition {
     const { running } = definition;
     if (running)
-      refuseStranded(this.#context.catalog, ({ id, placement }, isDropped) =>
+      rejectStranded(this.#context.catalog, ({ id, placement }, isDropped) =>
         (isDropped ? losesDropped : isStranded)(id, placement, running),
       );
     return definition;
@@ -145,13 +145,13 @@ export class LayoutChanges {
           'LAYOUT_CONFLICT',
           'The change is almost done: the old replicas are deleting their data. To go back, apply the old layout as a new change.',
         );
-      this.#refuseLoss(found);
+      this.#rejectLoss(found);
       return withCancel(found);
     });
   }
 
   /** Refuses to cancel a change if the old layout has lost all replicas of some keys, because a store was retired during the change. */
-  #refuseLoss({ running }: LayoutDefinition): void {
+  #rejectLoss({ running }: LayoutDefinition): void {
     const { catalog } = this.#context;
     if (!running || running.phase === 'stable' || running.isCancelled) return;
     const names = namespacesLostWith(catalog, undefined, 'before');

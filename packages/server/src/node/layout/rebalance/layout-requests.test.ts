@@ -34,7 +34,7 @@ async function untilStable(cluster: TestCluster): Promise<void> {
   while (cluster.node('us-1').service.layout.status().phase !== 'stable') await cluster.time.sleep(250);
 }
 
-function refusalOf(changing: Promise<unknown>): Promise<string> {
+function rejectionOf(changing: Promise<unknown>): Promise<string> {
   return changing.then(String, (error: { code: string; message: string }) => `${error.code}: ${error.message}`);
 }
 
@@ -47,7 +47,9 @@ describe('a request for another layout', () => {
       const waiting = { phase: 'announced', waitingFor: [{ store: 'af-1', reachable: false }] };
       expect(cluster.node('eu-1').service.layout.status()).toMatchObject(waiting);
       expect(await cluster.node('eu-1').service.status.health()).toMatchObject({ layout: waiting });
-      expect(await refusalOf(changeTo(cluster, regionsOf(THREE)))).toMatch(/^LAYOUT_CONFLICT: The layout is changing/);
+      expect(await rejectionOf(changeTo(cluster, regionsOf(THREE)))).toMatch(
+        /^LAYOUT_CONFLICT: The layout is changing/,
+      );
       const south = { placement: { af: 1 } };
       expect(await codeOf(cluster.node('us-1').service.namespaces.put('south', south, OPTIONS))).toBe(
         'NAMESPACE_CONFLICT',
@@ -128,11 +130,11 @@ describe('a request for another layout', () => {
       // The cluster began with all four, so their history is short.
       const present = layoutOf(FOUR).regions;
       await cluster.node('us-1').service.namespaces.put('south', { placement: { af: 1 } }, OPTIONS);
-      expect(await refusalOf(changeTo(cluster, present.slice(0, 3)))).toBe(
+      expect(await rejectionOf(changeTo(cluster, present.slice(0, 3)))).toBe(
         'LAYOUT_CONFLICT: The only copy of keys in south is on stores that the new layout leaves out: af-1 in af.',
       );
       const moved = present.map((region) => ({ ...region, latitude: 1 }));
-      expect(await refusalOf(changeTo(cluster, moved, 1))).toMatch(/^LAYOUT_CONFLICT: The layout has changed since/);
+      expect(await rejectionOf(changeTo(cluster, moved, 1))).toMatch(/^LAYOUT_CONFLICT: The layout has changed since/);
       expect(cluster.node('us-1').service.layout.status().phase).toBe('stable');
     }));
 
@@ -146,7 +148,7 @@ describe('a request for another layout', () => {
       const again = regionsOf(THREE).map((region) =>
         region.name === 'ap' ? { ...region, stores: region.stores.map((store) => ({ ...store, joined: 2 })) } : region,
       );
-      expect(await refusalOf(changeTo(cluster, again))).toBe(
+      expect(await rejectionOf(changeTo(cluster, again))).toBe(
         'LAYOUT_CONFLICT: A store called ap-1 was retired. Give the new one another name.',
       );
     }));
@@ -154,7 +156,7 @@ describe('a request for another layout', () => {
   it('keeps the nodes that it does not name, and needs one for each new store', () =>
     onCluster(THREE, async (cluster) => {
       const withoutNodes = regionsOf(FOUR).map(({ nodes: _nodes, ...region }) => region);
-      expect(await refusalOf(changeTo(cluster, withoutNodes))).toBe(
+      expect(await rejectionOf(changeTo(cluster, withoutNodes))).toBe(
         'INVALID_BODY: The store af-1 has no node. Add one with its addresses to the nodes of af.',
       );
       await changeTo(cluster, withoutNodes.slice(0, 2));
@@ -167,7 +169,7 @@ describe('a request for another layout', () => {
     ['has the same address', { http: 'us-1:80', peer: 'us-1:81' }, /^INVALID_BODY: .* have the same address/],
     ['has the name of another', { name: 'us-1' }, /^INVALID_BODY: Two nodes have the name us-1/],
     ['has a store of another region', { store: 'us-1' }, /^INVALID_BODY: The store af-1 has no node/],
-  ])('is refused if a node %s', (_what, change, refusal) =>
+  ])('is refused if a node %s', (_what, change, rejection) =>
     onCluster(THREE, async (cluster) => {
       const placed = regionsOf(FOUR).map((region) => ({
         ...region,
@@ -176,7 +178,7 @@ describe('a request for another layout', () => {
           ...(region.name === ('af' as string) ? change : {}),
         })),
       })) as unknown as readonly RequestedRegion[];
-      expect(await refusalOf(changeTo(cluster, placed))).toMatch(refusal);
+      expect(await rejectionOf(changeTo(cluster, placed))).toMatch(rejection);
     }),
   );
 });

@@ -75,9 +75,9 @@ export class LayoutRequests implements LayoutService {
   }
 
   /** A change could not end while strong keys are refused, because it proposes their values to the new replicas. */
-  #refuseAfterLoss(): void {
+  #rejectAfterLoss(): void {
     const { catalog, losses } = this.#context;
-    for (const { id, mode } of catalog.held()) if (mode === 'strong') losses.refuseNamespace(id);
+    for (const { id, mode } of catalog.held()) if (mode === 'strong') losses.rejectIfNamespaceLost(id);
   }
 
   #resultOf(definition: LayoutDefinition): LayoutResult {
@@ -110,7 +110,7 @@ export class LayoutRequests implements LayoutService {
       ? continuedLayout(present, completeRegions(wanted, present))
       : await balancedLayout(this.#context);
     if (!wanted && layoutFingerprint({ regions }) === layoutFingerprint({ regions: present })) return this.status();
-    this.#refuseAfterLoss();
+    this.#rejectAfterLoss();
     await this.#settled();
     await this.#changes.apply(regions, version, options, rounded(moves.reduce<Size>(plus, ZERO_SIZE)));
     return this.status();
@@ -118,7 +118,7 @@ export class LayoutRequests implements LayoutService {
 
   /** Starts to move a namespace to the replicas of another placement, while requests are served. @throws LAYOUT_CONFLICT */
   async move(namespace: Namespace, placement: Placement, options: RequestOptions): Promise<void> {
-    this.#refuseAfterLoss();
+    this.#rejectAfterLoss();
     await this.#settled();
     await this.#changes.move(namespace, placement, options);
   }

@@ -16,7 +16,7 @@ type Sources = Pick<
   | 'membership'
   | 'peers'
   | 'placement'
-  | 'refusals'
+  | 'rejections'
   | 'self'
   | 'splitStore'
   | 'store'
@@ -67,25 +67,25 @@ export class LiveFacts implements NodeFacts {
   }
 
   get isStranger(): boolean {
-    const { bootstrap, peers, refusals } = this.#from;
+    const { bootstrap, peers, rejections } = this.#from;
     return (
       bootstrap.isAlone ||
       peers.isStranger ||
-      (bootstrap.isNeverBootstrapped && refusals.ofEmptyStore?.isStranger === true)
+      (bootstrap.isNeverBootstrapped && rejections.ofEmptyStore?.isStranger === true)
     );
   }
 
-  get isRefusedWhileEmpty(): boolean {
+  get isRejectedWhileEmpty(): boolean {
     if (this.#from.splitStore.isOnEmptySide) return true;
-    return this.#from.bootstrap.isNeverBootstrapped && this.#from.refusals.ofEmptyStore !== undefined;
+    return this.#from.bootstrap.isNeverBootstrapped && this.#from.rejections.ofEmptyStore !== undefined;
   }
 
   get isEmptyAndAlone(): boolean {
     return this.#from.emptyStart.isWaiting;
   }
 
-  get isRefused(): boolean {
-    return this.#from.refusals.isRefused;
+  get isRejected(): boolean {
+    return this.#from.rejections.isRejected;
   }
 
   get isCutOff(): boolean {

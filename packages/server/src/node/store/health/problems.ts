@@ -31,7 +31,9 @@ export function problemsOf(context: ProblemSources): readonly string[] {
   const aheadMs = clusterClock.ownAheadMs();
   const cacheProblem = context.cacheProblem?.();
   const otherPrimary = context.store.shared?.otherPrimary;
-  const refusals = [...peers.all()].flatMap(({ node, refusal }) => (refusal ? [[node, refusal.reason] as const] : []));
+  const rejections = [...peers.all()].flatMap(({ node, rejection }) =>
+    rejection ? [[node, rejection.reason] as const] : [],
+  );
   return [
     ...status.troubles.map((state) => reasonOf(state, context)),
     ...incompletePeers(context),
@@ -39,7 +41,7 @@ export function problemsOf(context: ProblemSources): readonly string[] {
     ...(otherPrimary ? [otherPrimary] : []),
     ...context.membership.problems(),
     ...slowProblems(context),
-    ...refusals.map(([node, reason]) => `it cannot connect to ${node}: ${reason}`),
+    ...rejections.map(([node, reason]) => `it cannot connect to ${node}: ${reason}`),
     ...linkProblems(context),
     ...(aheadMs === 0
       ? []

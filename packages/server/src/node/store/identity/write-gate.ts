@@ -8,7 +8,7 @@ export class WriteGate {
   #held: PromiseWithResolvers<void> | undefined;
   #onFirstWait: (() => void) | undefined;
   #isWanted = false;
-  #isRefused = false;
+  #isRejected = false;
   #isForRefill = false;
 
   /**
@@ -45,7 +45,7 @@ export class WriteGate {
   hold(isForRefill = false): void {
     this.#isForRefill = isForRefill && !this.isHeld;
     this.#held ??= newHold();
-    if (this.#isRefused) this.refuse();
+    if (this.#isRejected) this.refuse();
   }
 
   /** Keeps the gate closed until a write waits at it, and then calls `then`, which must cause the gate to open. */
@@ -62,13 +62,13 @@ export class WriteGate {
 
   /** Fails the writes that wait now. The gate stays closed, and later writes wait again. */
   turnAway(error: Error): void {
-    if (this.#held === undefined || this.#isRefused) return;
+    if (this.#held === undefined || this.#isRejected) return;
     this.#held.reject(error);
     this.#held = newHold();
   }
 
   open(): void {
-    if (this.#isRefused) return;
+    if (this.#isRejected) return;
     const held = this.#held;
     this.#held = undefined;
     this.#onFirstWait = undefined;
@@ -81,7 +81,7 @@ export class WriteGate {
    * again.
    */
   refuse(): void {
-    this.#isRefused = true;
+    this.#isRejected = true;
     this.#onFirstWait = undefined;
     this.#held?.reject(
       new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was written. Try another node.'),

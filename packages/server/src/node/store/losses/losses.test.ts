@@ -13,7 +13,7 @@ it.each<[string, Partial<typeof LOST>, boolean]>([
   ['is refused if it may have moved since', { replicas: 'acd', epoch: 2 }, true],
   ['is refused while it may be moving', { replicas: 'acd', isChanging: true }, true],
   ['is served once the loss is accepted', { versionBase: Number.MAX_SAFE_INTEGER }, false],
-])('after the loss of two stores and a restart, a strong key %s', (_name, given, isRefused) =>
+])('after the loss of two stores and a restart, a strong key %s', (_name, given, isRejected) =>
   onStore(async ({ store, clock }) => {
     const start = ({ replicas, versionBase, ...layout }: typeof LOST) =>
       new Losses(
@@ -31,7 +31,7 @@ it.each<[string, Partial<typeof LOST>, boolean]>([
     await start(LOST).add(['a', 'b'] as StoreName[], [namespaceIdFor('default', 1)]);
     const losses = start({ ...LOST, ...given });
     expect([storedKey('a'), storedKey('a', 'other')].map((key) => losses.of(key) !== undefined)).toEqual([
-      isRefused,
+      isRejected,
       false,
     ]);
   }),

@@ -101,13 +101,13 @@ export class Losses {
   }
 
   /** @throws QUORUM_UNAVAILABLE if the register may have lost writes */
-  refuse(key: RecordKey): void {
+  rejectIfLost(key: RecordKey): void {
     const loss = this.of(key);
     if (loss) throw notAccepted(loss);
   }
 
   /** @throws QUORUM_UNAVAILABLE if any key of the namespace may have lost writes */
-  refuseNamespace(id: NamespaceId): void {
+  rejectIfNamespaceLost(id: NamespaceId): void {
     const loss = this.open.find(({ namespaces }) => namespaces.includes(id));
     if (loss) throw notAccepted(loss);
   }

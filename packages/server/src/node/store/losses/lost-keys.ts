@@ -73,7 +73,7 @@ export class LostKeys {
    * Throws if any of these keys may be lost. Call it before this store answers for them without another replica.
    * @throws REPLICA_UNAVAILABLE
    */
-  refuse(from: RecordKey, to?: RecordKey): void {
+  rejectIfLost(from: RecordKey, to?: RecordKey): void {
     if (this.has(from, to)) throw lostWithDamage();
   }
 

@@ -10,7 +10,7 @@ import {
 } from '@meridian/core/record/causality/version-vector';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Edit } from '@meridian/core/record/edits/edit';
-import { refusedEdit } from '@meridian/core/record/edits/edit-refusals';
+import { editRejectionError } from '@meridian/core/record/edits/edit-refusals';
 import { endOf } from '@meridian/core/record/edits/edit-value';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { addsTooManySiblings, type NewValue, SIBLINGS_MAX } from '@meridian/core/record/merge/update';
@@ -27,7 +27,7 @@ import { isNewConflict } from '@meridian/core/record/view/new-conflict';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import type { EditedRecord } from '@meridian/core/record/write/edit-record';
 import { RecordWriter, type WriteParameters } from '@meridian/core/record/write/record-writer';
-import { keepUnseenChanges, type RefusedOverlap } from '@meridian/core/record/write/unseen-writes';
+import { keepUnseenChanges, type RejectedOverlap } from '@meridian/core/record/write/unseen-writes';
 import type { UpdateDecision } from '../../../ports/store.ts';
 import type { WritePermit } from '../../runtime/deadline.ts';
 import { RECORD_BYTES_MAX } from '../../runtime/limits.ts';
@@ -48,7 +48,7 @@ export interface KeyWrite<Made = Mutation> {
   /** Further values that a put or create stores as concurrent with its own. The last one wins. */
   readonly siblings?: readonly Pick<NewValue, 'body' | 'contentType' | 'expiresAtMs'>[] | undefined;
   /** See `RequestOptions.refusesOverlap`. */
-  readonly refusesOverlap?: RefusedOverlap | undefined;
+  readonly rejectsOverlap?: RejectedOverlap | undefined;
   /** Set if another node has forwarded the write. */
   readonly permit?: WritePermit | undefined;
 }
@@ -102,7 +102,7 @@ export function nextRecord(
   clockMs: number,
   setting: WriteParameters,
 ): UpdateDecision<LocalWriteResult> {
-  const { key, mutation, context, session, update, refusesOverlap } = write;
+  const { key, mutation, context, session, update, rejectsOverlap } = write;
   const { held, current } = stored;
   const { store, sequence: firstSequence } = setting.firstDot;
   const writer = new RecordWriter(current, setting);
@@ -117,7 +117,7 @@ export function nextRecord(
     throw expiredBeforeClockWentBack(key);
   if (update && (hadValue !== update.hadValue || hasWrittenSince(held, context, store))) throw changedSinceRead(key);
 
-  if (context && typeof refusesOverlap === 'string' && writer.hasInterveningWrite(context, refusesOverlap))
+  if (context && typeof rejectsOverlap === 'string' && writer.hasInterveningWrite(context, rejectsOverlap))
     throw changedSinceRead(key);
   // The context may name values that have not reached this replica. A tombstone must then be stored, or they would survive the delete.
   const deletesUnseen = context !== undefined && !descends(current?.vector ?? EMPTY_VECTOR, coveringVector(context));
@@ -130,8 +130,8 @@ export function nextRecord(
   if (isNeeded && mutation?.kind === 'edit') made = edited(writer, mutation.edit, write, held, setting.wallMs);
   else if (isNeeded && mutation) {
     const value = newValue(valueIn(mutation), session, clockMs);
-    const refusal = writer.overwrite(context, value, Boolean(refusesOverlap));
-    if (refusal) throw refusal === 'overtaken' ? changedSinceRead(key) : countedSinceRead(key);
+    const rejection = writer.overwrite(context, value, Boolean(rejectsOverlap));
+    if (rejection) throw rejection === 'overtaken' ? changedSinceRead(key) : countedSinceRead(key);
     if (write.siblings) for (const one of write.siblings) writer.overwrite(NOTHING_SEEN, { ...one, session });
     made = value;
   }
@@ -141,7 +141,7 @@ export function nextRecord(
   const { steps } = writer;
   let { record } = writer;
   if (
-    refusesOverlap &&
+    rejectsOverlap &&
     hadValue &&
     context &&
     held &&
@@ -215,7 +215,7 @@ function edited(
   const isJustOver = (endMs: number): boolean => endMs <= wallMs && endMs > wallMs - READ_AGE_MS_MAX;
   const isOutdated =
     update && held && (!sameVector(context?.vector ?? EMPTY_VECTOR, held.vector) || endsIn(held).some(isJustOver));
-  throw isOutdated ? changedSinceRead(key) : refusedEdit(outcome, plainKeyOf(key));
+  throw isOutdated ? changedSinceRead(key) : editRejectionError(outcome, plainKeyOf(key));
 }
 
 /** Whether a change writes anything. A create needs a key without a value, and a touch or a plain merge needs one with a value. */

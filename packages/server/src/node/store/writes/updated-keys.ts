@@ -13,9 +13,9 @@ export class RecentlyUpdatedKeys {
 
   /** Notes such a merge, and returns the write with the check that it needs. */
   checked(write: KeyAccess): KeyAccess {
-    const { key, mutation, refusesOverlap } = write;
-    if (!refusesOverlap) return write;
+    const { key, mutation, rejectsOverlap } = write;
+    if (!rejectsOverlap) return write;
     if (mutation?.kind === 'edit') this.#keys.set(key, true);
-    return refusesOverlap === true && this.#keys.get(key) ? { ...write, refusesOverlap: 'region' } : write;
+    return rejectsOverlap === true && this.#keys.get(key) ? { ...write, rejectsOverlap: 'region' } : write;
   }
 }

@@ -163,9 +163,9 @@ describe('a large value', () => {
       const onDecompress = (bytes: number): void => {
         throw new Error(`no room for ${bytes} bytes`);
       };
-      const refusal = `no room for ${LARGE.length} bytes`;
-      await expect(listed(cluster, EXACT, {}, optionsOf({ level: 'strong', onDecompress }))).rejects.toThrow(refusal);
-      await expect(clients.get('eu-1', 'key', { onDecompress })).rejects.toThrow(refusal);
+      const rejection = `no room for ${LARGE.length} bytes`;
+      await expect(listed(cluster, EXACT, {}, optionsOf({ level: 'strong', onDecompress }))).rejects.toThrow(rejection);
+      await expect(clients.get('eu-1', 'key', { onDecompress })).rejects.toThrow(rejection);
     }));
 
   it('counts plain for the size of pages and records, however small it becomes', () =>

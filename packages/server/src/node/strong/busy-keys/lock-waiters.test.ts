@@ -61,7 +61,7 @@ it('calls a waiter again whose create was refused', () =>
     for (const name of ['one', 'two']) void wait(name);
     waiters.callNext(KEY);
     turns.cancel('one');
-    waiters.onRefused(KEY, 'one');
+    waiters.onRejected(KEY, 'one');
     waiters.callNext(KEY);
     expect(turns.has('one')).toBe(true);
   }));

@@ -204,7 +204,7 @@ export class Turns {
   }
 
   /** Called if a write was refused without coming here. */
-  onRefused(name: string): void {
+  onRejected(name: string): void {
     this.#afterWrite(name);
   }
 

@@ -211,7 +211,7 @@ export class Proposer {
 
   #read(call: OperationCall): Promise<RunOutcome> {
     const replicas = this.#replicasOf(call.key);
-    this.#context.losses.refuse(call.key);
+    this.#context.losses.rejectIfLost(call.key);
     replicas.ensureReachable('Nothing was read.');
     return this.#run(replicas, call, startRead(replicas.proposer, replicas.attempt(0)));
   }
@@ -374,7 +374,7 @@ export class Proposer {
   async #change(call: OperationCall, requests: readonly ChangeRequest[]): Promise<readonly RegisterChangeOutcome[]> {
     const { key, deadline } = call;
     const replicas = this.#replicasOf(key);
-    this.#context.losses.refuse(key);
+    this.#context.losses.rejectIfLost(key);
     replicas.ensureReachable('Nothing was written.');
     const entry = this.#cache.take(key);
     const floor = floorOf(this.#context.store, key);

@@ -22,26 +22,26 @@ async function burst(isOn: boolean) {
     await time.sleep(ATTEMPT_MS);
     return { outcomes: [] } as unknown as FinishedAttempt;
   });
-  const refusals: MeridianError[] = [];
+  const rejections: MeridianError[] = [];
   let ended = 0;
   for (let at = 0; at < SENT; at++) {
     const transaction = { steps: [{ key: `key-${at}`, action: 'get' }] } as unknown as Transaction;
     const call = { namespace: 'bank' as NamespaceId, requestId: `${at}`, deadline: new Deadline(clock, TIMEOUT_MS) };
     void queue
       .add({ transaction, call, stays: 'always' })
-      .catch((error: MeridianError) => refusals.push(error))
+      .catch((error: MeridianError) => rejections.push(error))
       .finally(() => ended++);
   }
   await time.run(() => ended === SENT);
-  return { shedding, leftAtBeginMs, refusals, tookMs: time.nowMs };
+  return { shedding, leftAtBeginMs, rejections, tookMs: time.nowMs };
 }
 
 it('refuses the transactions that an overloaded node could not finish in time, and counts them', async () => {
-  const { shedding, leftAtBeginMs, refusals, tookMs } = await burst(true);
+  const { shedding, leftAtBeginMs, rejections, tookMs } = await burst(true);
   expect(Math.min(...leftAtBeginMs)).toBeGreaterThan(ATTEMPT_MS);
   expect(tookMs).toBeLessThan(TIMEOUT_MS);
-  expect([leftAtBeginMs.length + refusals.length, shedding.refused]).toEqual([SENT, refusals.length]);
-  expect(refusals[0]).toMatchObject({ code: 'RATE_LIMITED', figures: { limit: 'nodeLoad' } });
+  expect([leftAtBeginMs.length + rejections.length, shedding.refused]).toEqual([SENT, rejections.length]);
+  expect(rejections[0]).toMatchObject({ code: 'RATE_LIMITED', figures: { limit: 'nodeLoad' } });
 });
 
 it('refuses no transaction if shedding is switched off', async () => {

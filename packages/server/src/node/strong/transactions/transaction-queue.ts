@@ -79,7 +79,7 @@ export class TransactionQueue {
     const { transaction, call } = queued;
     const bytes = transaction.steps.reduce((sum, step) => sum + bytesOfStep(step), 0);
     if (this.#isFull || this.#bytes + bytes > CHANGE_BYTES_PENDING_MAX)
-      throw this.#wasWindowFull ? this.#window.refusal(TOO_MANY) : new MeridianError('RATE_LIMITED', TOO_MANY);
+      throw this.#wasWindowFull ? this.#window.rejection(TOO_MANY) : new MeridianError('RATE_LIMITED', TOO_MANY);
     const keys = keysOf(transaction).map((key) => recordKey(call.namespace, key));
     const job: Job = {
       ...queued,
@@ -153,7 +153,7 @@ export class TransactionQueue {
       const isLate = this.#wasWindowFull && 3 * job.deadline.leftMs < job.hadMs;
       if (!isLate && !job.keys.some((key) => hasWaitedTooLong(job, lastOf.get(key) as Job))) return true;
       job.cancelTimer?.();
-      job.outcome.reject(isLate ? this.#window.refusal(TOO_MANY) : tooLate(job.call));
+      job.outcome.reject(isLate ? this.#window.rejection(TOO_MANY) : tooLate(job.call));
       return false;
     });
   }

@@ -63,14 +63,14 @@ describe('a transaction', () => {
   it('says which values are too large', () =>
     inBank(async (cluster) => {
       const large = (key: string) => put(key, 'x'.repeat(900_000));
-      const refusalOf = (operations: Parameters<typeof transact>[2]) =>
+      const rejectionOf = (operations: Parameters<typeof transact>[2]) =>
         expect(transact(cluster, 'us-1', operations)).rejects;
-      await refusalOf(['a', 'b', 'c', 'd', 'e'].map(large)).toThrow(
+      await rejectionOf(['a', 'b', 'c', 'd', 'e'].map(large)).toThrow(
         /^The values that the transaction writes have more than 4194304/,
       );
       await transact(cluster, 'us-1', [large('a')]);
-      await refusalOf(['a', 'b', 'c', 'd'].map(large)).toThrow(/^The current values/);
-      await refusalOf(Array(5).fill({ key: 'a', action: 'get' })).toThrow(/^The values that the transaction reads/);
+      await rejectionOf(['a', 'b', 'c', 'd'].map(large)).toThrow(/^The current values/);
+      await rejectionOf(Array(5).fill({ key: 'a', action: 'get' })).toThrow(/^The values that the transaction reads/);
     }));
 
   it('counts each value once for the quota, and may use the room of what it deletes', () =>

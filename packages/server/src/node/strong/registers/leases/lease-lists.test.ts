@@ -20,9 +20,9 @@ const listOf = (all: readonly string[], home: readonly string[] = ['home'], view
 
 /** A reader and a grantor. A lease has the name of its namespace as its number, unless it is `ended`. */
 function pair() {
-  const state = { nowMs: 0, ended: '', refusesHome: false, bytes: 0, arrival: Promise.resolve() };
+  const state = { nowMs: 0, ended: '', rejectsHome: false, bytes: 0, arrival: Promise.resolve() };
   const onLease = (_from: NodeName, [, , , view, ids]: LeaseCall, scope: unknown) =>
-    view !== 'view' || (scope !== 'all' && state.refusesHome) ? [] : ids.map((id) => (id === state.ended ? null : id));
+    view !== 'view' || (scope !== 'all' && state.rejectsHome) ? [] : ids.map((id) => (id === state.ended ? null : id));
   const lists = new LeaseLists({ monotonicMs: () => state.nowMs } as never, { onLease }, new SeededRandom(1));
   const call = async (_to: string, _id: string, _ms: number, sent: RenewLeasesCall) => {
     const { arrival } = state;
@@ -62,7 +62,7 @@ it('follows a change of the namespaces or of the view', async () => {
 
 it('keeps the places of the other leases when those of one scope are refused', async () => {
   const { state, ask } = pair();
-  state.refusesHome = true;
+  state.rejectsHome = true;
   expect(await ask(listOf(['a']))).toEqual([null, 'a']);
 });
 

@@ -311,9 +311,9 @@ describe('changes that begin in one turn of the event loop', () => {
   });
 
   it('need no further question where one replica refuses and a majority accepts', async () => {
-    const refused: PaxosReply = { kind: 'refused', ballot: ballot(4), promised: ballot(50) };
+    const rejected: PaxosReply = { kind: 'refused', ballot: ballot(4), promised: ballot(50) };
     const bench = new Bench((name, of, question) =>
-      name === 'eu-1' && of === key('b') ? refused : acceptance(question),
+      name === 'eu-1' && of === key('b') ? rejected : acceptance(question),
     );
     const outcomes = await Promise.all([bench.change('a'), bench.change('b')]);
     expect(outcomes.map(({ done }) => done.result.kind)).toEqual(['change', 'change']);
@@ -336,7 +336,7 @@ describe('changes that begin in one turn of the event loop', () => {
     expect(done.result).toMatchObject({ kind: 'change', verdicts: [{ kind: 'changed', version: 1 }] });
   });
 
-  const refusedOnceBy =
+  const rejectedOnceBy =
     (refuser: string): Replies =>
     (name, _key, question) =>
       name === refuser && (question as Accept).ballot.round === 4
@@ -346,7 +346,7 @@ describe('changes that begin in one turn of the event loop', () => {
   it.each(['us-1', 'eu-1'])(
     'try a higher ballot where %s refuses, and only a slow replica has yet to answer',
     async (name) => {
-      const bench = new Bench(refusedOnceBy(name));
+      const bench = new Bench(rejectedOnceBy(name));
       bench.slow.add('ap-1');
       bench.silent.add('ap-1');
       expect((await bench.change('a')).done.result.kind).toBe('change');

@@ -16,7 +16,7 @@ export class Winners {
   readonly #rivals = new BoundedMap<RecordKey, ProposerId>(KEYS_MAX);
 
   /** Notes the ballot that a replica had promised when it refused one of this node. */
-  onRefused(key: RecordKey, promised: Ballot): void {
+  onRejected(key: RecordKey, promised: Ballot): void {
     this.#rivals.set(key, promised.proposer);
   }
 
