@@ -65,7 +65,7 @@ describe('opening an embedded store', () => {
   it('gives a copy another birth mark, but keeps it after writes and moves', async () => {
     const birthOf = async (path: string): Promise<string | undefined> => {
       const store = await open(path);
-      await store.setNote('written', String(Math.random()));
+      await store.setMetadataEntry('written', String(Math.random()));
       await store.close();
       return store.birth;
     };

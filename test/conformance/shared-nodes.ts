@@ -136,10 +136,10 @@ export function describeSharedNodes(
       const origin = 'eu-1.origin' as StoreId;
       const position = { cursor: 5 as Sequence, applied: 4 as Sequence, isFilled: true };
       await store(0).update([], () => ({ writes: [], positions: new Map([[origin, position]]), result: undefined }));
-      await store(0).setNote('layout', 'one');
+      await store(0).setMetadataEntry('layout', 'one');
       await store(1).shared?.refresh();
       expect(store(1).positions.get(origin)).toEqual(position);
-      expect(store(1).note('layout')).toBe('one');
+      expect(store(1).metadataEntry('layout')).toBe('one');
       const former = store(0).id;
       await store(1).renewId();
       await put(store(0), keyOf('a'), 'x');
@@ -192,11 +192,13 @@ export function describeSharedNodes(
     });
 
     it('lets only one of several nodes replace a note', async () => {
-      const replaced = await Promise.all(stores.map((one, at) => one.replaceNote('lease', undefined, `${at}`)));
+      const replaced = await Promise.all(
+        stores.map((one, at) => one.replaceMetadataEntry('lease', undefined, `${at}`)),
+      );
       expect(replaced.filter(Boolean)).toHaveLength(1);
       await store(0).shared?.refresh();
-      expect(store(0).note('lease')).toBe(String(replaced.indexOf(true)));
-      expect(await store(1).replaceNote('lease', 'other', 'x')).toBe(false);
+      expect(store(0).metadataEntry('lease')).toBe(String(replaced.indexOf(true)));
+      expect(await store(1).replaceMetadataEntry('lease', 'other', 'x')).toBe(false);
     });
   });
 }

@@ -6,7 +6,7 @@ import type { EmbeddedStoreOptions } from '@meridian/server/adapters/leveldb/emb
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import { type Faults, inspectTables } from '@meridian/server/adapters/leveldb/repair/inspect-tables';
 import { FIRST_KEY, KIND, LAST_KEY, NOTHING } from '@meridian/server/adapters/leveldb/stored-form';
-import { REPAIRED_NOTE, type Store } from '@meridian/server/ports/store';
+import { REPAIRED_METADATA, type Store } from '@meridian/server/ports/store';
 import { ClassicLevel } from 'classic-level';
 import { expect, vi } from 'vitest';
 import { releasedProgram } from '../released/program.ts';
@@ -74,7 +74,7 @@ export async function writeAffectedStore(path: string): Promise<Versions> {
     }
     // Each commit starts a flush, unless one is running.
     while (KEYS.some((key) => level.getSync(KIND.record + key)?.at(-1) !== acknowledged[key]))
-      await store.setNote('turn', randomUUID());
+      await store.setMetadataEntry('turn', randomUUID());
   };
   await writeAll(0);
   await level.compactRange(FIRST_KEY, LAST_KEY);
@@ -104,7 +104,7 @@ export async function expectRepaired(path: string, expected: Versions): Promise<
   const keys = Object.keys(expected).filter((key) => expected[key] !== undefined);
   expect([await lookedUp(store), await scanned(store), await streamed(store)]).toEqual([expected, expected, keys]);
   expect((await store.metrics()).records).toBe(keys.length);
-  expect(store.note(REPAIRED_NOTE)).toBeTruthy();
+  expect(store.metadataEntry(REPAIRED_METADATA)).toBeTruthy();
   await store.close();
   expect((await inspectTables(join(path, 'leveldb', 'rows'))).faults).toEqual(NO_FAULTS);
   return faults;

@@ -22,7 +22,7 @@ export class CheckedStore {
   constructor(store: Store, seed: number) {
     this.#store = store;
     this.#model = new Model(seed);
-    this.acknowledged = Number(store.note(MOMENT_NOTE) ?? 0);
+    this.acknowledged = Number(store.metadataEntry(MOMENT_NOTE) ?? 0);
     while (this.#model.latest < this.acknowledged) this.#model.advance();
   }
 

@@ -11,11 +11,11 @@ const BYTES_MAX = [50, 500, 3_000];
 const LONG_BYTES = 70_000;
 const EXPIRES_AT_MS = 1_000;
 
-const noteOf = (writer: number): string => `writer-${writer}`;
+const captionOf = (writer: number): string => `writer-${writer}`;
 
 /** The number of the last update that a store has of a writer. */
 export function numberIn(store: Store, writer: number): number {
-  return Number(store.note(noteOf(writer)) ?? 0);
+  return Number(store.metadataEntry(captionOf(writer)) ?? 0);
 }
 
 /** An update is the same each time, so a test knows from its number what a store must hold. Writers share no keys. */
@@ -51,7 +51,7 @@ export async function makeUpdates(store: Store, each: number, report: (acknowled
     for (let count = 0; count < each; count++) {
       const number = numberIn(store, writer) + 1;
       const writes = updateOf(writer, number);
-      const notes = new Map([[noteOf(writer), String(number)]]);
+      const notes = new Map([[captionOf(writer), String(number)]]);
       await store.update(
         writes.map(({ key }) => key),
         () => ({ writes, notes, result: undefined }),

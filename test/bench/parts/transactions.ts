@@ -142,7 +142,7 @@ async function hotFigures(
     );
   const counted = applied.filter(({ endMs }) => endMs >= fromMs && endMs < toMs);
   const rate = counted.length / options.hotSeconds;
-  const note = noteOn(calls);
+  const note = describeTable(calls);
   const common = { part: 'transactions', unit: 'transfers/s' } as const;
   return [
     figure({ ...common, what, measured: rate, beside, target, note }),
@@ -176,7 +176,7 @@ async function callUntil(
   return calls;
 }
 
-function noteOn(calls: readonly Call[]): string {
+function describeTable(calls: readonly Call[]): string {
   const times = calls.map(({ startMs, endMs }) => endMs - startMs);
   const errors = calls.flatMap(({ error }) => error ?? []);
   const failed = errors.length === 0 ? '' : `; ${errors.length} of ${calls.length} failed, the first with ${errors[0]}`;

@@ -16,7 +16,7 @@ export function describeClosing(subject: StoreUnderTest): void {
         subject.store.get(key('a')),
         subject.store.scan(FIRST, LAST, ALL),
         subject.store.changes(NO_SEQUENCE, ALL),
-        subject.store.setNote('a', '1'),
+        subject.store.setMetadataEntry('a', '1'),
         subject.store.renewId(),
         subject.store.forgetPositions(),
         subject.store.metrics(),

@@ -12,7 +12,7 @@ export function describeCommits(subject: StoreUnderTest): void {
       const waiting = [put(store, 'a', 'earlier'), put(store, 'a', 'later')];
       for (const note of ['one', 'two'])
         await store.queue.updateFirst(() => ({ writes: [], notes: new Map([['note', note]]), result: undefined }));
-      expect([store.note('note'), store.sequence]).toEqual(['two', 0]);
+      expect([store.metadataEntry('note'), store.sequence]).toEqual(['two', 0]);
       store.queue.setPaused(false);
       await Promise.all(waiting);
       expect(text(await store.get(key('a')))).toBe('later');
@@ -46,7 +46,7 @@ export function describeCommits(subject: StoreUnderTest): void {
       for (const [at, row] of notifiedFirst.entries())
         expect(seen[at]).toBeGreaterThanOrEqual(Number(text(row.record)));
       await remove(subject.store, 'k0');
-      await subject.store.setNote('note', 'is no record');
+      await subject.store.setMetadataEntry('note', 'is no record');
       expect(commits.length).toBeGreaterThan(1);
       let from = 0;
       for (const commit of commits) {

@@ -46,14 +46,14 @@ export function describeIdentity(subject: StoreUnderTest): void {
     });
 
     it('keeps the last text of each note', async () => {
-      expect(subject.store.note('a')).toBeUndefined();
+      expect(subject.store.metadataEntry('a')).toBeUndefined();
       await Promise.all([
-        subject.store.setNote('a', '1'),
-        subject.store.setNote('b', '\u{1f600}'),
-        subject.store.setNote('a', '2'),
+        subject.store.setMetadataEntry('a', '1'),
+        subject.store.setMetadataEntry('b', '\u{1f600}'),
+        subject.store.setMetadataEntry('a', '2'),
       ]);
       await subject.reopen();
-      expect([subject.store.note('a'), subject.store.note('b')]).toEqual(['2', '\u{1f600}']);
+      expect([subject.store.metadataEntry('a'), subject.store.metadataEntry('b')]).toEqual(['2', '\u{1f600}']);
     });
 
     it('counts records, not writes', async () => {

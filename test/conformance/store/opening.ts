@@ -23,7 +23,7 @@ export function describeOpening(subject: StoreUnderTest, capabilities: StoreCapa
       await put(subject.store, 'b', '2');
       await put(subject.store, 'a', '3');
       await remove(subject.store, 'b');
-      await subject.store.setNote('layout', '{"version":7}');
+      await subject.store.setMetadataEntry('layout', '{"version":7}');
       await subject.store.update([], () => ({
         writes: [],
         positions: new Map([[ORIGIN, position(9, 4, true)]]),
@@ -34,7 +34,7 @@ export function describeOpening(subject: StoreUnderTest, capabilities: StoreCapa
       expect(text(await subject.store.get(key('a')))).toBe('3');
       expect(await subject.store.get(key('b'))).toBeUndefined();
       expect(subject.store.sequence).toBe(3);
-      expect(subject.store.note('layout')).toBe('{"version":7}');
+      expect(subject.store.metadataEntry('layout')).toBe('{"version":7}');
       expect([...subject.store.positions]).toEqual([[ORIGIN, position(9, 4, true)]]);
     });
 

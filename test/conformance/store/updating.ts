@@ -47,16 +47,16 @@ export function describeUpdating(subject: StoreUnderTest): void {
       const found: (string | undefined)[] = [];
       const raise = (name: string) =>
         subject.store.update([key(name)], (view) => {
-          found.push(view.note('removed'));
-          const notes = new Map([['removed', `${view.note('removed') ?? ''}${name}`]]);
+          found.push(view.metadataEntry('removed'));
+          const notes = new Map([['removed', `${view.metadataEntry('removed') ?? ''}${name}`]]);
           return { writes: [{ key: key(name), record: null }], notes, result: null };
         });
       await put(subject.store, 'a', '1');
       await Promise.all([raise('a'), raise('b')]);
       expect(found.slice(-2)).toEqual([undefined, 'a']);
-      expect(subject.store.note('removed')).toBe('ab');
+      expect(subject.store.metadataEntry('removed')).toBe('ab');
       await subject.reopen();
-      expect(subject.store.note('removed')).toBe('ab');
+      expect(subject.store.metadataEntry('removed')).toBe('ab');
       expect(await subject.store.get(key('a'))).toBeUndefined();
     });
 

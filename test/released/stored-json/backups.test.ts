@@ -5,7 +5,7 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { folderOf } from '@meridian/core/protocol/backup-names';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { temporaryFolder } from '@meridian/server/adapters/temporary-folder.testing';
-import { type CopySettings, noteSettings, settingsOf } from '@meridian/server/node/backup/copy-notes';
+import { type CopySettings, settingsOf, writeSettings } from '@meridian/server/node/backup/copy-notes';
 import { decodeSummary, encodeSummary, type StoreSummary } from '@meridian/server/node/backup/segment-summary';
 import { stub } from '@meridian/server/node/store/context.testing';
 import type { BackupTarget } from '@meridian/server/ports/backup-target';
@@ -48,7 +48,7 @@ it('the settings of a copy are read and written', async () => {
     write: (object: string, bytes: Uint8Array) => Promise.resolve(void written.set(object, bytes)),
   });
   expect(await settingsOf(target, copy, stub({ notes: new Set([name]) }))).toEqual(settings);
-  await noteSettings(target, copy, settings);
+  await writeSettings(target, copy, settings);
   expectText(written.get(name), 'backup-settings');
 });
 

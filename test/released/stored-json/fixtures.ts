@@ -32,11 +32,11 @@ export function expectText(written: string | Uint8Array | undefined, name: strin
 }
 
 export function putNote(store: Store, name: string): Promise<void> {
-  return store.setNote(noteNameOf(name), textOf(name));
+  return store.setMetadataEntry(noteNameOf(name), textOf(name));
 }
 
 export function expectNote(store: Store, name: string): void {
-  expectText(store.note(noteNameOf(name)), name);
+  expectText(store.metadataEntry(noteNameOf(name)), name);
 }
 
 /** The type with all optional fields required, at any depth, and with plain strings and numbers for branded ones. */

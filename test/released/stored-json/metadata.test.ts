@@ -10,14 +10,14 @@ import {
   unfinishedCopies,
 } from '@meridian/server/node/backup/own-segments';
 import { Upgrade } from '@meridian/server/node/cluster/upgrade';
-import { noteOwnWrites, ownWritesOf } from '@meridian/server/node/store/bootstrap/own-writes';
+import { ownWritesOf, recordOwnWrites } from '@meridian/server/node/store/bootstrap/own-writes';
 import { type SavedNamespace, saveChunks, savedChunks } from '@meridian/server/node/store/chunks/saved-chunks';
 import { SILENT_LOG, storedKey, stub } from '@meridian/server/node/store/context.testing';
 import { isFenced, Losses } from '@meridian/server/node/store/losses/losses';
-import { type Removed, RemovedNotes } from '@meridian/server/node/store/notes/removed-notes';
+import { type Removed, RemovedSummaries } from '@meridian/server/node/store/notes/removed-notes';
 import { onStore } from '@meridian/server/node/store/store.testing';
 import { SharedGrants } from '@meridian/server/node/strong/registers/leases/shared-grants';
-import { SALVAGE_NOTE, type Salvage, type Store, salvageIn } from '@meridian/server/ports/store';
+import { SALVAGE_METADATA, type Salvage, type Store, salvageIn } from '@meridian/server/ports/store';
 import { describe, expect, it } from 'vitest';
 import { complete, expectNote, expectText, noteNameOf, putNote, textOf } from './fixtures.ts';
 
@@ -53,7 +53,7 @@ describe('a stored loss', () => {
       expect(accepted.known).toEqual([loss]);
       expect(accepted.open).toEqual([]);
       expect([DISK, store.id].map((id) => accepted.shutsOut(id))).toEqual([true, false]);
-      expect(isFenced(stub({ id: DISK, note: (name: string) => store.note(name) }))).toBe(true);
+      expect(isFenced(stub({ id: DISK, metadataEntry: (name: string) => store.metadataEntry(name) }))).toBe(true);
     }));
 
   it('stays a rollback, and blocks the keys of other replicas only in another layout', () =>
@@ -69,9 +69,9 @@ it('the evidence of a rollback is read and written', () =>
     const own = complete<ReturnType<typeof ownWritesOf>>({ rollback: 'proven', held: [[DISK, 7]] });
     await putNote(store, 'own-writes');
     expect(ownWritesOf(store, 'suspected', true)).toEqual(own);
-    await noteOwnWrites(store, ownWritesOf(store, 'suspected', false));
+    await recordOwnWrites(store, ownWritesOf(store, 'suspected', false));
     expectNote(store, 'own-writes-suspected');
-    await noteOwnWrites(store, own);
+    await recordOwnWrites(store, own);
     expectNote(store, 'own-writes');
   }));
 
@@ -84,9 +84,9 @@ it('the summary of removed records is read and written', () =>
       unshownAtMs: 2000,
       scope: { by: 'tag', partitions: new Map([[DISK, 8n]]) },
     };
-    expectText(new RemovedNotes().after(store, new Map([[SHOP, removed]])).get(noteNameOf('removed')), 'removed');
+    expectText(new RemovedSummaries().after(store, new Map([[SHOP, removed]])).get(noteNameOf('removed')), 'removed');
     await putNote(store, 'removed');
-    expect(new RemovedNotes().of(store, SHOP)).toEqual(removed);
+    expect(new RemovedSummaries().of(store, SHOP)).toEqual(removed);
   }));
 
 it('the chunks of a namespace are read and written', () =>
@@ -97,11 +97,11 @@ it('the chunks of a namespace are read and written', () =>
       holders: [['us-1', 'eu-1']],
       chunks: [[storedKey('m', 'shop'), 3, 40, 1, 5000, 1000, 0, [[0, 'ff']]]],
     });
-    await store.setNote(noteNameOf('chunks'), `${store.id} ${store.sequence}\n${textOf('chunks')}`);
+    await store.setMetadataEntry(noteNameOf('chunks'), `${store.id} ${store.sequence}\n${textOf('chunks')}`);
     expect(savedChunks(store).get(SHOP)).toEqual(saved);
-    await store.setNote(noteNameOf('chunks'), '');
+    await store.setMetadataEntry(noteNameOf('chunks'), '');
     await saveChunks(store, [saved]);
-    expectText(store.note(noteNameOf('chunks'))?.split('\n')[1], 'chunks');
+    expectText(store.metadataEntry(noteNameOf('chunks'))?.split('\n')[1], 'chunks');
   }));
 
 describe('the protocol versions of a store', () => {
@@ -134,7 +134,7 @@ it('a salvage is read and written', () =>
     const lost = [{ from: storedKey('a', 'shop'), to: storedKey('m', 'shop') }];
     const salvage = complete<Salvage>({ stage: 'filling', files: ['000007.ldb'], lost, formerIds: [DISK] });
     await putNote(store, 'salvage');
-    expect(salvageIn(store.note(SALVAGE_NOTE))).toEqual(salvage);
+    expect(salvageIn(store.metadataEntry(SALVAGE_METADATA))).toEqual(salvage);
     expectText(JSON.stringify(salvage), 'salvage');
     const stages: Record<Salvage['stage'], true> = { salvaged: true, filling: true, filled: true };
     expectText(JSON.stringify(Object.keys(stages)), 'salvage-stages');

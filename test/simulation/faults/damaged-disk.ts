@@ -1,5 +1,5 @@
 import { compareKeys, type RecordKey } from '@meridian/core/base/ids';
-import { type KeySpan, SALVAGE_NOTE, type Salvage } from '@meridian/server/ports/store';
+import { type KeySpan, SALVAGE_METADATA, type Salvage } from '@meridian/server/ports/store';
 import { type Member, ownDisk } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
@@ -24,7 +24,7 @@ export async function damageDisk(
   const keys = [...new Set([...disk.durableKeys(), ...(older?.durableKeys() ?? [])])].filter(isLost);
   const writes = keys.map((key) => ({ key, record: older?.durableRecord(key) ?? null }));
   const salvage: Salvage = { stage: 'salvaged', files: [DAMAGED_FILE], lost: [lost] };
-  const notes = new Map([[SALVAGE_NOTE, JSON.stringify(salvage)]]);
+  const notes = new Map([[SALVAGE_METADATA, JSON.stringify(salvage)]]);
   const clock = new ProcessClock(cluster.time, 0);
   const random = new SeededRandom(Math.floor(cluster.time.nowMs));
   const store = new SimulatedStore({ disk, storeName: member.storeName, clock, random });

@@ -182,8 +182,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/restore/losses/lost-disks.ts',
-        find: "noteLeftOut(id, 'written-since-loss');\n      continue;",
-        replacement: "noteLeftOut(id, 'written-since-loss');",
+        find: "markLeftOut(id, 'written-since-loss');\n      continue;",
+        replacement: "markLeftOut(id, 'written-since-loss');",
       },
     ],
     foundBy: scenario('recoveries', 'latestMomentRestoresBesideLostWrites'),
@@ -407,7 +407,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/restore/read/read-backup.ts',
-        find: 'await noteReplacedDisks(reading, rows);',
+        find: 'await flagReplacedDisks(reading, rows);',
         replacement: '',
       },
     ],

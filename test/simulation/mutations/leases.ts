@@ -171,7 +171,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/grants.ts',
-        find: 'of this.#note.pairs())',
+        find: 'of this.#durableList.pairs())',
         replacement: 'of [])',
       },
     ],

@@ -62,7 +62,7 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/handover.ts',
-        find: 'this.#noteRival(from, keys);',
+        find: 'this.#recordRival(from, keys);',
         replacement: '',
       },
     ],

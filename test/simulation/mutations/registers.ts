@@ -14,7 +14,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
         file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
         find: 'return this.#decide(key, question);',
         replacement:
-          'void this.#decide(key, question).catch(nothing);\n    const { localStore, store } = this.#context;\n    return Promise.resolve(localStore.readBytes(key)).then(\n      (bytes) => this.#step({ record: () => bytes, note: (name) => store.note(name) }, key, 0, question).reply,\n    );',
+          'void this.#decide(key, question).catch(nothing);\n    const { localStore, store } = this.#context;\n    return Promise.resolve(localStore.readBytes(key)).then(\n      (bytes) => this.#step({ record: () => bytes, metadataEntry: (name) => store.metadataEntry(name) }, key, 0, question).reply,\n    );',
       },
     ],
     foundBy: seeds('registers+hot-key+usual-faults+plain'),

@@ -84,9 +84,9 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/local-store.ts',
-        find: 'return this.#store.update(keys, noting).then((result) => {',
+        find: 'return this.#store.update(keys, trackedDecide).then((result) => {',
         replacement:
-          'const moved = this.#store.update(keys, (view) => ({ ...noting(view), writes: [] }));\n    return moved.then(() => this.#store.update(keys, noting)).then((result) => {',
+          'const moved = this.#store.update(keys, (view) => ({ ...trackedDecide(view), writes: [] }));\n    return moved.then(() => this.#store.update(keys, trackedDecide)).then((result) => {',
       },
     ],
     foundBy: seeds('eventual+usual-faults+plain'),
@@ -310,7 +310,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/local-store.ts',
-        find: 'held ?? recordBefore(this.removedNotes.before(view, key, this.#catalog))',
+        find: 'held ?? recordBefore(this.removedSummaries.before(view, key, this.#catalog))',
         replacement: 'held ?? recordBefore(undefined)',
       },
     ],

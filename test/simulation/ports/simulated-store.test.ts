@@ -122,7 +122,7 @@ describe('a simulated disk at a crash', () => {
     const dead = open();
     disk.crash(LOSES_ALL);
     const heard: string[] = [];
-    const calls = [get(dead, 'a'), dead.setNote('a', '1'), dead.close(), dead.metrics(), dead.renewId()];
+    const calls = [get(dead, 'a'), dead.setMetadataEntry('a', '1'), dead.close(), dead.metrics(), dead.renewId()];
     for (const call of calls) {
       call.then(
         () => heard.push('settled'),
@@ -173,7 +173,7 @@ describe('a faulty disk', () => {
     writes.push(put(store, 'c'));
     await clock.turn(LONG_MS);
     expect(await removal).toBe('removed');
-    expect(store.note('removed')).toBe('a');
+    expect(store.metadataEntry('removed')).toBe('a');
     expect(await get(store, 'a')).toBeUndefined();
     for (const { outcome } of writes) expect(outcome).toBeInstanceOf(StoreFullError);
   });

@@ -9,7 +9,12 @@ import {
   storeIdFor,
 } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import { noted, noteReplaced, withoutPositions, withRenewedId } from '@meridian/server/adapters/amendments';
+import {
+  withMetadataEntry,
+  withMetadataEntryReplaced,
+  withoutPositions,
+  withRenewedId,
+} from '@meridian/server/adapters/amendments';
 import { type CommitChanges, freesSpace, type StoreState } from '@meridian/server/adapters/commit-batch';
 import { GroupCommit } from '@meridian/server/adapters/group-commit';
 import type { CancelTimer, Clock } from '@meridian/server/ports/clock';
@@ -274,16 +279,16 @@ export class SimulatedStore implements Store {
     return this.#group.amend(withoutPositions);
   }
 
-  note(name: string): string | undefined {
+  metadataEntry(name: string): string | undefined {
     return this.#group.state.notes.get(name);
   }
 
-  setNote(name: string, text: string): Promise<void> {
-    return this.#group.amend(noted(name, text));
+  setMetadataEntry(name: string, text: string): Promise<void> {
+    return this.#group.amend(withMetadataEntry(name, text));
   }
 
-  replaceNote(name: string, expected: string | undefined, text: string): Promise<boolean> {
-    return this.#group.amend(noteReplaced(name, expected, text));
+  replaceMetadataEntry(name: string, expected: string | undefined, text: string): Promise<boolean> {
+    return this.#group.amend(withMetadataEntryReplaced(name, expected, text));
   }
 
   requireVersion(version: number): Promise<void> {

@@ -69,7 +69,7 @@ export function snapshotFromBeforeRename(): Promise<void> {
 export function renamedDuringUpgrade(): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
     // As the previous release does at its start.
-    for (const node of ['us-1', 'ap-1']) await cluster.member(node).process?.store.setNote('cluster', 'shop');
+    for (const node of ['us-1', 'ap-1']) await cluster.member(node).process?.store.setMetadataEntry('cluster', 'shop');
     for (const member of cluster.simulated.members) if (member.region === 'eu') member.protocol = PROTOCOL_VERSION;
     await renameAll(cluster, 'shop');
   };

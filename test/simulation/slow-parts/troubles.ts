@@ -77,7 +77,7 @@ function syncsOf(ms: number): Begin {
     disk.slowness = ms;
     return () => {
       disk.slowness = 1;
-      return cluster.member(node).process?.store.setNote('synced', '');
+      return cluster.member(node).process?.store.setMetadataEntry('synced', '');
     };
   };
 }

@@ -140,7 +140,7 @@ const LIVENESS_TEXTS: Readonly<Record<Liveness, string>> = {
   unavailable: 'Not live: refreshes every few seconds',
 };
 
-export function LivenessNote({ liveness }: { readonly liveness: Liveness }): VNode {
+export function LivenessIndicator({ liveness }: { readonly liveness: Liveness }): VNode {
   return (
     <p class="hint" role="status">
       <span class={liveness === 'live' ? 'dot' : 'dot idle'} />

@@ -9,7 +9,7 @@ import { type Polled, usePolling } from '../use-repeated.ts';
 import { type Combination, lastExpiryOf } from './combine.ts';
 import { Editor } from './editor.tsx';
 import { NewKey } from './new-key.tsx';
-import { CombinationNote, Siblings } from './siblings.tsx';
+import { CombinationWarning, Siblings } from './siblings.tsx';
 import { Ttl } from './ttl.tsx';
 import { WATCHED_EVERY_MS } from './use-changes.ts';
 import { SHOWN_MAX, shownValue } from './value-text.ts';
@@ -99,7 +99,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
           }
         />
       )}
-      {draft?.undecided && <CombinationNote undecided={draft.undecided} />}
+      {draft?.undecided && <CombinationWarning undecided={draft.undecided} />}
       {edited && (
         <Editor
           entry={edited}

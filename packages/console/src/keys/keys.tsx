@@ -5,7 +5,7 @@ import type { Connection } from '../connection.ts';
 import { fragmentOf, type Place } from '../place.ts';
 import type { Rights } from '../rights.ts';
 import type { Go } from '../use-place.ts';
-import { KeyList, LivenessNote } from './key-list.tsx';
+import { KeyList, LivenessIndicator } from './key-list.tsx';
 import { KeyView } from './key-view.tsx';
 import { NewKey } from './new-key.tsx';
 import { PrefixDeletion } from './prefix-deletion.tsx';
@@ -116,7 +116,7 @@ function RegionKeys({
         )}
       </form>
       {mayDeleteAll && <PrefixDeletion key={prefix} client={client} prefix={prefix} onDeleted={() => changed()} />}
-      <LivenessNote liveness={changes.liveness} />
+      <LivenessIndicator liveness={changes.liveness} />
       <div class="columns">
         <div class="list">
           <KeyList

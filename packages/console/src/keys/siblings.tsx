@@ -64,7 +64,7 @@ function withoutComma(line: string): string {
 }
 
 /** What somebody must know before saving a combination. */
-export function CombinationNote({ undecided }: Pick<Combination, 'undecided'>): VNode {
+export function CombinationWarning({ undecided }: Pick<Combination, 'undecided'>): VNode {
   if (undecided.some((path) => path.length === 0))
     return <p class="warning">These values cannot be combined, so this is the winner. Saving replaces all of them.</p>;
   return (

@@ -44,12 +44,12 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
   const { health, regions, wan } = cluster;
   const links = linksOf(regions, health.region, wan);
   const plain = (_look: string, text: string): string => text;
-  const notes = [...attentionLines({ health, regions }, Date.now(), plain), ...accessLines(health, plain)];
+  const warnings = [...attentionLines({ health, regions }, Date.now(), plain), ...accessLines(health, plain)];
   const abilities = error ? [] : abilitiesOf(regions, namespaces, health.region);
   const hasProblems = regions.some(({ nodes }) => nodes.some(({ problems }) => problems?.length > 0));
   const summary: Summary = error
     ? { tone: 'bad', text: failureText(error), detail: 'Showing the last known state.' }
-    : summaryOf(regions, links, health, notes.length > 0);
+    : summaryOf(regions, links, health, warnings.length > 0);
   const toggle = async (changeOf: (current: WanStatus) => WanChange): Promise<void> => {
     setFailure('');
     const client = connection.client();
@@ -66,7 +66,7 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
       <Headline {...summary} />
       <div class={error ? 'old' : ''}>
         {abilities.length > 0 && <Abilities abilities={abilities} node={health.node} hasProblems={hasProblems} />}
-        {notes.length > 0 && <Notes lines={notes} layout={health.layout} />}
+        {warnings.length > 0 && <Warnings lines={warnings} layout={health.layout} />}
         <WorldMap
           regions={regions}
           links={links}
@@ -135,7 +135,7 @@ function Abilities({ abilities, node, hasProblems }: AbilitiesProps): VNode {
 }
 
 /** What else needs attention, in the words of `meridian status`. */
-function Notes({
+function Warnings({
   lines,
   layout: { phase, step, steps },
 }: { readonly lines: readonly string[] } & Pick<Health, 'layout'>): VNode {

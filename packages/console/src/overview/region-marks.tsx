@@ -28,28 +28,28 @@ interface Mark extends WantedLabel {
 }
 
 /** How wide a character of a name and of a note is, about. */
-const [NAME_WIDTH, NOTE_WIDTH] = [7.8, 6.6];
+const [NAME_WIDTH, CAPTION_WIDTH] = [7.8, 6.6];
 
 export function RegionMarks({ regions, here, view, width, isolation }: RegionMarksProps): VNode {
   const marks = regions.map((region): Mark => {
-    const note = noteOf(region, here);
-    const textWidth = Math.max(region.name.length * NAME_WIDTH, note.length * NOTE_WIDTH);
+    const caption = captionOf(region, here);
+    const textWidth = Math.max(region.name.length * NAME_WIDTH, caption.length * CAPTION_WIDTH);
     const state = stateOf(region, regions);
     const isImportant = region.name === here || state !== 'up';
-    return { name: region.name, state, note, point: pointOf(region, view), width: textWidth, isImportant };
+    return { name: region.name, state, note: caption, point: pointOf(region, view), width: textWidth, isImportant };
   });
   const important = marks.toSorted((one, other) => Number(other.isImportant) - Number(one.isImportant));
   const labels = placeLabels(important, { width, height: view.height });
   return (
     <>
-      {marks.map(({ name, state, note, point }) => {
+      {marks.map(({ name, state, note: caption, point }) => {
         const label = labels.get(name);
         const action = isolation && {
           name: `${isolation.isIsolated(name) ? 'Reconnect' : 'Isolate'} ${name}`,
           run: () => isolation.onToggle(name),
         };
         return (
-          <MapPart key={name} look={`region ${state}`} title={`${name}: ${note}`} action={action}>
+          <MapPart key={name} look={`region ${state}`} title={`${name}: ${caption}`} action={action}>
             {action && <circle class="halo" cx={point.x} cy={point.y} r={16} />}
             <circle cx={point.x} cy={point.y} r={6} />
             {label && (
@@ -58,7 +58,7 @@ export function RegionMarks({ regions, here, view, width, isolation }: RegionMar
                   {name}
                 </text>
                 <text class="note" x={label.x} y={label.y + 27}>
-                  {note}
+                  {caption}
                 </text>
               </>
             )}
@@ -74,7 +74,7 @@ function stateOf(region: RegionStatus, regions: readonly RegionStatus[]): Mark['
   return region.nodes.every(isWell) ? 'up' : 'partly';
 }
 
-function noteOf({ name, reachable, lagMs, nodes }: RegionStatus, here: string): string {
+function captionOf({ name, reachable, lagMs, nodes }: RegionStatus, here: string): string {
   if (name === here) return 'this node';
   if (lagMs) return `${durationText(lagMs)} behind`;
   if (!reachable) return 'unreachable';

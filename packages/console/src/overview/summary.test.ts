@@ -33,9 +33,10 @@ describe('the summary', () => {
   });
 
   it('says less if there are notes below it', () => {
-    const textOf = (regions: readonly RegionStatus[], hasNotes: boolean) => summaryOf(regions, [], HERE, hasNotes).text;
+    const textOf = (regions: readonly RegionStatus[], hasWarnings: boolean) =>
+      summaryOf(regions, [], HERE, hasWarnings).text;
     expect(textOf([region('us'), region('eu')], true)).toBe('2 regions are connected and up to date.');
-    expect([true, false].map((hasNotes) => textOf([region('us')], hasNotes))).toEqual([
+    expect([true, false].map((hasWarnings) => textOf([region('us')], hasWarnings))).toEqual([
       'All nodes are responding.',
       'Healthy: all nodes are responding.',
     ]);

@@ -18,7 +18,7 @@ export function summaryOf(
   regions: readonly RegionStatus[],
   links: readonly Link[],
   { node, region: here }: Pick<Health, 'node' | 'region'>,
-  hasNotes = false,
+  hasWarnings = false,
 ): Summary {
   const [behind] = regions.filter(({ name }) => name !== here).toSorted((one, other) => lagOf(other) - lagOf(one));
   const isLate = behind !== undefined && lagOf(behind) >= LAG_MS_MIN;
@@ -32,7 +32,7 @@ export function summaryOf(
   if (isLate) return { tone: 'warn', text: `All regions are connected, but ${behind.name} is behind.`, detail };
   const relayed = links.filter(isRelayed);
   if (relayed.length > 0) return { tone: 'warn', text: relayText(relayed), detail };
-  return { tone: 'good', text: healthyText(regions, hasNotes), detail };
+  return { tone: 'good', text: healthyText(regions, hasWarnings), detail };
 }
 
 /** Names cut links and silent regions. From outside, a region that is down looks like one that is cut off from all, and `doubt` says so. */
@@ -65,9 +65,9 @@ function notRespondingText(names: readonly string[]): string {
   return `${listText(names)} ${names.length === 1 ? 'is' : 'are'} not responding.`;
 }
 
-function healthyText({ length }: readonly RegionStatus[], hasNotes: boolean): string {
-  if (length === 1) return hasNotes ? 'All nodes are responding.' : 'Healthy: all nodes are responding.';
-  return `${hasNotes ? '' : 'Healthy: '}${length} regions are connected and up to date.`;
+function healthyText({ length }: readonly RegionStatus[], hasWarnings: boolean): string {
+  if (length === 1) return hasWarnings ? 'All nodes are responding.' : 'Healthy: all nodes are responding.';
+  return `${hasWarnings ? '' : 'Healthy: '}${length} regions are connected and up to date.`;
 }
 
 function lagOf({ lagMs }: RegionStatus): number {

@@ -21,14 +21,18 @@ export function withoutPositions(draft: CommitDraft): void {
   if (draft.positions.size > 0) draft.positions = new Map();
 }
 
-export function noted(name: string, text: string): Amendment<void> {
+export function withMetadataEntry(name: string, text: string): Amendment<void> {
   return (draft) => {
     if (draft.notes.get(name) !== text) draft.notes = extended(draft.notes, name, text);
   };
 }
 
 /** Compare-and-set for a note. The amendment returns whether the note had the expected text and was replaced. */
-export function noteReplaced(name: string, expected: string | undefined, text: string): Amendment<boolean> {
+export function withMetadataEntryReplaced(
+  name: string,
+  expected: string | undefined,
+  text: string,
+): Amendment<boolean> {
   return (draft) => {
     if (draft.notes.get(name) !== expected) return false;
     draft.notes = extended(draft.notes, name, text);

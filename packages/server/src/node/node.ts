@@ -105,7 +105,7 @@ export class MeridianNode {
     await repair.damagedStore.beginBootstrap();
     await bootstrap.start();
     // A store that fails takes no client's write either, and the job tries again.
-    inBackground(context.log, 'noting that the store is new', this.#components.earlyWrites.noteWriter());
+    inBackground(context.log, 'noting that the store is new', this.#components.earlyWrites.recordWriter());
     inBackground(context.log, 'noting that the repaired store needs a new backup', repair.backUpRepairedStore());
     if (lifecycle.isStopping) return;
     lifecycle.startedAtMs = clock.monotonicMs();

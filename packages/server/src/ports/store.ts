@@ -30,7 +30,7 @@ export interface UpdateView {
   /** Returns the record of the key at index `at` in the keys that were passed to `update`. */
   record(at: number): Uint8Array | undefined;
   position(origin: StoreId): StreamPosition | undefined;
-  note(name: string): string | undefined;
+  metadataEntry(name: string): string | undefined;
 }
 
 export interface UpdateDecision<Result> {
@@ -162,16 +162,16 @@ export interface KeySpan {
 }
 
 /** A store sets this note if it has put wrong rows right. The node empties it, once it has discarded what it had derived from them. */
-export const REPAIRED_NOTE = 'repaired';
+export const REPAIRED_METADATA = 'repaired';
 
 /** The note in which the node records protocol versions, in JSON. Its `needed` is the last version that it gave to `requireVersion`. */
-export const PROTOCOL_NOTE = 'protocol';
+export const PROTOCOL_METADATA = 'protocol';
 
 /** The note with the id of the store's cluster. Once set, it never changes. */
-export const CLUSTER_ID_NOTE = 'cluster-id';
+export const CLUSTER_ID_METADATA = 'cluster-id';
 
 /** The name of the note that a store has if it was rebuilt from a damaged one. Its text is a `Salvage` in JSON. */
-export const SALVAGE_NOTE = 'salvage';
+export const SALVAGE_METADATA = 'salvage';
 
 /**
  * Describes the salvage of a damaged store. The new store has a new id and no replication positions, so other replicas must bootstrap it
@@ -188,8 +188,8 @@ export interface Salvage {
   readonly formerIds?: readonly StoreId[];
 }
 
-export function salvageIn(note: string | undefined): Salvage | undefined {
-  return note === undefined ? undefined : (JSON.parse(note) as Salvage);
+export function salvageIn(metadataEntry: string | undefined): Salvage | undefined {
+  return metadataEntry === undefined ? undefined : (JSON.parse(metadataEntry) as Salvage);
 }
 
 /**
@@ -214,9 +214,9 @@ export interface Shared {
    */
   readonly caughtUpAsOfMs: number;
   /** The monotonic time up to which `note` reflects all changes. While the store is in use, it is at most half a second ago. */
-  readonly notesAsOfMs: number;
+  readonly metadataAsOfMs: number;
   /** Makes sure that `notesAsOfMs` is at most `ageMs` before this call. Unlike `refresh`, it reads no rows. @throws StoreFailedError */
-  refreshNotes(ageMs: number): Promise<void> | undefined;
+  refreshMetadata(ageMs: number): Promise<void> | undefined;
   /** The machine may have slept until now. What the store has learned so far, or has already asked for, may be of any age. */
   onWake(): void;
   /** The monotonic time of the last `onWake`. */
@@ -372,10 +372,10 @@ export interface Store {
   /** Forgets all replication positions, so that other stores send their changes from the beginning. Durable when it resolves. */
   forgetPositions(): Promise<void>;
   /** Reads a named entry of the store's metadata: a small durable text, such as the layout under which it was bootstrapped. */
-  note(name: string): string | undefined;
-  setNote(name: string, text: string): Promise<void>;
+  metadataEntry(name: string): string | undefined;
+  setMetadataEntry(name: string, text: string): Promise<void>;
   /** Sets the note only if it is `expected` (`undefined`: there is none). Resolves with whether it did. */
-  replaceNote(name: string, expected: string | undefined, text: string): Promise<boolean>;
+  replaceMetadataEntry(name: string, expected: string | undefined, text: string): Promise<boolean>;
   /**
    * Locks out older releases: after this, only programs that speak this protocol version can open the store. Durable when it resolves.
    * Calling it again does nothing.

@@ -1,7 +1,7 @@
 import type { DatabaseUser } from '../adapters/postgres/presence.ts';
 import { deriveKey } from '../adapters/system/derive-key.ts';
 import type { ClusterFile, ClusterNode } from '../config/cluster-file.ts';
-import { CLUSTER_NOTE } from '../node/cluster/membership.ts';
+import { CLUSTER_ENTRY } from '../node/cluster/membership.ts';
 
 const FINGERPRINT_BYTES = 8;
 
@@ -17,7 +17,7 @@ export function databaseUser(
     node: node.name,
     fingerprint: fingerprintOf(node, secrets[0]),
     clusterFingerprints: sharing.flatMap((one) => secrets.map((secret) => fingerprintOf(one, secret))),
-    owns: (notes) => notes.get(CLUSTER_NOTE) === file.cluster,
+    owns: (metadata) => metadata.get(CLUSTER_ENTRY) === file.cluster,
   };
 }
 

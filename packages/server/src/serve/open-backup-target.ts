@@ -81,10 +81,10 @@ async function numberIn(
 }
 
 /** A marker never changes, so each later name of its cluster has an object. All credentials for a backup cover `stores/`. */
-const renameNote = (cluster: string): string => `stores/_renamed/${cluster}`;
+const renameObjectName = (cluster: string): string => `stores/_renamed/${cluster}`;
 
 async function hasName(place: BackupTarget, marker: Marker, cluster: string): Promise<boolean> {
-  return marker.cluster === cluster || place.has(renameNote(cluster));
+  return marker.cluster === cluster || place.has(renameObjectName(cluster));
 }
 
 /** Continues the backup of a renamed cluster. A clone that was given another name looks the same, so an operator has to ask for it. */
@@ -106,7 +106,7 @@ async function addName(
       `Another disk has since backed up this node's store to ${target}, so this may be a clone of "${found.cluster}". Use another location. If this node's disk was replaced or rolled back, send the command to another node.`,
     );
   ensureEncrypted(target, found, wanted);
-  await place.write(renameNote(wanted.cluster), Buffer.from('\n'));
+  await place.write(renameObjectName(wanted.cluster), Buffer.from('\n'));
 }
 
 function unknownName(target: string, known: readonly { readonly name: string }[]): BackupTargetError {

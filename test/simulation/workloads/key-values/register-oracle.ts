@@ -398,7 +398,7 @@ export class RegisterOracle {
 }
 
 function floorAt({ disk }: Member, key: RecordKey): Floor {
-  return floorOf({ note: (name) => disk.durableNote(name) }, key);
+  return floorOf({ metadataEntry: (name) => disk.durableNote(name) }, key);
 }
 
 function proposalText(proposal: Proposal | undefined): string {

@@ -32,15 +32,15 @@ export function mergeRegister(
   const other = decodeRegister(incoming);
   const before = stateAbove(floor, local);
   if (!skipsFloorCheck && isBelowFloor(floor, local, other)) {
-    const noted = withMissed(before, other);
-    return noted && encodeRegister(noted);
+    const stateWithMissed = withMissed(before, other);
+    return stateWithMissed && encodeRegister(stateWithMissed);
   }
   const merge = isBootstrap ? recover : replay;
   const isSuspect = !skipsFloorCheck && mayBeRemoved(floor, local, other);
   const merged = merge(before, isSuspect ? { ...other, committed: undefined } : other);
-  const noted = isSuspect && !merged.state.accepted ? withMissed(merged.state, other) : undefined;
-  if (!merged.changed && !noted) return undefined;
-  const state = noted ?? merged.state;
+  const stateWithMissed = isSuspect && !merged.state.accepted ? withMissed(merged.state, other) : undefined;
+  if (!merged.changed && !stateWithMissed) return undefined;
+  const state = stateWithMissed ?? merged.state;
   assertFollows(local, state);
   return encodeRegister(state);
 }

@@ -126,14 +126,14 @@ class FoundEntries {
           isDamaged(write)
         )
           throw new TypeError('a field is corrupt');
-        const compared = this.#note(name, { value, isCount, write, keptBy: 0, lastIn: 0 });
+        const compared = this.#recordEntry(name, { value, isCount, write, keptBy: 0, lastIn: 0 });
         if (pace.isDue(name.length + ENTRY_LENGTH * compared)) yield;
       }
     }
   }
 
   /** Records that the current version contains this entry. Returns how many entries the field has. */
-  #note(name: string, entry: TrackedEntry): number {
+  #recordEntry(name: string, entry: TrackedEntry): number {
     const entries = this.fields.get(name);
     const known = entries?.find((other) => isSame(other, entry));
     if (!entries) this.fields.set(name, [entry]);

@@ -41,11 +41,11 @@ export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): rea
  * metadata.
  */
 export function awaitsLateChanges({ vector, siblings }: VersionedRecord, loser: Dot): boolean {
-  const known = join(vector, notedAsSeen(siblings[0]));
-  return !descends(known, notedAsSeen(siblings.find(({ dot }) => sameDot(dot, loser))));
+  const known = join(vector, recordedAsSeen(siblings[0]));
+  return !descends(known, recordedAsSeen(siblings.find(({ dot }) => sameDot(dot, loser))));
 }
 
-function notedAsSeen(sibling: Sibling | undefined): VersionVector {
+function recordedAsSeen(sibling: Sibling | undefined): VersionVector {
   return sibling?.causal?.seen ?? EMPTY_VECTOR;
 }
 
@@ -56,7 +56,7 @@ function seenByDeletesAndLosers(siblings: readonly Sibling[], ofKey: readonly Cr
     // A value from a fast clock can win against a write that has seen it. It then needs its changes, which hide its blanked fields.
     if (!causal || (winner?.body && covers(causal.seen, winner.dot))) continue;
     // The winner hides what it has seen by itself.
-    if (body && descends(notedAsSeen(winner), causal.seen)) continue;
+    if (body && descends(recordedAsSeen(winner), causal.seen)) continue;
     // This spares a key that was only deleted and created again the search of its pages.
     const laterFromMs = Math.max(timeMs, causal.incarnation.lastMs + 1);
     const isOfDeletedKey = (one: CrdtEntry): boolean =>

@@ -172,11 +172,11 @@ function versionOf(
   lost?: Removal[],
 ): { readonly body: Uint8Array; readonly digest: number } {
   const chosen: string[] = [];
-  const chooseAndNote: Choose = (path, rivals) => {
+  const chooseAndRecord: Choose = (path, rivals) => {
     const rival = choose(path, rivals);
     chosen.push(`${path} ${digestOfJson(object.jsonOf(rival.value))}`);
     return rival;
   };
-  const body = object.json(chooseAndNote, object.root, lost);
+  const body = object.json(chooseAndRecord, object.root, lost);
   return { body, digest: digestOfText(chosen.sort().join()) };
 }

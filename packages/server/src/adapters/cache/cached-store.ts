@@ -100,7 +100,7 @@ export class CachedStore implements Store {
     this.#changed = new ChangedKeys(store.sequence);
     store.onCommit(({ rows }) => {
       for (const { key, sequence } of rows) {
-        this.#changed.note(key, sequence);
+        this.#changed.recordChange(key, sequence);
         this.#reads.delete(key);
       }
     });
@@ -117,7 +117,7 @@ export class CachedStore implements Store {
     // Twice the number, because other nodes may write meanwhile.
     const limits = { rowsMax: 2 * CHANGES_AT_START, bytesMax: CHANGES_AT_START_BYTES_MAX };
     const { rows, isComplete } = await this.#store.changes(from, limits);
-    for (const { key, sequence } of rows) this.#changed.note(key, sequence);
+    for (const { key, sequence } of rows) this.#changed.recordChange(key, sequence);
     if (isComplete) this.#changed.knownFrom(from);
   }
 
@@ -252,7 +252,7 @@ export class CachedStore implements Store {
 
   async update<Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result> {
     let update: CommittedUpdate | undefined;
-    const noted: Decide<Result> = (view) => {
+    const recordingDecide: Decide<Result> = (view) => {
       const decision = decide(view);
       const { writes, positions } = decision;
       const { store, nextSequence, applied } = view;
@@ -264,7 +264,7 @@ export class CachedStore implements Store {
       return decision;
     };
     try {
-      const result = await this.#store.update(keys, noted);
+      const result = await this.#store.update(keys, recordingDecide);
       if (update) await this.#writeThrough(update);
       return result;
     } catch (error) {
@@ -301,8 +301,8 @@ export class CachedStore implements Store {
     for (const { key, record } of writes) {
       this.#lookups.delete(key);
       this.#reads.delete(key);
-      if (record) this.#changed.note(key, next++ as Sequence);
-      else this.#changed.noteRemoval(key, (next - 1) as Sequence);
+      if (record) this.#changed.recordChange(key, next++ as Sequence);
+      else this.#changed.recordRemoval(key, (next - 1) as Sequence);
     }
   }
 
@@ -374,16 +374,16 @@ export class CachedStore implements Store {
     return this.#store.forgetPositions();
   }
 
-  note(name: string): string | undefined {
-    return this.#store.note(name);
+  metadataEntry(name: string): string | undefined {
+    return this.#store.metadataEntry(name);
   }
 
-  setNote(name: string, text: string): Promise<void> {
-    return this.#store.setNote(name, text);
+  setMetadataEntry(name: string, text: string): Promise<void> {
+    return this.#store.setMetadataEntry(name, text);
   }
 
-  replaceNote(name: string, expected: string | undefined, text: string): Promise<boolean> {
-    return this.#store.replaceNote(name, expected, text);
+  replaceMetadataEntry(name: string, expected: string | undefined, text: string): Promise<boolean> {
+    return this.#store.replaceMetadataEntry(name, expected, text);
   }
 
   requireVersion(version: number): Promise<void> {

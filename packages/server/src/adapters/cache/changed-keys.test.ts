@@ -16,8 +16,8 @@ function entry(sequence: number, claimed: number, record: Uint8Array | undefined
 describe('changed keys', () => {
   it('accept an entry that is the last change, or was read after it', () => {
     const changed = new ChangedKeys(at(0));
-    changed.note(A, at(7));
-    changed.note(A, at(5));
+    changed.recordChange(A, at(7));
+    changed.recordChange(A, at(5));
     expect(changed.isCurrent(STORE, A, entry(7, 3))).toBe(true);
     expect(changed.isCurrent(STORE, A, entry(5, 7))).toBe(true);
     expect(changed.isCurrent(STORE, A, entry(5, 6))).toBe(false);
@@ -26,7 +26,7 @@ describe('changed keys', () => {
 
   it('distinguish a record from its removal, though both have the same sequence', () => {
     const changed = new ChangedKeys(at(0));
-    changed.noteRemoval(A, at(7));
+    changed.recordRemoval(A, at(7));
     expect(changed.isCurrent(STORE, A, entry(7, 7))).toBe(false);
     expect(changed.isCurrent(STORE, A, { ...entry(7, 7), record: undefined })).toBe(true);
     expect(changed.isCurrent(STORE, A, entry(8, 7))).toBe(true);
@@ -36,7 +36,7 @@ describe('changed keys', () => {
     const changed = new ChangedKeys(at(100));
     expect(changed.isCurrent(STORE, A, entry(3, 99))).toBe(false);
     expect(changed.isCurrent(STORE, A, entry(3, 100))).toBe(true);
-    changed.note(A, at(60));
+    changed.recordChange(A, at(60));
     changed.knownFrom(at(50));
     expect(changed.isCurrent(STORE, A, entry(3, 59))).toBe(false);
     expect(changed.isCurrent(STORE, A, entry(60, 50))).toBe(true);
@@ -46,7 +46,7 @@ describe('changed keys', () => {
 
   it('rarely count a key as changed that is not', () => {
     const changed = new ChangedKeys(at(0));
-    for (let count = 1; count <= 2_000; count++) changed.note(keyOf(`written ${count}`), at(count));
+    for (let count = 1; count <= 2_000; count++) changed.recordChange(keyOf(`written ${count}`), at(count));
     const taken = Array.from({ length: 10_000 }, (_, count) => keyOf(`read ${count}`)).filter(
       (key) => !changed.isCurrent(STORE, key, entry(0, 0)),
     );

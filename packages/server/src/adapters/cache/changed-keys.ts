@@ -28,16 +28,16 @@ export class ChangedKeys {
     this.#knownFrom = sequence;
   }
 
-  note(key: RecordKey, sequence: Sequence): void {
-    this.#noteAt(key, sequence);
+  recordChange(key: RecordKey, sequence: Sequence): void {
+    this.#recordAt(key, sequence);
   }
 
   /** `sequence` is what the store had reached. */
-  noteRemoval(key: RecordKey, sequence: Sequence): void {
-    this.#noteAt(key, sequence + HALF);
+  recordRemoval(key: RecordKey, sequence: Sequence): void {
+    this.#recordAt(key, sequence + HALF);
   }
 
-  #noteAt(key: RecordKey, at: number): void {
+  #recordAt(key: RecordKey, at: number): void {
     const place = slotOf(key);
     if (at > (this.#changedAt[place] as number)) this.#changedAt[place] = at;
   }

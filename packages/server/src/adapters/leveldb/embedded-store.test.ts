@@ -24,13 +24,21 @@ describe('an embedded store', () => {
     await withStore(path, (store) => Promise.all([put(store, 'changed', 'old'), put(store, 'removed', 'old')]));
     const positions = new Map([[ORIGIN, position(5, 4)]]);
     await withStore(path, async (store) => {
-      await Promise.all([put(store, 'changed', 'new'), remove(store, 'removed'), store.setNote('note', 'text')]);
+      await Promise.all([
+        put(store, 'changed', 'new'),
+        remove(store, 'removed'),
+        store.setMetadataEntry('note', 'text'),
+      ]);
       await store.update([], () => ({ writes: [], positions, result: null }));
       cpSync(path, crashed, { recursive: true });
     });
     await withStore(crashed, async (store) => {
       expect(await allChanges(store)).toEqual(['changed=new@3']);
-      expect([store.positions, store.note('note'), (await store.metrics()).records]).toEqual([positions, 'text', 1]);
+      expect([store.positions, store.metadataEntry('note'), (await store.metrics()).records]).toEqual([
+        positions,
+        'text',
+        1,
+      ]);
     });
   });
 

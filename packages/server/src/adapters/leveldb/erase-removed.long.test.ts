@@ -59,7 +59,7 @@ async function filledStore(): Promise<Store> {
   for (const prefix of [REMOVED, KEPT]) await write(store, keysOf(prefix), bytesOf);
   await write(store, keysOf(REMOVED), bytesOf);
   await write(store, keysOf(REMOVED), () => null);
-  await store.setNote('name', 'text');
+  await store.setMetadataEntry('name', 'text');
   return store;
 }
 
@@ -78,7 +78,7 @@ async function expectKept(store: Store): Promise<void> {
   for (const key of keysOf(KEPT)) expect(Buffer.from((await store.get(key as RecordKey)) ?? [])).toEqual(bytesOf(key));
   expect((await store.metrics()).records).toBe(1_000);
   expect((await store.changes(0 as never, { rowsMax: 5_000, bytesMax: 1e9 })).rows).toHaveLength(1_000);
-  expect([store.note('name'), store.positions.get(ORIGIN)]).toEqual(['text', POSITION]);
+  expect([store.metadataEntry('name'), store.positions.get(ORIGIN)]).toEqual(['text', POSITION]);
 }
 
 it('leaves nothing of removed records on the disk, and keeps all else', async () => {

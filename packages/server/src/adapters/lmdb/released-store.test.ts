@@ -55,7 +55,7 @@ describe('a store that an earlier release has kept in LMDB', () => {
   it('is taken over once, with its log and its state, and is then an older copy for that release', async () => {
     await withStore(path, async (store) => {
       expect(store).toMatchObject({ id: ID, isNew: false, positions: new Map([[ORIGIN, position(5, 4)]]) });
-      expect([store.note('lies-in'), (await store.metrics()).records]).toEqual(['here', 2]);
+      expect([store.metadataEntry('lies-in'), (await store.metrics()).records]).toEqual(['here', 2]);
       await put(store, 'later', 'new');
     });
     expect(await withStore(path, allChanges)).toEqual([...CONTENTS, 'later=new@4']);

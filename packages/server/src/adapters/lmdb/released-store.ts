@@ -25,7 +25,7 @@ const TEXT_MIGRATED = 'The rows of this store are in LevelDB. Earlier releases o
 const UNFINISHED_FOLDER = 'new-files';
 
 /** In which file a store was when it last knew that it was up to date (`node/store/notes/disk-notes.ts`). */
-const BIRTH_NOTE = Buffer.from('note/lies-in');
+const BIRTH_METADATA_KEY = Buffer.from('note/lies-in');
 const BIRTH_MIGRATED = Buffer.from('taken-over');
 
 /** A store that an earlier release has kept in LMDB, with a log of commits that its trees may lack. It is only read. */
@@ -105,8 +105,8 @@ export class LegacyLmdbStore {
     const { open: openLmdb } = await import('lmdb');
     const root = openLmdb<Buffer, Buffer>({ path, noSubdir: false, maxDbs: 3, ...BINARY });
     try {
-      const known = root.get(BIRTH_NOTE);
-      if (known && !known.equals(BIRTH_MIGRATED)) await root.put(BIRTH_NOTE, BIRTH_MIGRATED);
+      const known = root.get(BIRTH_METADATA_KEY);
+      if (known && !known.equals(BIRTH_MIGRATED)) await root.put(BIRTH_METADATA_KEY, BIRTH_MIGRATED);
     } finally {
       await root.close();
     }

@@ -30,7 +30,7 @@ type PageCells = readonly [
  * The statements that note which of these rows are dead or will be; none if all have values without a TTL. `addFound` is for rows that
  * were read, `put` for those that the same transaction writes.
  */
-export function noteDeadRows(
+export function recordDeadRows(
   statements: DeadStatements,
   how: 'put' | 'addFound',
   rows: readonly StoredRow[],
@@ -47,8 +47,8 @@ export function noteDeadRows(
     sequences.push(sequence - hidden);
   }
   if (keys.length === 0) return [];
-  const noted = bind(statements[how], byteaArray(keys), bigintArray(times), bigintArray(sequences));
-  return [noted, bind(statements.requestLegacyScan)];
+  const indexed = bind(statements[how], byteaArray(keys), bigintArray(times), bigintArray(sequences));
+  return [indexed, bind(statements.requestLegacyScan)];
 }
 
 /**
@@ -94,7 +94,7 @@ export class DeadRows {
     const [rows, bytes] = pageValues(limits);
     const values = [Math.floor(atMs), after.deadFromMs, after.sequence, rows, bytes];
     const found = (await this.#reads.run(this.#statements.page, ...values)) as readonly Cells[] as readonly PageCells[];
-    await this.#correct(found.filter(([, noted, sequence]) => noted !== sequence));
+    await this.#correct(found.filter(([, indexed, sequence]) => indexed !== sequence));
     const last = found.at(-1);
     const isLast = !last || (found.length === last[5] && found.length < rows);
     return {
@@ -108,11 +108,11 @@ export class DeadRows {
     if (stale.length === 0) return;
     await this.#addFound(stale.flatMap(rowsIn));
     const keys = byteaArray(stale.map(([key]) => key));
-    await this.#reads.run(this.#statements.removeStale, keys, bigintArray(stale.map(([, noted]) => noted)));
+    await this.#reads.run(this.#statements.removeStale, keys, bigintArray(stale.map(([, indexed]) => indexed)));
   }
 
   async #addFound(rows: readonly StoredRow[]): Promise<void> {
-    for (const { statement, values } of noteDeadRows(this.#statements, 'addFound', rows))
+    for (const { statement, values } of recordDeadRows(this.#statements, 'addFound', rows))
       await this.#reads.run(statement, ...values);
   }
 

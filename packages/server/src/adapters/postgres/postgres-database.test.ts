@@ -235,10 +235,10 @@ describe('a transaction', () => {
     expect(server.got(SQL.put)).toEqual([[texts('a'), numbers(10), byteaArray([EXPIRING]).toString('latin1')]]);
     expect(server.got(SQL.dead.put)).toEqual([[texts('a'), numbers(500 - HIDDEN), numbers(10 - HIDDEN)]]);
     for (const removal of [SQL.remove, SQL.dead.remove]) expect(server.got(removal)).toEqual([[texts('b')]]);
-    expect(server.got(SQL.deleteNotes)).toEqual([['old']]);
+    expect(server.got(SQL.deleteMetadata)).toEqual([['old']]);
 
     const [version, writer, id, sequence, positions, tag] = server.got(SQL.saveTransaction).flat();
-    const notes = server.got(SQL.saveNotes).find(([saved]) => saved === tag)?.[1];
+    const notes = server.got(SQL.saveMetadata).find(([saved]) => saved === tag)?.[1];
     server.on(SQL.readState, [[id, sequence, version, writer, writer, positions, tag, notes].map(String)]);
     expect(await database.readState(after)).toEqual(after);
   });

@@ -30,7 +30,7 @@ export interface DatabaseUser {
   /** Those of all nodes of this store in its cluster file. */
   readonly clusterFingerprints: readonly string[];
   /** Whether a store with these notes has recorded the node's cluster name. No other cluster can then keep it out. */
-  owns(notes: ReadonlyMap<string, string>): boolean;
+  owns(metadataEntries: ReadonlyMap<string, string>): boolean;
 }
 
 interface Entry extends Pick<DatabaseUser, 'cluster' | 'node' | 'fingerprint'> {

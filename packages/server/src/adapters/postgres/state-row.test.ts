@@ -1,6 +1,6 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { notesTextOf, StateRow } from './state-row.ts';
+import { metadataTextOf, StateRow } from './state-row.ts';
 
 it('remembers the latest notes, so that the database need not send them again', () => {
   const row = new StateRow();
@@ -11,7 +11,7 @@ it('remembers the latest notes, so that the database need not send them again', 
   };
   for (const tag of ['old', 'new']) {
     const notes = new Map([['layout', tag]]);
-    expect(read(tag, notesTextOf(notes))).toEqual(notes);
+    expect(read(tag, metadataTextOf(notes))).toEqual(notes);
     expect(row.known.tag).toBe(tag);
     expect(read(tag, null)).toEqual(notes);
   }

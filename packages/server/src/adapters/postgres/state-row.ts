@@ -6,7 +6,7 @@ import { PostgresFailure } from './failures.ts';
 import type { StatementResult } from './pipeline.ts';
 
 /** Notes that were read before. */
-export interface KnownNotes {
+export interface KnownMetadata {
   /** A random name that changes with the notes. A number could occur again in a database restored from a backup. */
   readonly tag: string;
   readonly notes: ReadonlyMap<string, string>;
@@ -14,11 +14,11 @@ export interface KnownNotes {
 
 export interface FoundRow {
   readonly state: FoundState;
-  readonly notesTag: string;
+  readonly metadataTag: string;
 }
 
 export const NO_STORE = 'the database does not contain the store any more';
-const NO_NOTES: ReadonlyMap<string, string> = new Map();
+const NO_METADATA: ReadonlyMap<string, string> = new Map();
 
 type StateCells = [StoreId, Sequence, number, string, string | null, string, string, string | null];
 
@@ -27,34 +27,34 @@ type StateCells = [StoreId, Sequence, number, string, string | null, string, str
  * parsed only if they changed, and notes are sent only if they changed: a note may be a whole layout.
  */
 export class StateRow {
-  #known: KnownNotes = { tag: '', notes: NO_NOTES };
+  #known: KnownMetadata = { tag: '', notes: NO_METADATA };
   #positionsText = '';
   #positions: ReadonlyMap<StoreId, StreamPosition> = new Map();
 
   /** Pass its tag to the statement that reads the row, and pass it to `parse` with the answer. */
-  get known(): KnownNotes {
+  get known(): KnownMetadata {
     return this.#known;
   }
 
   /** @throws PostgresFailure if the row is gone */
-  parse({ rows }: StatementResult, known: KnownNotes, seen: TransactionRef): FoundRow {
+  parse({ rows }: StatementResult, known: KnownMetadata, seen: TransactionRef): FoundRow {
     const cells = rows[0] as StateCells | undefined;
     if (cells === undefined) throw new PostgresFailure('refused', NO_STORE);
-    const [id, sequence, version, transaction, seenTransaction, positionsText, notesTag, notesText] = cells;
+    const [id, sequence, version, transaction, seenTransaction, positionsText, metadataTag, metadataText] = cells;
     // The tag of a store that never had notes has no row.
     const notes =
-      notesText === null
-        ? notesTag === known.tag
+      metadataText === null
+        ? metadataTag === known.tag
           ? known.notes
-          : NO_NOTES
-        : new Map(JSON.parse(notesText) as [string, string][]);
-    if (notesText !== null) this.#known = { tag: notesTag, notes };
+          : NO_METADATA
+        : new Map(JSON.parse(metadataText) as [string, string][]);
+    if (metadataText !== null) this.#known = { tag: metadataTag, notes };
     if (positionsText !== this.#positionsText) {
       this.#positions = positionsOf(positionsText);
       this.#positionsText = positionsText;
     }
     const hasSeen = includesTransaction(seen, { id, version, transaction }, seenTransaction);
-    return { notesTag, state: { id, sequence, version, transaction, hasSeen, positions: this.#positions, notes } };
+    return { metadataTag, state: { id, sequence, version, transaction, hasSeen, positions: this.#positions, notes } };
   }
 }
 
@@ -71,7 +71,7 @@ export function includesTransaction(
   return seen.version <= found.version && (seenTransaction === null || seenTransaction === seen.transaction);
 }
 
-export function notesTextOf(notes: ReadonlyMap<string, string>): string {
+export function metadataTextOf(notes: ReadonlyMap<string, string>): string {
   return JSON.stringify([...notes]);
 }
 

@@ -72,8 +72,8 @@ export function statementsFor(schema: string) {
     ),
     deleteTransactions: named('forget_turns', `DELETE FROM "${schema}".turns WHERE version > $1 AND version <= $2`),
     findTransaction: named('find_turn', `SELECT writer FROM "${schema}".turns WHERE version = $1`),
-    saveNotes: named('save_notes', `INSERT INTO "${schema}".notes (tag, notes) VALUES ($1, $2)`),
-    deleteNotes: named('forget_notes', `DELETE FROM "${schema}".notes WHERE tag = $1`),
+    saveMetadata: named('save_notes', `INSERT INTO "${schema}".notes (tag, notes) VALUES ($1, $2)`),
+    deleteMetadata: named('forget_notes', `DELETE FROM "${schema}".notes WHERE tag = $1`),
     readName: named('read_name', `SELECT name FROM "${schema}".store WHERE one = 1`),
     createStore: named(
       'make_store',

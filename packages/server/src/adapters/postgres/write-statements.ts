@@ -3,13 +3,13 @@ import type { StoredRow } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
 import type { SharedState } from '../shared-store/shared-database.ts';
 import { bigintArray, byteaArray } from './binary-array.ts';
-import { noteDeadRows } from './dead-rows.ts';
+import { recordDeadRows } from './dead-rows.ts';
 import { type BoundStatement, bind } from './pipeline.ts';
 import { keyBytes } from './rows.ts';
-import { type FoundRow, notesTextOf, positionsTextOf } from './state-row.ts';
+import { type FoundRow, metadataTextOf, positionsTextOf } from './state-row.ts';
 import type { Statements } from './statements.ts';
 
-const NOTES_TAG_LENGTH = 12;
+const METADATA_TAG_LENGTH = 12;
 /** Old transactions are deleted in groups, by both ends of their range, so that the server does not scan below it. */
 const DELETED_AT_ONCE = 64;
 /** CockroachDB refuses a message of more than 16 MiB. Half of that leaves room for the keys. */
@@ -38,18 +38,18 @@ export function writeStatements(
     const keys = byteaArray(removed.map(({ key }) => keyBytes(key)));
     groups.push([bind(statements.remove, keys)], [bind(statements.dead.remove, keys)]);
   }
-  let { notesTag } = found;
+  let { metadataTag } = found;
   if (notes !== found.state.notes) {
-    notesTag = random.id(NOTES_TAG_LENGTH);
-    const saveNotes = bind(statements.saveNotes, notesTag, notesTextOf(notes));
-    groups.push([saveNotes, bind(statements.deleteNotes, found.notesTag)]);
+    metadataTag = random.id(METADATA_TAG_LENGTH);
+    const saveMetadata = bind(statements.saveMetadata, metadataTag, metadataTextOf(notes));
+    groups.push([saveMetadata, bind(statements.deleteMetadata, found.metadataTag)]);
   }
-  const dead = noteDeadRows(statements.dead, 'put', rows);
+  const dead = recordDeadRows(statements.dead, 'put', rows);
   if (dead.length > 0) groups.push([...dead]);
   const puts = chunksOf(rows).map((chunk) => [putOf(statements, chunk)]);
   const last = puts.pop() ?? [];
   const positionsText = positionsTextOf(positions);
-  last.push(bind(statements.saveTransaction, version, transaction, id, sequence, positionsText, notesTag));
+  last.push(bind(statements.saveTransaction, version, transaction, id, sequence, positionsText, metadataTag));
   if (version % DELETED_AT_ONCE === 0) {
     const upTo = version - transactionsKept;
     last.push(bind(statements.deleteTransactions, upTo - DELETED_AT_ONCE, upTo));

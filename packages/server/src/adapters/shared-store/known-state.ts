@@ -1,5 +1,5 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
-import { CLUSTER_ID_NOTE, StoreFailedError, type TransactionRef } from '../../ports/store.ts';
+import { CLUSTER_ID_METADATA, StoreFailedError, type TransactionRef } from '../../ports/store.ts';
 import { EMPTY_DATABASE, type FoundState, type SharedRows, type SharedState } from './shared-database.ts';
 
 export interface KnownStateOptions {
@@ -152,7 +152,7 @@ function refOf({ id, version, transaction }: TransactionRef): TransactionRef {
 
 /** Why a state with another id is not that of the known store. */
 function rejectionOf(found: SharedState, known: SharedState): string | undefined {
-  const [theirs, ours] = [found, known].map(({ notes }) => notes.get(CLUSTER_ID_NOTE));
+  const [theirs, ours] = [found, known].map(({ notes }) => notes.get(CLUSTER_ID_METADATA));
   if (theirs && ours && theirs !== ours)
     return `the database belongs to the cluster with the id ${theirs}, not ${ours}: point its address back to this cluster's database`;
   const isEmpty = found.sequence === NO_SEQUENCE && found.positions.size === 0;

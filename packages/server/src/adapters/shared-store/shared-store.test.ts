@@ -139,9 +139,9 @@ describe('a shared store whose database fails over to a standby that lagged', ()
       await loseCommits(setting);
       const { one } = setting;
       expect(await failureOf(put(one.store, 'again'))).toBeDefined();
-      await one.store.setNote('filling', 'anew');
+      await one.store.setMetadataEntry('filling', 'anew');
       await one.store.forgetPositions();
-      expect(one.store.note('filling')).toBe('anew');
+      expect(one.store.metadataEntry('filling')).toBe('anew');
     }));
 
   it('continues with the id that another node has given it', () =>
@@ -437,12 +437,12 @@ describe('a shared store', () => {
       const notices: CommitNotice[] = [];
       one.store.shared.onChange((notice) => notices.push(notice));
       await put(one.store, 'x');
-      await one.store.setNote('layout', 'one');
+      await one.store.setMetadataEntry('layout', 'one');
       expect(notices.map(({ changesState }) => changesState)).toEqual([false, true]);
       for (const notice of notices) other.store.shared.notice(notice);
       expect(other.store.sequence).toBe(1 as Sequence);
       await time.sleep(5);
-      expect(other.store.note('layout')).toBe('one');
+      expect(other.store.metadataEntry('layout')).toBe('one');
     }));
 
   it('puts the updates that arrive during one transaction into the next', () =>

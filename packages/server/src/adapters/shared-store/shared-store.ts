@@ -25,7 +25,7 @@ import type {
   TransactionRef,
   UpdateQueue,
 } from '../../ports/store.ts';
-import { noted, noteReplaced, withoutPositions, withRenewedId } from '../amendments.ts';
+import { withMetadataEntry, withMetadataEntryReplaced, withoutPositions, withRenewedId } from '../amendments.ts';
 import { ReadBatches } from './read-batches.ts';
 import type { SharedDatabase } from './shared-database.ts';
 import { SharedView } from './shared-view.ts';
@@ -146,16 +146,16 @@ export class SharedStore implements Store {
     return this.#transactions.amend(withoutPositions);
   }
 
-  note(name: string): string | undefined {
+  metadataEntry(name: string): string | undefined {
     return this.shared.known.state.notes.get(name);
   }
 
-  setNote(name: string, text: string): Promise<void> {
-    return this.#transactions.amend(noted(name, text));
+  setMetadataEntry(name: string, text: string): Promise<void> {
+    return this.#transactions.amend(withMetadataEntry(name, text));
   }
 
-  replaceNote(name: string, expected: string | undefined, text: string): Promise<boolean> {
-    return this.#transactions.amend(noteReplaced(name, expected, text));
+  replaceMetadataEntry(name: string, expected: string | undefined, text: string): Promise<boolean> {
+    return this.#transactions.amend(withMetadataEntryReplaced(name, expected, text));
   }
 
   requireVersion(version: number): Promise<void> {

@@ -69,13 +69,13 @@ export class SharedView implements Shared {
   #isAwaited = false;
   #silentPolls = 0;
   #usedAtMs: number;
-  notesAsOfMs = Number.NEGATIVE_INFINITY;
+  metadataAsOfMs = Number.NEGATIVE_INFINITY;
   wokeAtMs = Number.NEGATIVE_INFINITY;
   /** What the other nodes of the store have reported last. */
   #others = { sequence: NO_SEQUENCE, atMs: Number.NEGATIVE_INFINITY };
   /** Whether rows wait to be removed. */
   hasDeadRows = false;
-  #readingNotes: { readonly askedAtMs: number; readonly done: Promise<void> } | undefined;
+  #readingMetadata: { readonly askedAtMs: number; readonly done: Promise<void> } | undefined;
   #refreshing: Promise<void> | undefined;
   #refreshNext: Promise<void> | undefined;
   #cancelPoll: CancelTimer = () => {};
@@ -347,21 +347,21 @@ export class SharedView implements Shared {
   }
 
   /** Does not wait for `refresh`, which may have much of the index to read. */
-  refreshNotes(ageMs: number): Promise<void> | undefined {
+  refreshMetadata(ageMs: number): Promise<void> | undefined {
     const askedAtMs = this.#clock.monotonicMs();
-    if (this.#isRecent(this.notesAsOfMs, askedAtMs, ageMs)) return undefined;
-    if (this.#readingNotes && this.#isRecent(this.#readingNotes.askedAtMs, askedAtMs, ageMs))
-      return this.#readingNotes.done;
+    if (this.#isRecent(this.metadataAsOfMs, askedAtMs, ageMs)) return undefined;
+    if (this.#readingMetadata && this.#isRecent(this.#readingMetadata.askedAtMs, askedAtMs, ageMs))
+      return this.#readingMetadata.done;
     const { epoch, seen } = this.known;
     const done = this.ask(() => this.#database.readState(seen))
       .then((found) => {
         this.known.check(found, epoch);
-        this.notesAsOfMs = Math.max(this.notesAsOfMs, askedAtMs);
+        this.metadataAsOfMs = Math.max(this.metadataAsOfMs, askedAtMs);
       })
       .finally(() => {
-        if (this.#readingNotes?.done === done) this.#readingNotes = undefined;
+        if (this.#readingMetadata?.done === done) this.#readingMetadata = undefined;
       });
-    this.#readingNotes = { askedAtMs, done };
+    this.#readingMetadata = { askedAtMs, done };
     return done;
   }
 
@@ -377,7 +377,7 @@ export class SharedView implements Shared {
     this.known.check(found, epoch);
     this.#isAwaited = false;
     this.#silentPolls = 0;
-    this.notesAsOfMs = Math.max(this.notesAsOfMs, askedAtMs);
+    this.metadataAsOfMs = Math.max(this.metadataAsOfMs, askedAtMs);
     this.#caughtUp.reached(found.sequence, askedAtMs, this.#commits.deliveredTo);
     if (this.#commits.deliveredTo < found.sequence) await this.#readCommits();
   }

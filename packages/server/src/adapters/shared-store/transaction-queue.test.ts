@@ -2,7 +2,7 @@ import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../ports/clock.ts';
 import { StoreFailedError, StoreFullError } from '../../ports/store.ts';
-import { noted } from '../amendments.ts';
+import { withMetadataEntry } from '../amendments.ts';
 import type { SharedState, TransactionDecision } from './shared-database.ts';
 import { DatabaseTransactionQueue } from './transaction-queue.ts';
 
@@ -147,7 +147,7 @@ function setting() {
       watch(queue.update(keys, () => ({ writes, result: undefined })));
     }
   };
-  const note = (): void => watch(queue.amend(noted('layout', 'one')));
+  const note = (): void => watch(queue.amend(withMetadataEntry('layout', 'one')));
   const claim = (): void =>
     watch(
       queue.update([], () => {

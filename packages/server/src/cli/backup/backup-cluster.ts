@@ -76,15 +76,17 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
     checkWriters: async () => void (await client.backups().catch(() => undefined)),
     async continueBackups() {
       const problems: string[] = [];
-      const note = (error: unknown): undefined => void problems.push(errorLine(error));
-      const status = await client.backups().catch(note);
+      const recordProblem = (error: unknown): undefined => void problems.push(errorLine(error));
+      const status = await client.backups().catch(recordProblem);
       const stores = status?.stores ?? [];
       // A node that has just started has tried no target yet, and names them only in its health.
-      const health = stores.some(({ state }) => state === 'none') ? await client.health().catch(note) : undefined;
+      const health = stores.some(({ state }) => state === 'none')
+        ? await client.health().catch(recordProblem)
+        : undefined;
       const waiting = [...stores.filter(({ state }) => state !== 'done'), ...(health?.backups ?? [])];
       // Only the cluster file gives names. Other targets have URLs.
       const names = new Set(waiting.flatMap(({ target }) => (target && !/[:/]/.test(target) ? target : [])));
-      for (const name of names) await client.startBackup(name, { takeOver: true }).catch(note);
+      for (const name of names) await client.startBackup(name, { takeOver: true }).catch(recordProblem);
       return problems;
     },
   };

@@ -11,7 +11,7 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { backupOfCluster } from '../../node/backup/cluster-folders.ts';
-import { noteSettings } from '../../node/backup/copy-notes.ts';
+import { writeSettings } from '../../node/backup/copy-notes.ts';
 import { NO_TOKENS } from '../../node/simulated-node.testing.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import { BackupTargetError } from '../../ports/backup-target.ts';
@@ -62,7 +62,7 @@ describe('meridian backup prune', () => {
 
   it('prunes every cluster of the place, with the notes of each copy', async () => {
     const later = backupOfCluster(target, 2);
-    await noteSettings(later.target, parseSegmentName(await writeSegment(later, { atMs: AT_MS - DAY_MS }))!, {
+    await writeSettings(later.target, parseSegmentName(await writeSegment(later, { atMs: AT_MS - DAY_MS }))!, {
       region: 'us',
     });
     const [, first] = await copiesOfAges(3, 2);

@@ -5,7 +5,7 @@ import type { Observer, Warning } from '../../restore/contract/surroundings.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
-import { printNote } from '../output/print.ts';
+import { printNotice } from '../output/print.ts';
 import { NO_PROGRESS, startProgress } from '../transfer/progress.ts';
 import { asFailure, secondText } from './backup-target.ts';
 
@@ -30,7 +30,7 @@ interface ReportFlags {
 /** Prints warnings and progress to stderr. */
 export function printingObserver(flags: ReportFlags, dependencies: Dependencies): Observer {
   return {
-    warn: (warning) => printNote(dependencies.stderr, warningText(warning), flags),
+    warn: (warning) => printNotice(dependencies.stderr, warningText(warning), flags),
     progress: (work, total) => startProgress(dependencies, work, total, flags),
   };
 }

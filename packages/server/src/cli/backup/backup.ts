@@ -14,7 +14,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import { secondsOf } from '../input/ttl.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
-import { printNote } from '../output/print.ts';
+import { printNotice } from '../output/print.ts';
 import { REAL_TIME } from './backup-cluster.ts';
 import { explainBackupErrors, printingObserver } from './backup-reports.ts';
 import { asFailure, openForReading, type ReadingFlags, secondText, targetText } from './backup-target.ts';
@@ -65,14 +65,14 @@ async function backUp(
   const failed = stores.find(({ state }) => state === 'failed');
   if (failed) throw new CommandFailure(EXIT.failed, `The store ${failed.store} could not be copied: ${failed.problem}`);
   if (missing.length > 0)
-    await printNote(
+    await printNotice(
       dependencies.stderr,
       `Not included, because they cannot be reached: ${missing.join(', ')}. Any data that only they hold is missing.`,
       flags,
     );
   const uncut = stores.find(({ problem }) => problem !== null);
   if (uncut)
-    await printNote(
+    await printNotice(
       dependencies.stderr,
       `The store ${uncut.store} reports that ${uncut.problem}. A namespace with transactions may be restored as of an earlier backup, or with a partial transaction. Run this again when all stores can be reached.`,
       flags,
@@ -157,7 +157,7 @@ export async function exclude(
 ): Promise<void> {
   const backup = await openForReading(given, flags, dependencies);
   for (const { excluded, kept } of await excludeWriters(backup, writers).catch(explainBackupErrors(given, flags)))
-    await printNote(
+    await printNotice(
       dependencies.stderr,
       `Warning: ${excluded} wrote to the backup more recently than ${kept}, so it may be the running store. If it is production, run: meridian backup exclude ${given} ${kept}`,
       flags,
@@ -188,6 +188,6 @@ export async function makeKey(
     throw new CommandFailure(EXIT.failed, `Cannot write ${file}: ${reason}.`);
   }
   const advice = `The secret key is in ${file}. Keep a copy outside the cluster: without it, nobody can read the backups.`;
-  await printNote(dependencies.stderr, advice, flags);
+  await printNotice(dependencies.stderr, advice, flags);
   await printOutcome(publicKey, { publicKey, file }, flags, dependencies);
 }

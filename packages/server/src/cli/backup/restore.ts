@@ -12,7 +12,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import type { Placement } from '../input/placement.ts';
 import { printOutcome } from '../output/answers.ts';
-import { printLine, printNote } from '../output/print.ts';
+import { printLine, printNotice } from '../output/print.ts';
 import { REAL_TIME, restoreClusterOf } from './backup-cluster.ts';
 import { explainBackupErrors, printingObserver } from './backup-reports.ts';
 import { isFixedTime, openSource, type ReadingFlags, secondText } from './backup-target.ts';
@@ -95,7 +95,7 @@ async function showAssumedRestorePoint(
 ): Promise<void> {
   if (!flags.resume || isFixedTime(flags.at)) return;
   const note = `This continues a restore of ${secondText(plan.rows.atMs)}. If the interrupted one used another restore point, give that time with --at.`;
-  await printNote(stderr, note, flags);
+  await printNotice(stderr, note, flags);
 }
 
 function postponedFailure(keys: number): CommandFailure {
@@ -114,14 +114,14 @@ function missingAccess({ wanted, access, withAccess }: RestorePlan) {
 /** The plan has said this too, but hours may have passed since, and `--json` shows no plan. */
 async function showLeftOut(plan: RestorePlan, flags: RestoreFlags, { stderr }: Dependencies): Promise<void> {
   for (const skipped of plan.skipped)
-    await printNote(stderr, skippedText(skipped), flags, { note: skippedText(skipped), skipped });
+    await printNotice(stderr, skippedText(skipped), flags, { note: skippedText(skipped), skipped });
   const missing = missingAccess(plan);
   if (!missing) return;
   const ofKeys = (['all', 'resume', 'replace', 'placement'] as const).flatMap((flag) =>
     flags[flag] ? `--${flag}` : [],
   );
   const note = `Still missing: ${accessText(missing.roles, missing.tokens)}. To restore them, run this command with --access in place of ${ofKeys.join(' ')}.`;
-  await printNote(stderr, note, flags, { note, missingAccess: missing });
+  await printNotice(stderr, note, flags, { note, missingAccess: missing });
 }
 
 /** A plan is also made while no cluster runs, as after the loss of everything. */
@@ -131,7 +131,7 @@ async function isReachable(cluster: RestoreCluster, flags: RestoreFlags, { stder
     return true;
   } catch (error) {
     if (!(error instanceof MeridianUnreachableError)) throw error;
-    await printNote(stderr, 'No cluster responds, so the plan cannot be checked against it.', flags);
+    await printNotice(stderr, 'No cluster responds, so the plan cannot be checked against it.', flags);
     return false;
   }
 }

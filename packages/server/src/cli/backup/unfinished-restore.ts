@@ -8,7 +8,7 @@ import { CommandFailure, exitCodeOf } from '../exit-codes.ts';
 import { errorLine, jsonFields } from '../failure-text.ts';
 import { type Placement, placementText } from '../input/placement.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
-import { printNote } from '../output/print.ts';
+import { printNotice } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
 import { flagText } from '../transfer/import-command.ts';
 
@@ -69,7 +69,7 @@ export class UnfinishedRestore {
     const note = `The restore was stopped. ${this.#advice}`;
     // A terminal has a progress bar or a question on its last line.
     if (stderr.isTTY) stderr.write('\n');
-    void printNote(stderr, note, this.#flags, { note, command: this.#command });
+    void printNotice(stderr, note, this.#flags, { note, command: this.#command });
   }
 
   async #explained(error: unknown): Promise<unknown> {

@@ -9,7 +9,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { failureText } from '../failure-text.ts';
 import { onStopSignals } from '../input/stop-signals.ts';
 import { printOutcome } from '../output/answers.ts';
-import { printNote, styles } from '../output/print.ts';
+import { printNotice, styles } from '../output/print.ts';
 import { type LoadOptions, loadRecords, waitUntilReplicated } from './load-records.ts';
 import { measure, type Target } from './measure.ts';
 import { settingsLike, TemporaryNamespace } from './own-namespace.ts';
@@ -89,7 +89,7 @@ async function runAndRemove(run: Run): Promise<void> {
 async function remove({ namespace, flags, dependencies }: Run): Promise<void> {
   if (!namespace.mayExist) return;
   await namespace.remove();
-  await printNote(dependencies.stderr, `Removed the namespace ${namespace.name}.`, flags);
+  await printNotice(dependencies.stderr, `Removed the namespace ${namespace.name}.`, flags);
 }
 
 async function runBenchmark(run: Run): Promise<BenchReport> {
@@ -167,7 +167,7 @@ async function fill({ flags, dependencies, clients, namespace }: Run, loading: L
   const shown = { stderr, json: flags.json === true };
   const own = clients.map(({ endpoint }) => clientAt(endpoint, flags, dependencies, namespace.name));
   const first = own[0] as MeridianClient;
-  await printNote(
+  await printNotice(
     stderr,
     `Loading ${plural(loading.count, 'record')} into the new namespace ${namespace.name}.`,
     flags,
@@ -191,5 +191,5 @@ async function fill({ flags, dependencies, clients, namespace }: Run, loading: L
     return endpoints;
   });
   for (const endpoint of lacking)
-    await printNote(stderr, `${endpoint} still lacks records. Reads of them will fail.`, flags);
+    await printNotice(stderr, `${endpoint} still lacks records. Reads of them will fail.`, flags);
 }

@@ -1,5 +1,5 @@
 import type { Output } from '../dependencies.ts';
-import { printNote } from '../output/print.ts';
+import { printNotice } from '../output/print.ts';
 import { newBar } from '../output/progress-bar.ts';
 
 /** Returns the progress of a phase, from 0 to 1, and a text with its figures so far. */
@@ -20,7 +20,7 @@ export async function withProgress<Result>(
     const { share, text } = getProgress();
     const percent = Math.min(100, Math.floor(share * 100));
     if (bar) bar.update(percent, { text });
-    else void printNote(stderr, `${phase}: ${percent}%, ${text}`, { json });
+    else void printNotice(stderr, `${phase}: ${percent}%, ${text}`, { json });
   };
   bar?.start(100, 0, { text: getProgress().text });
   const timer = setInterval(show, bar ? BAR_EVERY_MS : LINE_EVERY_MS);

@@ -4,7 +4,7 @@ import type { ClusterFile, ClusterNode } from '../../config/cluster-file.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
-import { printNote } from '../output/print.ts';
+import { printNotice } from '../output/print.ts';
 import { type ClientFlags, clientAt, endpointOf, settingsFor } from './client.ts';
 import { localClusterFile } from './cluster-folder.ts';
 
@@ -34,7 +34,7 @@ export async function chooseNode(command: Command, dependencies: Dependencies): 
   if (chosen) {
     command.setOptionValue('endpoint', chosen.client.endpoint);
     const note = `${usual.name} does not respond, so this command goes to ${chosen.name}.`;
-    if (!reportsNodes) await printNote(dependencies.stderr, note, flags);
+    if (!reportsNodes) await printNotice(dependencies.stderr, note, flags);
   } else if (reportsNodes) {
     const reasons = [first, ...probed].map(({ name, unreachableReason }) => `${name}: ${unreachableReason}`);
     throw new CommandFailure(EXIT.unreachable, `No node responds. ${reasons.join('; ')}`);

@@ -11,7 +11,7 @@ import { SettingError } from '../../config/setting-error.ts';
 import type { SettingName, Settings } from '../../config/settings.ts';
 import { readTokenFile } from '../../config/token-file.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { printNote } from '../output/print.ts';
+import { printNotice } from '../output/print.ts';
 import { certificatesFor } from './certificates.ts';
 import { readSessionToken, writeSessionToken } from './session-file.ts';
 
@@ -65,7 +65,7 @@ export async function withClient<Result>(
   // Without a level, the node uses the namespace's own, which may be stronger than any default here.
   const level = sessionFile !== undefined && flags.consistency === undefined ? 'session' : consistency;
   const warnings = {
-    [ON_LEVEL_WARNING]: (warning: string) => void printNote(dependencies.stderr, warning, flags, { warning }),
+    [ON_LEVEL_WARNING]: (warning: string) => void printNotice(dependencies.stderr, warning, flags, { warning }),
   };
   const client = new MeridianClient({
     ...settings,

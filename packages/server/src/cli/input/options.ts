@@ -13,8 +13,8 @@ export function settingOption(setting: SettingName): Option {
     isFlag ? `--${dashed(setting)}` : `--${dashed(setting)} <${placeholder}>`,
     helpText(description),
   );
-  const notes = [isFlag || fallback === undefined ? undefined : `default: ${fallback}`, variableOf(setting)];
-  option.description += ` (${notes.filter(Boolean).join('; ')})`;
+  const hints = [isFlag || fallback === undefined ? undefined : `default: ${fallback}`, variableOf(setting)];
+  option.description += ` (${hints.filter(Boolean).join('; ')})`;
   return option;
 }
 

@@ -6,7 +6,7 @@ import { type ClientFlags, readOptionsOf, withClient } from '../connection/clien
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { isOpen } from '../output/broken-outputs.ts';
-import { print, printLine, printNote, styles } from '../output/print.ts';
+import { print, printLine, printNotice, styles } from '../output/print.ts';
 import { printable, shellWord, shownKey } from '../output/printable.ts';
 import { printReceipt } from './receipt.ts';
 
@@ -49,7 +49,7 @@ export async function list(given: string | undefined, flags: ListFlags, dependen
           await printPageReceipt(receipts[receiptsPrinted], flags, dependencies);
         if (++listed === limit) return;
       }
-      if (listed === 0 && prefix?.endsWith('*')) await printNote(dependencies.stderr, patternHint(prefix), flags);
+      if (listed === 0 && prefix?.endsWith('*')) await printNotice(dependencies.stderr, patternHint(prefix), flags);
       // The receipt of a page without keys.
       for (; receiptsPrinted < receipts.length; receiptsPrinted++)
         await printPageReceipt(receipts[receiptsPrinted], flags, dependencies);

@@ -12,7 +12,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { readInput } from '../input/read-input.ts';
 import { ttlOf } from '../input/ttl.ts';
-import { printLine, printNote } from '../output/print.ts';
+import { printLine, printNotice } from '../output/print.ts';
 import { printable } from '../output/printable.ts';
 import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
 import { bareTag } from './entity-tag.ts';
@@ -114,7 +114,7 @@ function isText(bytes: Uint8Array): boolean {
 async function warnOfText(bytes: Uint8Array, flags: PutFlags, { stderr }: Dependencies): Promise<void> {
   const text = new TextDecoder().decode(bytes).trim();
   if (!/^[[{"]/.test(text) || jsonText(bytes) !== undefined) return;
-  await printNote(stderr, `Stored as text, because the value is not valid JSON (${jsonProblem(text)}).`, flags);
+  await printNotice(stderr, `Stored as text, because the value is not valid JSON (${jsonProblem(text)}).`, flags);
 }
 
 function jsonProblem(text: string): string {

@@ -10,7 +10,7 @@ import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
-import { printLine, printNote, styles } from '../output/print.ts';
+import { printLine, printNotice, styles } from '../output/print.ts';
 import { shellWord, shownKey } from '../output/printable.ts';
 import { table } from '../output/table.ts';
 import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
@@ -54,7 +54,7 @@ export async function transaction(
   const rows = operations.map((operation, at) => rowOf(operation, results[at] as TransactionResult));
   for (const line of table(COLUMNS, rows, styles(dependencies).out)) await printLine(dependencies.stdout, line);
   if (repeated)
-    await printNote(
+    await printNotice(
       dependencies.stderr,
       'Applied before under this idempotency key. These are the first results.',
       flags,

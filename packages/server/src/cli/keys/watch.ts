@@ -4,7 +4,7 @@ import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { isOpen } from '../output/broken-outputs.ts';
-import { printLine, printNote, styles } from '../output/print.ts';
+import { printLine, printNotice, styles } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
 import { lineFor } from './list.ts';
 
@@ -22,13 +22,13 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
   const { stdout, stderr } = dependencies;
   if (key !== undefined && prefix !== undefined)
     throw new CommandFailure(EXIT.usage, 'Give a prefix or --key, not both.');
-  const note = (text: string): Promise<void> => printNote(stderr, text, flags);
+  const notify = (text: string): Promise<void> => printNotice(stderr, text, flags);
   if (prefix?.endsWith('*'))
-    await note(`A prefix needs no "*": meridian watch ${shellWord(prefix.replace(/\*+$/, ''))}`);
-  if (cursor === '') await note('The cursor is empty, so the watch begins with the current keys.');
+    await notify(`A prefix needs no "*": meridian watch ${shellWord(prefix.replace(/\*+$/, ''))}`);
+  if (cursor === '') await notify('The cursor is empty, so the watch begins with the current keys.');
   let isDisconnected = false;
   const onError = ({ message }: Error): void => {
-    if (!isDisconnected) void note(`${message.replace(/\.?$/, '.')} Trying again.`);
+    if (!isDisconnected) void notify(`${message.replace(/\.?$/, '.')} Trying again.`);
     isDisconnected = true;
   };
   const watched = key === undefined ? { prefix: prefix ?? '' } : { key };
@@ -44,11 +44,11 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
       })) {
         if (!isOpen(stdout)) return;
         const hasMajority = 'stalenessMs' in event && (event.reach ?? 1) > 0.5;
-        if (isDisconnected && hasMajority) await note('Connected again.');
+        if (isDisconnected && hasMajority) await notify('Connected again.');
         isDisconnected &&= !hasMajority;
         if (flags.json) await printLine(stdout, JSON.stringify(event));
         else if (event.key !== undefined) await printLine(stdout, lineOf(event, flags, dependencies));
-        else for (const text of notesOn(event)) await note(text);
+        else for (const text of noticesFor(event)) await notify(text);
       }
     },
     parseExact,
@@ -62,7 +62,7 @@ function lineOf(event: KeyEvent, { values }: WatchFlags, dependencies: Dependenc
   return `${what}\t${lineFor(item, { values: values && event.type === 'put' }, dependencies)}`;
 }
 
-function notesOn(event: WatchEvent): readonly string[] {
+function noticesFor(event: WatchEvent): readonly string[] {
   if (event.type === 'ready') return ['Up to date. Waiting for changes.'];
   return event.type === 'reset' && event.reason !== 'start'
     ? [`The watch was reset (${event.reason}). All keys follow again.`]

@@ -12,7 +12,7 @@ import type { ConfirmFlags } from '../input/confirm.ts';
 import { confirm } from '../input/confirm.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
 import { printOutcome } from '../output/answers.ts';
-import { printLine, printNote, styles } from '../output/print.ts';
+import { printLine, printNotice, styles } from '../output/print.ts';
 import { fetchLatency, type Latency, latencyLines } from './latency.ts';
 import { planLines } from './layout-plan.ts';
 import { startLayoutProgress } from './layout-progress.ts';
@@ -91,7 +91,7 @@ async function follow(
   const release = beforeSignalExit(
     dependencies.signals,
     () =>
-      void printNote(
+      void printNotice(
         dependencies.stderr,
         'The change continues. "meridian status" shows its progress, and "meridian layout cancel" reverts it.',
         flags,

@@ -49,11 +49,11 @@ export async function create(
   const outcome = latency.length > 0 ? { ...after, latency } : after;
   await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, outcome, flags, dependencies);
   if (flags.json || !layout) return;
-  const notes = [
+  const notices = [
     ...survivalOf(layout.regions, [after]).map(({ line }) => `${line}.`),
     ...latency.flatMap((one) => latencyLines(one, styles(dependencies).err)),
   ];
-  await printLine(dependencies.stderr, notes.join('\n'));
+  await printLine(dependencies.stderr, notices.join('\n'));
 }
 
 async function createNew(client: MeridianClient, name: string, settings: NamespaceSettings): Promise<NamespaceInfo> {

@@ -16,7 +16,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { isSameLayout } from '../layout/apply-layout.ts';
-import { printLine, printNote, styles } from '../output/print.ts';
+import { printLine, printNotice, styles } from '../output/print.ts';
 import type { Style } from '../output/style.ts';
 import { type Examination, type ExaminedNode, type Finding, findingsIn } from './findings.ts';
 
@@ -52,7 +52,7 @@ export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Pr
       resolve(folder, flags.report),
       JSON.stringify({ version, findings, ...examination }, undefined, 2),
     );
-    await printNote(
+    await printNotice(
       stderr,
       `Wrote ${flags.report}. It has names and addresses, but no keys, values or secrets.`,
       flags,

@@ -21,7 +21,7 @@ const POSTGRES_STATEMENTS = [
 ];
 
 /** Says where values can still be after an erasure, and what to do about it. `dropped` are the namespaces that can be restored. */
-export function* notesAfter(ends: readonly ErasureStatus[], dropped: readonly string[]): Generator<string> {
+export function* noticesAfterErasure(ends: readonly ErasureStatus[], dropped: readonly string[]): Generator<string> {
   const unerased = ends.flatMap((end) => end.unerased ?? []);
   if (unerased.some(({ keyCount }) => keyCount > 0)) {
     yield 'Some keys may have values that lost a conflict, expired or were replaced, or removed members of a set. To remove those, delete the key, erase, and write it again.';

@@ -9,8 +9,8 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import { printAll } from '../output/answers.ts';
-import { printNote } from '../output/print.ts';
-import { notesAfter } from './erase-notes.ts';
+import { printNotice } from '../output/print.ts';
+import { noticesAfterErasure } from './erase-notes.ts';
 
 interface Report {
   readonly node: string;
@@ -29,7 +29,7 @@ const QUESTION =
 
 /** Has every node drop the bytes of deleted and expired keys. Fails unless all have done so. */
 export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dependencies): Promise<void> {
-  const notify: Notify = (line) => printNote(dependencies.stderr, line, flags);
+  const notify: Notify = (line) => printNotice(dependencies.stderr, line, flags);
   const client = clientOf(flags, dependencies);
   const [regions, health, dropped] = await Promise.all([client.regions(), client.health(), client.droppedNamespaces()]);
   await confirm(QUESTION, flags, dependencies);
@@ -52,7 +52,7 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
   await printAll(reports, [{ title: 'NODE' }, { title: 'DELETED AND EXPIRED KEYS' }], rows, flags, dependencies);
   const statuses = ends.filter((end) => typeof end !== 'string');
   const names = dropped.map(({ name }) => name);
-  for (const note of notesAfter(statuses, names)) await notify(note);
+  for (const notice of noticesAfterErasure(statuses, names)) await notify(notice);
   if (reports.some(({ isErased }) => !isErased))
     throw new CommandFailure(EXIT.failed, 'Not everything is erased. Run it again when the causes above are gone.');
 }

@@ -79,7 +79,7 @@ function nodeFindings(examination: Examination): readonly CheckResult[] {
   const status = { ...examination, health: { ...health, hasUnencryptedLinks: false, endingTokens: [] } };
   const ofDatabases = warningLines(examination.regions);
   const concerns = concernsOf(status, nowMs).filter(({ text }) => !ofDatabases.includes(text));
-  const noted = concerns.map(({ severity, text }) =>
+  const concernFindings = concerns.map(({ severity, text }) =>
     (severity === 'failure' ? wrong : advice)(text, 'See "meridian status --nodes", and the logs of the nodes.'),
   );
   const old = nodes.filter(({ failure, machine }) => failure === undefined && !machine);
@@ -92,7 +92,7 @@ function nodeFindings(examination: Examination): readonly CheckResult[] {
         ),
       ),
       ...(old.length > 0 ? [advice(`${namesOf(old)} cannot measure its machine`, 'Upgrade it.')] : []),
-      ...noted,
+      ...concernFindings,
     ],
     nodes.length === 1 ? 'the node responds' : `all ${nodes.length} respond`,
   );

@@ -57,11 +57,11 @@ function rowsOf({ region, store, state, problem, copy }: Replica, all: readonly 
   const texts = all.flatMap((replica) => replica.copy?.values.map(charactersOf) ?? []);
   const values =
     copy?.values.map((value) => [ttlText(value.expiresAt, Date.now()), excerptOf(value, texts, style)]) ?? [];
-  const notes = (copy ? notesOf(copy) : [printable(problem ?? '')]).map((note) => ['', style('dim', note)]);
-  return [...values, ...notes].map((cells, at) => [...head.map((cell) => (at === 0 ? cell : '')), ...cells]);
+  const remarks = (copy ? remarksOf(copy) : [printable(problem ?? '')]).map((remark) => ['', style('dim', remark)]);
+  return [...values, ...remarks].map((cells, at) => [...head.map((cell) => (at === 0 ? cell : '')), ...cells]);
 }
 
-function notesOf(copy: Copy): readonly string[] {
+function remarksOf(copy: Copy): readonly string[] {
   const omitted = copy.valueCount - copy.values.length;
   return [
     ...(copy.valueCount === 0 ? [absenceText(copy)] : []),

@@ -28,7 +28,7 @@ export function printLine(output: Output, line = ''): Promise<void> {
 }
 
 /** Prints a line about the work to stderr. With `--json` it is an object, as all output then. */
-export function printNote(
+export function printNotice(
   stderr: Output,
   text: string,
   { json }: { readonly json?: boolean },

@@ -3,7 +3,7 @@ import { settingsFor } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printAll } from '../output/answers.ts';
-import { printLine, printNote } from '../output/print.ts';
+import { printLine, printNotice } from '../output/print.ts';
 import { connectToRedis, type RedisSourceConnection } from '../transfer/servers/redis-connection.ts';
 import { RedisSource } from '../transfer/servers/redis-source.ts';
 import { surveyOf } from '../transfer/servers/survey.ts';
@@ -43,7 +43,7 @@ export async function redisCheck(
     obstacle ?? `Meridian supports all commands that applications have sent since the server began to count${limits}.`;
   if (!flags.json) await printLine(dependencies.stdout, `\n${summary}`);
   for (const line of [...data.lines, ...(data.obstacle ? [data.obstacle] : [])])
-    await printNote(flags.json ? dependencies.stderr : dependencies.stdout, line, flags);
+    await printNotice(flags.json ? dependencies.stderr : dependencies.stdout, line, flags);
   if (obstacle ?? data.obstacle) throw new CommandFailure(EXIT.failed);
 }
 

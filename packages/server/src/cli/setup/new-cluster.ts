@@ -81,10 +81,10 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingFo
     ...(flags.backup === undefined ? [] : [{ path: NAMES.backupKey, text: `${identity}\n`, mode: 'secret' } as const]),
   ];
   const { files: ofNodes, notes } = await render((path) => files.find((file) => file.path === path)?.text, []);
-  return { files: [...files, ...ofNodes], nodes, endpoint, token, notes: [...notes, ...copiesNote(nodes)] };
+  return { files: [...files, ...ofNodes], nodes, endpoint, token, notes: [...notes, ...singleMachineNotice(nodes)] };
 }
 
-function copiesNote(nodes: readonly NewNode[]): readonly string[] {
+function singleMachineNotice(nodes: readonly NewNode[]): readonly string[] {
   const machines = new Set(nodes.map(({ region, zone, host }) => `${region}/${zone}=${host}`));
   if (nodes.length === 1 || machines.size > 1) return [];
   return [

@@ -12,7 +12,7 @@ import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies, Output } from '../dependencies.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
 import { isOpen } from '../output/broken-outputs.ts';
-import { print, printLine, printNote } from '../output/print.ts';
+import { print, printLine, printNotice } from '../output/print.ts';
 import { openForWriting } from './open-for-writing.ts';
 import { NO_PROGRESS, startProgress } from './progress.ts';
 import { parseValueTexts } from './value-texts.ts';
@@ -51,7 +51,7 @@ export async function exportRows(
         ? toFile(client, resolve(dependencies.folder, file), file, flags, dependencies)
         : writeRows(client, dependencies.stdout, flags, dependencies));
       if (receipts.some(({ stalenessMs }) => stalenessMs === null || stalenessMs > STALENESS_MS_MAX))
-        await printNote(dependencies.stderr, BEHIND, flags);
+        await printNotice(dependencies.stderr, BEHIND, flags);
       return written;
     },
     parseValueTexts,
@@ -60,7 +60,7 @@ export async function exportRows(
   if (!isFile && !isOpen(dependencies.stdout)) return;
   const tookMs = Math.round(performance.now() - startedMs);
   if (exported.conflicts > 0)
-    await printNote(dependencies.stderr, `${plural(exported.conflicts, 'key')} ${ONLY_WINNERS}`, flags);
+    await printNotice(dependencies.stderr, `${plural(exported.conflicts, 'key')} ${ONLY_WINNERS}`, flags);
   if (flags.json && isFile) {
     await printLine(dependencies.stdout, JSON.stringify({ ...exported, snapshot: false, tookMs }));
     return;
@@ -68,7 +68,7 @@ export async function exportRows(
   const perSecond = countText((exported.rows * 1_000) / Math.max(1, tookMs));
   const place = isFile ? ` to ${file}` : '';
   const summary = `exported ${plural(exported.rows, 'row')}${place} in ${durationText(tookMs)}, ${perSecond}/s. ${NO_SNAPSHOT}`;
-  await printNote(dependencies.stderr, summary, flags);
+  await printNotice(dependencies.stderr, summary, flags);
 }
 
 /**

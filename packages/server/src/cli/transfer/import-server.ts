@@ -8,7 +8,7 @@ import { type ClientFlags, clientAt, settingsFor, withClient } from '../connecti
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
-import { printLine, printNote } from '../output/print.ts';
+import { printLine, printNotice } from '../output/print.ts';
 import { startProgress } from './progress.ts';
 import { Bookmark } from './servers/bookmark.ts';
 import { type CopyContext, compare, copy, keysInMeridian, type SourceComparison } from './servers/copy.ts';
@@ -61,7 +61,7 @@ export async function importServer(
       const copying = { source, client, regions: regions ?? [], prefix: rules.prefix, sending };
       const { keys: extra, of: present } = flags.prune ? await keysInMeridian(copying, false) : { keys: [], of: 0 };
       if (extra.length > 0)
-        await printNote(
+        await printNotice(
           dependencies.stderr,
           keyListText(extra, 'only Meridian has, and that --prune deletes', bookmark),
           flags,
@@ -69,7 +69,7 @@ export async function importServer(
       if (flags.dryRun) return flags.json ? await printLine(dependencies.stdout, JSON.stringify(survey)) : undefined;
       await migrate(copying, { survey, extra, present, bookmark }, flags, dependencies);
       if (!regions)
-        await printNote(
+        await printNotice(
           dependencies.stderr,
           'Any other regions were not compared, because that needs the permission "monitor". They may still be behind.',
           flags,
@@ -119,7 +119,7 @@ async function surveyAndReport(
   const survey = await surveyOf(source, (keys) => progress.update(0, keys)).finally(() => progress.stop());
   const { keys, unmovable, obstacles } = survey;
   const head = `${source.name} has ${plural(keys, 'key')}${unmovable > 0 ? `, of which ${countText(unmovable)} cannot move:` : '.'}`;
-  for (const line of [head, ...obstacles, ...source.notes()]) await printNote(dependencies.stderr, line, flags);
+  for (const line of [head, ...obstacles, ...source.notes()]) await printNotice(dependencies.stderr, line, flags);
   if (unmovable > 0 && !flags.skipUnmovable)
     throw new CommandFailure(EXIT.failed, 'Nothing was written. To copy all other keys, add --skip-unmovable.');
   return survey;
@@ -149,7 +149,7 @@ async function migrate(
   dependencies: Dependencies,
 ): Promise<void> {
   const { sending } = copying;
-  const say = (line: string) => printNote(dependencies.stderr, line, flags);
+  const say = (line: string) => printNotice(dependencies.stderr, line, flags);
   const [startedMs, total, reached] = [performance.now(), survey.keys - survey.unmovable, bookmark.read()];
   if (reached) await say(`Resuming after ${plural(reached.written, 'key')}. To begin again, delete ${bookmark.name}.`);
   else if (!flags.replace) await ensureNoExistingKeys(copying);

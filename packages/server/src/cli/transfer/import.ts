@@ -8,7 +8,7 @@ import { withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
-import { printLine, printNote } from '../output/print.ts';
+import { printLine, printNotice } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
 import { chunksOf, type ImportChunk } from './chunks.ts';
 import { namedFile, newFile } from './failed-file.ts';
@@ -60,10 +60,10 @@ export async function importRows(
         throw error instanceof CommandFailure ? new CommandFailure(error.exitCode, completed(error.message)) : error;
       });
       const errorsFile = flags.errors === undefined ? undefined : await namedFile(flags.errors, source, dependencies);
-      for (const note of notes) await printNote(dependencies.stderr, note, flags);
+      for (const note of notes) await printNotice(dependencies.stderr, note, flags);
       const progress = startProgress(dependencies, 'import', source.bytes, flags);
       const say: Say = (line, fields) =>
-        progress.whileHidden(() => printNote(dependencies.stderr, line, flags, fields));
+        progress.whileHidden(() => printNotice(dependencies.stderr, line, flags, fields));
       const failures = new Failures(errorsFile, () => newFile(source, dependencies), say);
       const chunks = chunksOf(rows, source.bytesRead, (bad) =>
         failures.add(bad, INVALID_ROW, completed(bad.problem), bad.text),

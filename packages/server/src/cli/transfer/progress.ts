@@ -1,6 +1,6 @@
 import { countText, durationText } from '@meridian/client/reports/figures';
 import type { Dependencies, Output, SignalSource } from '../dependencies.ts';
-import { printNote } from '../output/print.ts';
+import { printNotice } from '../output/print.ts';
 import { progressBar } from '../output/progress-bar.ts';
 
 export interface TransferProgress {
@@ -92,7 +92,7 @@ function lines(
       lastMs = nowMs;
       const share = total && furthest < total ? ` (${Math.floor((furthest * 100) / total)}%)` : '';
       const rate = countText((rows * 1_000) / (nowMs - startedMs));
-      void printNote(output, `${what} ${countText(rows)} rows${share}, ${rate}/s`, flags);
+      void printNotice(output, `${what} ${countText(rows)} rows${share}, ${rate}/s`, flags);
     },
     whileHidden: (write) => write(),
     stop: () => {},

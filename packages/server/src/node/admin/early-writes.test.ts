@@ -20,7 +20,7 @@ it('keeps the early writes for the next start if the node stops while it carries
       );
     const isKept = () => start().needs(namespaceIdFor('default', 1));
     const stopped = start();
-    await stopped.noteWriter();
+    await stopped.recordWriter();
     stopped.job.run();
     stopped.job.stop();
     await time.sleep(1_000);

@@ -20,7 +20,7 @@ type Dependencies = Pick<
 
 const BUILT_IN = namespaceIdFor(DEFAULT_NAMESPACE, DEFAULT_DEFINITION.generation);
 /** The ids under which this store may have written to `BUILT_IN` without knowing whether its cluster still uses it. */
-const WRITERS_NOTE = 'early-writers';
+const WRITERS_ENTRY = 'early-writers';
 const PAGE = { rowsMax: 128, bytesMax: 1024 * 1024 };
 const IMPORT: RequestOptions = { requestId: 'early-writes', level: 'eventual', timeoutMs: 10_000 };
 
@@ -40,15 +40,15 @@ export class EarlyWrites {
     this.job = new Job(context, {
       name: 'early-writes',
       isDue: () => this.#isUnrecorded || (this.#writers.length > 0 && this.#isDecided),
-      pass: () => (this.#isUnrecorded ? this.noteWriter() : this.#finish()),
+      pass: () => (this.#isUnrecorded ? this.recordWriter() : this.#finish()),
       behindAfterMs: WHOLE_STORE_MS,
     });
   }
 
   /** Call it before the node serves. The job repeats it if the store takes a new id. */
-  async noteWriter(): Promise<void> {
+  async recordWriter(): Promise<void> {
     const { store } = this.#context;
-    if (this.#isUnrecorded) await store.setNote(WRITERS_NOTE, [...this.#writers, store.id].join(' '));
+    if (this.#isUnrecorded) await store.setMetadataEntry(WRITERS_ENTRY, [...this.#writers, store.id].join(' '));
   }
 
   /** Whether the rows of a dropped namespace are still needed. */
@@ -64,8 +64,8 @@ export class EarlyWrites {
   }
 
   get #writers(): readonly StoreId[] {
-    const note = this.#context.store.note(WRITERS_NOTE);
-    return note ? (note.split(' ') as StoreId[]) : [];
+    const entry = this.#context.store.metadataEntry(WRITERS_ENTRY);
+    return entry ? (entry.split(' ') as StoreId[]) : [];
   }
 
   get #isUnrecorded(): boolean {
@@ -90,7 +90,7 @@ export class EarlyWrites {
     const { store } = this.#context;
     await store.shared?.refresh();
     if (this.#isReplaced) await this.#carryOver();
-    if (!this.job.isStopped) await store.setNote(WRITERS_NOTE, '');
+    if (!this.job.isStopped) await store.setMetadataEntry(WRITERS_ENTRY, '');
   }
 
   async #carryOver(): Promise<void> {

@@ -81,7 +81,7 @@ export class RecordImport implements ImportService {
           { namespace: namespace.name },
         );
       const record = fromPortable(portable);
-      noteWrites(record, named);
+      collectSequences(record, named);
       const key = recordKey(namespace.id, portable.key);
       taken.push({ key, record });
       if (holdsValue(record)) {
@@ -296,7 +296,7 @@ function addCounts(left: ImportCounts, right: ImportCounts): ImportCounts {
  * Collects in `named` the highest sequence that imported records mention for each store. It looks at this record's version vector, and at
  * the session tokens of its values.
  */
-function noteWrites(record: VersionedRecord, named: Map<StoreId, Sequence>): void {
+function collectSequences(record: VersionedRecord, named: Map<StoreId, Sequence>): void {
   const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
   const sessions = [...siblings, ...(record.changes?.ofKey ?? [])].flatMap((one) =>
     'session' in one ? one.session : [],

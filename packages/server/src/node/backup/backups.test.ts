@@ -2,7 +2,7 @@ import { plainKeyOf, type StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import type { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
 import { BackupTargetError, type BackupWriter } from '../../ports/backup-target.ts';
-import { REPAIRED_NOTE } from '../../ports/store.ts';
+import { REPAIRED_METADATA } from '../../ports/store.ts';
 import { isWhole, pointAt } from '../../restore/points/restore-point.ts';
 import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
@@ -102,7 +102,7 @@ it('makes one new full copy of a store that has put wrong rows right', () =>
       return new Set((await listBackup(cluster.simulated.backups)).segments.map(({ copy }) => copy)).size;
     };
     expect([await copiesAfterRestart(), await copiesAfterRestart()]).toEqual([1, 1]);
-    await cluster.member('us-1').process!.store.setNote(REPAIRED_NOTE, '{}');
+    await cluster.member('us-1').process!.store.setMetadataEntry(REPAIRED_METADATA, '{}');
     expect([await copiesAfterRestart(), await copiesAfterRestart()]).toEqual([2, 2]);
   }));
 
@@ -141,7 +141,7 @@ it.each([
   [3_600_000, Number.MAX_SAFE_INTEGER],
 ])('a schedule without a copy for %i ms lets tombstones go up to %i', (nowMs, upTo) => {
   const backups = new Backups(
-    stub({ clock: manualClock(0), clusterClock: manualClock(nowMs), store: { note: () => undefined } }),
+    stub({ clock: manualClock(0), clusterClock: manualClock(nowMs), store: { metadataEntry: () => undefined } }),
     stub({}),
     stub({ backupSchedules: [{ name: 'main' }] }),
   );

@@ -32,9 +32,9 @@ export const damageName = (copy: Copy): string => `${folderOf(copy)}damaged`;
 export const forkName = (copy: Copy): string => `${folderOf(copy)}forked`;
 
 /** The numbers of the store's copies that have that note. It counts even if its copy never got a segment. */
-export function forksOf(store: StoreId, { notes }: BackupListing): readonly number[] {
+export function forksOf(store: StoreId, { notes: sidecars }: BackupListing): readonly number[] {
   const folder = segmentsOf(store);
-  return [...notes]
+  return [...sidecars]
     .filter((name) => name.startsWith(folder) && name.endsWith('/forked'))
     .map((name) => Number.parseInt(name.slice(folder.length), 10));
 }
@@ -47,12 +47,12 @@ export const incompleteName = (copy: Copy, id: StoreId): string => `${folderOf(c
 
 const incompleteIdIn = (name: string) => /\/incomplete\.([^/]+)$/.exec(name)?.[1] as StoreId | undefined;
 
-export function incompleteIn({ notes }: BackupListing): ReadonlySet<StoreId> {
-  return new Set([...notes].flatMap((name) => incompleteIdIn(name) ?? []));
+export function incompleteIn({ notes: sidecars }: BackupListing): ReadonlySet<StoreId> {
+  return new Set([...sidecars].flatMap((name) => incompleteIdIn(name) ?? []));
 }
 
 /** @throws BackupTargetError */
-export async function noteSettings(
+export async function writeSettings(
   target: BackupTarget,
   copy: Copy,
   { publicKey, region }: CopySettings,
@@ -62,21 +62,25 @@ export async function noteSettings(
 }
 
 /** A damaged note counts as none. @throws BackupTargetError */
-export async function settingsOf(target: BackupTarget, copy: Copy, { notes }: BackupListing): Promise<CopySettings> {
-  const bytes = notes.has(settingsName(copy)) ? await readIfThere(target, settingsName(copy)) : undefined;
+export async function settingsOf(
+  target: BackupTarget,
+  copy: Copy,
+  { notes: sidecars }: BackupListing,
+): Promise<CopySettings> {
+  const bytes = sidecars.has(settingsName(copy)) ? await readIfThere(target, settingsName(copy)) : undefined;
   return orUndefined(() => Object(JSON.parse(Buffer.from(bytes ?? []).toString()))) ?? {};
 }
 
 /** The names of the objects that are not needed to restore any moment since `fromMs`, in the order in which to remove them. */
 export function namesToPrune(listing: BackupListing, fromMs: number): readonly string[] {
-  const [{ segments, packed, notes }, incomplete] = [listing, [...incompleteIn(listing)]];
+  const [{ segments, packed, notes: sidecars }, incomplete] = [listing, [...incompleteIn(listing)]];
   const needless = obsoleteSegments([...segments, ...packed], fromMs);
   const copies = new Map(needless.map((segment) => [folderOf(segment), segment]));
-  const theirNotes = [...copies.values()].flatMap((copy) => [
+  const theirSidecars = [...copies.values()].flatMap((copy) => [
     settingsName(copy),
     damageName(copy),
     forkName(copy),
     ...incomplete.map((id) => incompleteName(copy, id)),
   ]);
-  return [...needless.map(({ object }) => object.name), ...theirNotes.filter((name) => notes.has(name))];
+  return [...needless.map(({ object }) => object.name), ...theirSidecars.filter((name) => sidecars.has(name))];
 }

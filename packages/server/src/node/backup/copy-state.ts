@@ -32,7 +32,7 @@ export interface Copy {
   readonly stored: StoredCuts;
   readonly writers: WriterWatch;
   /** The names of the notes about incomplete stores that the target's current copy has. */
-  incompleteNotes: readonly string[];
+  incompleteSidecars: readonly string[];
   progress: CopyProgress;
   /** The target has every write that the store had at this time. `null` until a copy has finished. */
   completeAtMs: number | null;
@@ -71,7 +71,7 @@ export function nextCopy(
     ahead: before?.ahead ?? new ReadAhead(),
     stored: before?.stored ?? new StoredCuts(context, place.target),
     writers: before?.writers ?? new WriterWatch(context, random, place.target),
-    incompleteNotes: before?.incompleteNotes ?? [],
+    incompleteSidecars: before?.incompleteSidecars ?? [],
     progress: { upTo: before?.progress.upTo ?? NO_SEQUENCE, records, bytes, share: 0 },
     completeAtMs: before?.completeAtMs ?? null,
     checkedAtMs: before?.checkedAtMs ?? 0,

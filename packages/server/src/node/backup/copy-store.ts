@@ -5,7 +5,7 @@ import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
 import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
-import { forkName, noteSettings } from './copy-notes.ts';
+import { forkName, writeSettings } from './copy-notes.ts';
 import { type CopySearch, canBeContinued, findCopy, hasRemovedSince, isUpToDate } from './find-copy.ts';
 import { isChain, listBackup } from './listing.ts';
 import { isAheadOfDisk, type OwnSegment, recordSegments } from './own-segments.ts';
@@ -116,7 +116,7 @@ async function startOf(context: Dependencies, target: BackupTarget, options: Cop
   let copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + untracedRemovalMs(store));
   while (writers?.avoids({ store: store.id, copy })) copy += 1;
   const begun = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
-  await noteSettings(target, begun, options);
+  await writeSettings(target, begun, options);
   // During an upgrade, the unknown segment is one of release 0.6.0. During a renewal, the old copy has moved on.
   const mayBeFork = latest && context.upgrade.isOn(NULL_FIELDS_SINCE) && options.replaces === undefined;
   if (mayBeFork && isAheadOfDisk(store, options.targetName, latest))

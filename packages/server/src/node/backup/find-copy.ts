@@ -64,8 +64,8 @@ export async function isStillIntact(target: BackupTarget, segment: SegmentName):
   return listing.segments.length > 0 && isIntact(listing.segments, listing);
 }
 
-function isIntact(copy: readonly SegmentName[], { notes }: BackupListing): boolean {
-  return isChain(copy) && !notes.has(damageName(lastOf(copy)));
+function isIntact(copy: readonly SegmentName[], { notes: sidecars }: BackupListing): boolean {
+  return isChain(copy) && !sidecars.has(damageName(lastOf(copy)));
 }
 
 export function isDueForRenewal({ copy }: SegmentName, nowMs: number): boolean {

@@ -56,11 +56,11 @@ export function firstAfterGap<One extends SegmentName>(segments: readonly One[])
 
 function listingOf(objects: Iterable<BackupObject>): BackupListing {
   const all: Segment[] = [];
-  const notes = new Set<string>();
+  const sidecars = new Set<string>();
   for (const object of objects) {
     const name = parseSegmentName(object.name);
     if (name) all.push({ ...name, object });
-    else notes.add(object.name);
+    else sidecars.add(object.name);
   }
   const segments: Segment[] = [];
   const packed: Segment[] = [];
@@ -73,7 +73,7 @@ function listingOf(objects: Iterable<BackupObject>): BackupListing {
       (left.has(segment) ? packed : segments).push(originals.length > 0 ? { ...segment, originals } : segment);
     }
   }
-  return { segments, packed, notes };
+  return { segments, packed, notes: sidecars };
 }
 
 /** Whether the pack makes this segment, or smaller pack, of the same copy needless. */

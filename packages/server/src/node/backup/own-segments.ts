@@ -8,7 +8,7 @@ import { type Store, StoreFailedError, StoreFullError, type UpdateView } from '.
  * remembers no segments, so nothing that it has written is continued.
  */
 
-const NOTE = 'backup-segments';
+const SEGMENTS_ENTRY = 'backup-segments';
 /** One segment that the target has, one that is being uploaded, and the next. Two nodes of a shared store may copy at once. */
 const OF_TARGET_MAX = 6;
 /** The segments of the targets that were used longest ago are forgotten. That costs only a new full copy. */
@@ -31,25 +31,26 @@ interface Remembered extends CopyPlace, Pick<SegmentName, 'copy' | 'upTo' | 'atM
   readonly target: string;
 }
 
-type Notes = Pick<UpdateView, 'note'>;
+type MetadataReader = Pick<UpdateView, 'metadataEntry'>;
 type Identity = Pick<SegmentName, 'copy' | 'upTo' | 'atMs'>;
 
-const rememberedIn = (store: Notes): readonly Remembered[] => JSON.parse(store.note(NOTE) ?? '[]');
+const rememberedIn = (store: MetadataReader): readonly Remembered[] =>
+  JSON.parse(store.metadataEntry(SEGMENTS_ENTRY) ?? '[]');
 const isSame = (a: Identity, b: Identity): boolean => a.copy === b.copy && a.upTo === b.upTo && a.atMs === b.atMs;
 
 /** Returns `undefined` unless the segment is among the last that were read from this very disk. */
-export function asOwn(store: Notes, segment: SegmentName): OwnSegment | undefined {
+export function asOwn(store: MetadataReader, segment: SegmentName): OwnSegment | undefined {
   const found = rememberedIn(store).findLast((one) => isSame(one, segment));
   return found && { ...segment, beganAt: found.beganAt, landmarks: found.landmarks };
 }
 
 /** Whether the target has got this segment after all that this disk remembers. An earlier one may merely have been forgotten. */
-export function isAheadOfDisk(store: Notes, target: string, segment: SegmentName): boolean {
+export function isAheadOfDisk(store: MetadataReader, target: string, segment: SegmentName): boolean {
   return !asOwn(store, segment) && !rememberedIn(store).some((one) => one.target === target && one.atMs > segment.atMs);
 }
 
 /** The last segment for each target whose copy has not reached its end. */
-export function unfinishedCopies(store: Notes): readonly Remembered[] {
+export function unfinishedCopies(store: MetadataReader): readonly Remembered[] {
   return [...new Map(rememberedIn(store).map((one) => [one.target, one])).values()].filter(({ isEnd }) => !isEnd);
 }
 
@@ -74,8 +75,8 @@ export async function recordSegments(store: Store, target: string, segments: rea
       const all = rememberedIn(view);
       const earlier = all.filter((one) => one.target === target && !added.some((other) => isSame(one, other)));
       const kept = [...all.filter((one) => one.target !== target), ...[...earlier, ...added].slice(-OF_TARGET_MAX)];
-      const notes = new Map([[NOTE, JSON.stringify(kept.slice(-IN_ALL_MAX))]]);
-      return { writes: [], notes, leadsToRemoval: true, result: undefined };
+      const metadata = new Map([[SEGMENTS_ENTRY, JSON.stringify(kept.slice(-IN_ALL_MAX))]]);
+      return { writes: [], notes: metadata, leadsToRemoval: true, result: undefined };
     });
   } catch (error) {
     if (!(error instanceof StoreFullError || error instanceof StoreFailedError)) throw error;

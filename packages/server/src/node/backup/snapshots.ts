@@ -7,7 +7,7 @@ import { expectHolds, hold, release, wasEverHeld } from '../store/notes/backup-h
 import { areEnoughFor, strongAmong } from './enough-stores.ts';
 import { BUSY, type CallStep, leadCut, PREPARE_MS } from './lead-cut.ts';
 import type { OnRead, ReadPlace } from './read-ahead.ts';
-import { NOTED, type StoredCuts } from './stored-cuts.ts';
+import { STORED_ACK, type StoredCuts } from './stored-cuts.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'hashes'>;
 
@@ -165,7 +165,7 @@ export class BackupSnapshots {
   #onStored(from: NodeName, target: string, id: string): CutResult {
     const { peers } = this.#context;
     const [peer, stored] = [peers.get(from), this.#copies.stored(target)];
-    return [Boolean(peer && !peers.isRetired(peer) && stored?.onPeerStored(peer.storeName, id)), NOTED];
+    return [Boolean(peer && !peers.isRetired(peer) && stored?.onPeerStored(peer.storeName, id)), STORED_ACK];
   }
 
   async #release(target: string, id: string, isIncluded: boolean): Promise<boolean> {

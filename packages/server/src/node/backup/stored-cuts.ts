@@ -10,7 +10,7 @@ import { listBackup } from './listing.ts';
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle'>;
 
 /** The text in the answer to the step `stored`. Release 0.7.0 does not know that step, and answers without a text. */
-export const NOTED = 'noted';
+export const STORED_ACK = 'noted';
 /** Goes before the cut's id in that step. Release 0.7.0 takes an unknown step for `abandon`, and must not find a hold of that id. */
 const MARK = '+';
 const CUTS_MAX = 16;
@@ -106,7 +106,7 @@ export class StoredCuts {
         cutResult,
       );
       if (has) this.#add(id, storeName);
-      if (text !== NOTED && storeId) earlier.set(storeName, segmentsOf(storeId));
+      if (text !== STORED_ACK && storeId) earlier.set(storeName, segmentsOf(storeId));
     };
     const search = async ([store, folder]: readonly [StoreName, string]): Promise<void> => {
       const { segments } = await listBackup(target, folder);

@@ -30,7 +30,7 @@ it.each([
     clock,
     clusterClock: clock,
     hashes: { text: () => 0x12_34_56_78n },
-    store: { ...(shared && { shared }), note: () => '9 1' },
+    store: { ...(shared && { shared }), metadataEntry: () => '9 1' },
     localStore: {
       removedFrom: () => undefined,
       removedRegisters: { of: () => ({ aboveRound: 3, keys: [recordKey(id, 'cart')] }) },

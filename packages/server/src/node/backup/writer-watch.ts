@@ -17,14 +17,14 @@ import {
 type Dependencies = Clocks & Pick<NodeContext, 'log' | 'self' | 'store'>;
 
 /** The ids of the last entries that this store has added, with their targets. The nodes of a shared store are thus one writer. */
-const NOTE = 'backup-writers';
+const WRITERS_ENTRY = 'backup-writers';
 const [OF_TARGET_MAX, IN_ALL_MAX] = [8, 128];
 const ID_LENGTH = 8;
 /** The current copy, and the weekly one that will replace it. */
 const COPIES_MAX = 2;
 
-const rememberedIn = (store: Pick<UpdateView, 'note'>): readonly (readonly [target: string, id: string])[] =>
-  JSON.parse(store.note(NOTE) ?? '[]');
+const rememberedIn = (store: Pick<UpdateView, 'metadataEntry'>): readonly (readonly [target: string, id: string])[] =>
+  JSON.parse(store.metadataEntry(WRITERS_ENTRY) ?? '[]');
 
 /**
  * Keeps this store's part of the `WriterLog` of one target, and detects a second writer. Neither writer can know which one is production,
@@ -197,7 +197,12 @@ export class WriterWatch {
         const all = rememberedIn(view).filter(([, one]) => one !== id);
         const oldest = all.filter(([name]) => name === this.#targetName).at(-OF_TARGET_MAX);
         const kept = [...all.filter((one) => one !== oldest), [this.#targetName, id]].slice(-IN_ALL_MAX);
-        return { writes: [], notes: new Map([[NOTE, JSON.stringify(kept)]]), leadsToRemoval: true, result: undefined };
+        return {
+          writes: [],
+          notes: new Map([[WRITERS_ENTRY, JSON.stringify(kept)]]),
+          leadsToRemoval: true,
+          result: undefined,
+        };
       });
     } catch (error) {
       if (error instanceof StoreFullError || error instanceof StoreFailedError) return false;

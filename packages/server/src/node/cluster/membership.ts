@@ -11,7 +11,7 @@ import type { KnownLayout } from '@meridian/core/cluster/definitions/known-layou
 import { ORIGIN_IDS_MAX } from '@meridian/core/protocol/messages';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import { CLUSTER_ID_NOTE, type Store } from '../../ports/store.ts';
+import { CLUSTER_ID_METADATA, type Store } from '../../ports/store.ts';
 import type { ConnectionRejection } from '../../ports/transport.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
@@ -20,8 +20,8 @@ import type { Rejections } from './refusals.ts';
 /** How long the report of another cluster's use outlasts the last sign of it, so that monitoring sees it. */
 const FOREIGN_USE_MS = 300_000;
 /** The note with the name of the store's cluster. Stores of release 0.2.0 lack it, and releases before 0.9.0 overwrite it at each start. */
-export const CLUSTER_NOTE = 'cluster';
-const FORMER_NAMES_NOTE = 'former-cluster-names';
+export const CLUSTER_ENTRY = 'cluster';
+const FORMER_NAMES_ENTRY = 'former-cluster-names';
 
 interface Dependencies {
   readonly nameInFile: string;
@@ -61,9 +61,9 @@ export class Membership {
     const { store, nameInFile } = dependencies;
     this.#dependencies = dependencies;
     this.#identity = {
-      id: store.note(CLUSTER_ID_NOTE) ?? null,
-      name: store.note(CLUSTER_NOTE) ?? nameInFile,
-      formerNames: store.note(FORMER_NAMES_NOTE)?.split(' ') ?? [],
+      id: store.metadataEntry(CLUSTER_ID_METADATA) ?? null,
+      name: store.metadataEntry(CLUSTER_ENTRY) ?? nameInFile,
+      formerNames: store.metadataEntry(FORMER_NAMES_ENTRY)?.split(' ') ?? [],
     };
   }
 
@@ -139,7 +139,7 @@ export class Membership {
   /** Lets a node that waits for confirmation report why its peers do not connect. */
   onRejected(node: NodeName, rejection: ConnectionRejection | undefined): void {
     const peer = this.#dependencies.peers.get(node);
-    if (peer) this.#dependencies.rejections.note(peer, rejection);
+    if (peer) this.#dependencies.rejections.record(peer, rejection);
   }
 
   verdictOn(node: NodeName): 'same' | 'other' | undefined {
@@ -192,7 +192,7 @@ export class Membership {
     const { store, nameInFile, clock, log } = this.#dependencies;
     if (!store.shared || this.#isBlank || this.hasOtherName) return;
     if (clock.monotonicMs() - this.#foreignUseAtMs >= FOREIGN_USE_MS) this.#foreignUse = undefined;
-    const stored = store.note(CLUSTER_NOTE) ?? nameInFile;
+    const stored = store.metadataEntry(CLUSTER_ENTRY) ?? nameInFile;
     this.#wasNameStored ||= stored === nameInFile;
     // A database that was rolled back may have a former name.
     if (!this.#wasNameStored || stored === nameInFile || this.#identity.formerNames.includes(stored)) return;
@@ -257,20 +257,20 @@ export class Membership {
   #save(): void {
     const { store } = this.#dependencies;
     const { id, name, formerNames } = this.#identity;
-    const stored = store.note(FORMER_NAMES_NOTE)?.split(' ') ?? [];
-    const notes = new Map<string, string>();
-    if (id !== null && store.note(CLUSTER_ID_NOTE) === undefined) notes.set(CLUSTER_ID_NOTE, id);
-    if (formerNames.some((former) => !stored.includes(former))) notes.set(FORMER_NAMES_NOTE, formerNames.join(' '));
+    const stored = store.metadataEntry(FORMER_NAMES_ENTRY)?.split(' ') ?? [];
+    const metadata = new Map<string, string>();
+    if (id !== null && store.metadataEntry(CLUSTER_ID_METADATA) === undefined) metadata.set(CLUSTER_ID_METADATA, id);
+    if (formerNames.some((former) => !stored.includes(former))) metadata.set(FORMER_NAMES_ENTRY, formerNames.join(' '));
     // Another node of a shared store may have renamed it, which this one must not undo.
-    const isOutdated = this.hasOtherName && stored.includes(name) && !notes.has(FORMER_NAMES_NOTE);
-    if (store.note(CLUSTER_NOTE) !== name && !isOutdated) notes.set(CLUSTER_NOTE, name);
-    if (notes.size === 0 || this.#isSaving) return;
+    const isOutdated = this.hasOtherName && stored.includes(name) && !metadata.has(FORMER_NAMES_ENTRY);
+    if (store.metadataEntry(CLUSTER_ENTRY) !== name && !isOutdated) metadata.set(CLUSTER_ENTRY, name);
+    if (metadata.size === 0 || this.#isSaving) return;
     this.#isSaving = true;
     // After a failure, as on a full disk, the next tick tries again.
     const end = (): void => {
       this.#isSaving = false;
     };
-    store.update([], () => ({ writes: [], notes, result: undefined })).then(end, end);
+    store.update([], () => ({ writes: [], notes: metadata, result: undefined })).then(end, end);
   }
 }
 

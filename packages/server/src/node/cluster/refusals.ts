@@ -16,7 +16,7 @@ export class Rejections {
   }
 
   /** `refusal` is `undefined` if the peer does not refuse this node any more, or cannot be reached. */
-  note(peer: Peer, rejection: ConnectionRejection | undefined): void {
+  record(peer: Peer, rejection: ConnectionRejection | undefined): void {
     peer.rejection = rejection;
     if (isLasting(rejection)) this.#remembered.set(peer, rejection);
   }

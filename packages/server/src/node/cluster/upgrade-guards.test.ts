@@ -19,7 +19,7 @@ async function upgrading({ store, clock }: StoreAlone, situation: Partial<typeof
   const { madeBy, oldest, protocol, isLive, isRetired } = { ...USUAL, ...situation };
   const peer = { node: 'eu-1', protocol, versions: { madeBy, needed: madeBy } };
   const [ofStore, ofPeers] = [vi.spyOn(store, 'requireVersion').mockResolvedValue(), vi.fn()];
-  await store.setNote('protocol', JSON.stringify({ madeBy }));
+  await store.setMetadataEntry('protocol', JSON.stringify({ madeBy }));
   const parts = stub<UpgradeDependencies>({
     log: SILENT_LOG,
     isRetired: () => isRetired,

@@ -5,7 +5,7 @@ import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Store } from '../../ports/store.ts';
-import { PROTOCOL_NOTE, StoreFailedError, StoreFullError } from '../../ports/store.ts';
+import { PROTOCOL_METADATA, StoreFailedError, StoreFullError } from '../../ports/store.ts';
 import type { Transport } from '../../ports/transport.ts';
 import { begin, Deadline, type RunningRequest } from '../runtime/deadline.ts';
 import { PING_MS } from '../runtime/limits.ts';
@@ -64,20 +64,23 @@ export class Upgrade implements UpgradeService {
   /**
    * Caches the parsed note together with its text. The text is compared on each use, because another node of a shared store may change it.
    */
-  #note: { readonly text: string | undefined; readonly noted: StoredVersions };
+  #cachedEntry: { readonly text: string | undefined; readonly noted: StoredVersions };
   #changing: Promise<void> | undefined;
 
   constructor(dependencies: UpgradeDependencies) {
     this.#dependencies = dependencies;
     this.#newest = dependencies.transport.newestVersion;
-    this.#note = { text: dependencies.store.note(PROTOCOL_NOTE), noted: notedIn(dependencies.store, this.#newest) };
+    this.#cachedEntry = {
+      text: dependencies.store.metadataEntry(PROTOCOL_METADATA),
+      noted: storedVersionsIn(dependencies.store, this.#newest),
+    };
   }
 
-  get #noted(): StoredVersions {
+  get #stored(): StoredVersions {
     const { store } = this.#dependencies;
-    const text = store.note(PROTOCOL_NOTE);
-    if (text !== this.#note.text) this.#note = { text, noted: notedIn(store, this.#newest) };
-    return this.#note.noted;
+    const text = store.metadataEntry(PROTOCOL_METADATA);
+    if (text !== this.#cachedEntry.text) this.#cachedEntry = { text, noted: storedVersionsIn(store, this.#newest) };
+    return this.#cachedEntry.noted;
   }
 
   /**
@@ -87,14 +90,14 @@ export class Upgrade implements UpgradeService {
    */
   async start(): Promise<void> {
     const { store, transport, log } = this.#dependencies;
-    const isOld = Math.max(this.#noted.madeBy, this.#noted.needed) < PROTOCOL_VERSION_MIN;
+    const isOld = Math.max(this.#stored.madeBy, this.#stored.needed) < PROTOCOL_VERSION_MIN;
     if (isOld) await this.#rejectOldCluster();
     while (!this.isOn(PROTOCOL_VERSION_MIN)) {
       await store.requireVersion(PROTOCOL_VERSION_MIN);
       // Another node of a shared store may be doing the same, or be further on. Its note must not be set back.
-      const needed = Math.max(this.#noted.needed, PROTOCOL_VERSION_MIN);
-      const noted: StoredVersions = { ...this.#noted, needed, neededByAll: PROTOCOL_VERSION_MIN };
-      if (!(await store.replaceNote(PROTOCOL_NOTE, this.#note.text, JSON.stringify(noted))))
+      const needed = Math.max(this.#stored.needed, PROTOCOL_VERSION_MIN);
+      const stored: StoredVersions = { ...this.#stored, needed, neededByAll: PROTOCOL_VERSION_MIN };
+      if (!(await store.replaceMetadataEntry(PROTOCOL_METADATA, this.#cachedEntry.text, JSON.stringify(stored))))
         await store.shared?.refresh();
     }
     if (isOld)
@@ -103,9 +106,9 @@ export class Upgrade implements UpgradeService {
         'the store was upgraded; releases before 0.6.0 can no longer open it',
       );
     // A new cluster of one node has nobody to wait for, so even its first write gets the newest rules.
-    if (this.#others().length === 0 && this.#noted.madeBy >= this.#newest && !this.isOn(this.#newest))
+    if (this.#others().length === 0 && this.#stored.madeBy >= this.#newest && !this.isOn(this.#newest))
       await this.#enable(this.#newest);
-    transport.requireVersion(this.#noted.needed);
+    transport.requireVersion(this.#stored.needed);
   }
 
   /** This node could not talk to such nodes, and could not go back to their release once it has begun to serve. */
@@ -120,7 +123,7 @@ export class Upgrade implements UpgradeService {
 
   /** The protocol version that all stores require, as far as this node knows. Sent with each ping. */
   get neededByAll(): number {
-    return this.#noted.neededByAll;
+    return this.#stored.neededByAll;
   }
 
   /** The other nodes, without those of retired stores. */
@@ -131,7 +134,7 @@ export class Upgrade implements UpgradeService {
 
   /** Whether features that need this version of the protocol may be used. */
   isOn(version: number): boolean {
-    return this.#noted.neededByAll >= version;
+    return this.#stored.neededByAll >= version;
   }
 
   /**
@@ -175,7 +178,7 @@ export class Upgrade implements UpgradeService {
 
   /** The versions of this program and its store, which every ping reports to the peers. */
   announced(): AnnouncedVersions {
-    return [this.#dependencies.program, this.#noted.madeBy, this.#noted.needed];
+    return [this.#dependencies.program, this.#stored.madeBy, this.#stored.needed];
   }
 
   /** Enables the features that the peer reports as enabled in the whole cluster, as far as this program knows them. */
@@ -190,7 +193,7 @@ export class Upgrade implements UpgradeService {
   onTick(): void {
     if (this.isOn(this.#newest)) return;
     const others = this.#others();
-    const { madeBy, needed } = this.#noted;
+    const { madeBy, needed } = this.#stored;
     const oldest = Math.min(madeBy, ...others.map(({ versions }) => versions?.madeBy ?? madeBy));
     const wanted = Math.min(Math.max(this.#madeBy(others), ...others.map(neededBy)), this.#newest);
     const neededByAll = Math.min(needed, ...others.map(neededBy), this.#newest);
@@ -205,7 +208,7 @@ export class Upgrade implements UpgradeService {
    * that version, no upgrade is involved.
    */
   #madeBy(others: readonly Peer[]): number {
-    return Math.min(this.#noted.madeBy, ...others.map(({ versions }) => versions?.madeBy ?? 0));
+    return Math.min(this.#stored.madeBy, ...others.map(({ versions }) => versions?.madeBy ?? 0));
   }
 
   status(): UpgradeStatus {
@@ -279,18 +282,18 @@ export class Upgrade implements UpgradeService {
 
   async #require(version: number): Promise<void> {
     const { store, transport } = this.#dependencies;
-    if (this.#noted.needed >= version) return;
+    if (this.#stored.needed >= version) return;
     // Make the store require the protocol version first, and only then record that in its metadata. If the second write is lost, both steps
     // are repeated later, which is harmless.
     await store.requireVersion(version);
     // A node of 0.6.0 and one of this release may finish an upgrade at once, each to its own version. The lower must not undo the higher.
-    await this.#persist({ needed: Math.max(this.#noted.needed, version) });
+    await this.#persist({ needed: Math.max(this.#stored.needed, version) });
     transport.requireVersion(version);
   }
 
   async #enable(version: number): Promise<void> {
     await this.#require(version);
-    await this.#persist({ neededByAll: Math.max(this.#noted.neededByAll, version) });
+    await this.#persist({ neededByAll: Math.max(this.#stored.neededByAll, version) });
     this.#dependencies.log.info(
       { event: 'upgrade.protocol_required', protocol: version },
       'all nodes must now support this protocol version',
@@ -298,7 +301,7 @@ export class Upgrade implements UpgradeService {
   }
 
   #persist(change: Partial<StoredVersions>): Promise<void> {
-    return this.#dependencies.store.setNote(PROTOCOL_NOTE, JSON.stringify({ ...this.#noted, ...change }));
+    return this.#dependencies.store.setMetadataEntry(PROTOCOL_METADATA, JSON.stringify({ ...this.#stored, ...change }));
   }
 }
 
@@ -306,14 +309,14 @@ function neededBy({ versions }: Peer): number {
   return versions?.needed ?? 0;
 }
 
-function notedIn(store: Store, newest: number): StoredVersions {
+function storedVersionsIn(store: Store, newest: number): StoredVersions {
   // A store without writes is as good as new. Another node of a shared store may have made it a moment ago.
   const madeBy = store.isNew || store.sequence === NO_SEQUENCE ? newest : FIRST_RELEASE;
   return {
     madeBy,
     needed: 0,
     neededByAll: 0,
-    ...(JSON.parse(store.note(PROTOCOL_NOTE) ?? '{}') as Partial<StoredVersions>),
+    ...(JSON.parse(store.metadataEntry(PROTOCOL_METADATA) ?? '{}') as Partial<StoredVersions>),
   };
 }
 

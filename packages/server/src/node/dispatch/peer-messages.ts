@@ -80,7 +80,7 @@ export class PeerMessages implements TransportHandler {
 
   onRejected(node: NodeName, rejection: ConnectionRejection | undefined): void {
     const peer = this.#context.peers.get(node);
-    if (peer) this.#context.rejections.note(peer, rejection);
+    if (peer) this.#context.rejections.record(peer, rejection);
   }
 
   gradeOf(node: NodeName): number {

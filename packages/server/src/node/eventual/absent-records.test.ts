@@ -4,7 +4,7 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
-import { RemovedNotes, untracedRemovalMs } from '../store/notes/removed-notes.ts';
+import { RemovedSummaries, untracedRemovalMs } from '../store/notes/removed-notes.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { AbsentRecords } from './absent-records.ts';
 
@@ -24,7 +24,7 @@ function absentAt({ store, clock }: StoreAlone, before = {}, during = {}): Absen
       clusterClock: clock,
       storeChunks: { onRemoved: () => {} },
       appliedSequences: { allClaims: () => vector({ 'eu.a': 1 }) },
-      localStore: { readAllBytes, update: store.update.bind(store), removedNotes: new RemovedNotes() },
+      localStore: { readAllBytes, update: store.update.bind(store), removedSummaries: new RemovedSummaries() },
       catalog: { isHeldHere: () => facts.isHeld, isArriving: () => facts.isArriving },
       status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped })),
     }),

@@ -134,9 +134,9 @@ export class AbsentRecords {
       writes.push({ key, record: left ? encodeRecord(left) : null });
       return left ? [] : [{ key, sequence: (view.nextSequence - 1) as Sequence, vector: record.vector }];
     });
-    const notes = new Map(localStore.removedNotes.after(view, removedOf(removed, catalog)));
-    if (writes.length > 0) notes.set(...untracedRemoval(nowMs));
-    return { writes, notes, result: new Set([...awaited, ...removed.map(({ key }) => key)]) };
+    const metadata = new Map(localStore.removedSummaries.after(view, removedOf(removed, catalog)));
+    if (writes.length > 0) metadata.set(...untracedRemoval(nowMs));
+    return { writes, notes: metadata, result: new Set([...awaited, ...removed.map(({ key }) => key)]) };
   }
 
   /**

@@ -24,7 +24,7 @@ it.each<[string, Partial<typeof BEHIND>, number, boolean]>([
         peers: { isStoreServing: () => isServing, ofStore: () => ({ storeId }) },
       }),
     );
-    for (const sequence of [5, 3]) diverted.note(stub({ served: { store: 'eu.a' }, sequence }));
+    for (const sequence of [5, 3]) diverted.record(stub({ served: { store: 'eu.a' }, sequence }));
     await diverted.wait(new Deadline(clock, 9_000));
     expect(time.nowMs).toBe(waitedMs);
     await time.sleep(laterMs);

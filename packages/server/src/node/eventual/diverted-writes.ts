@@ -51,7 +51,7 @@ export class DivertedWrites {
   }
 
   /** Does nothing on a node with an embedded store, whose own writes always go to that store below level quorum. */
-  note({ served: { store }, sequence }: WriteOutcome): void {
+  record({ served: { store }, sequence }: WriteOutcome): void {
     if (!this.#context.store.shared) return;
     this.#isAfterStall = isDatabaseStalled(this.#context) || this.areMissingAfterStall;
     if (sequence > (this.#last.get(store) ?? 0)) this.#last.set(store, sequence);

@@ -99,7 +99,7 @@ export class Handover {
 
   /** Resolves once this store's records have every update that it will commit without knowing of the announced one. */
   onAnnounced(from: NodeName, keys: readonly RecordKey[]): Promise<unknown> {
-    this.#noteRival(from, keys);
+    this.#recordRival(from, keys);
     const named = new Set(keys);
     for (const announced of this.#announced)
       if (announced.keys.some((key) => named.has(key))) announced.isOvertaken = true;
@@ -107,7 +107,7 @@ export class Handover {
   }
 
   /** Only keys count for which this store is the first decider. Otherwise two stores would keep each other announcing for ever. */
-  #noteRival(from: NodeName, keys: readonly RecordKey[]): void {
+  #recordRival(from: NodeName, keys: readonly RecordKey[]): void {
     const { clock, peers, self } = this.#context;
     const peer = peers.get(from);
     if (peer) peer.decidingAtMs = clock.monotonicMs();

@@ -6,7 +6,7 @@ import { allowsRemoval } from '@meridian/core/replication/gc';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
-import { notedPromise } from '../store/notes/promise-note.ts';
+import { recordedPromise } from '../store/notes/promise-note.ts';
 import type { ClaimReports } from './claim-reports.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers' | 'self' | 'store'>;
@@ -39,7 +39,7 @@ export function sortDeadRows(
   rows: readonly StoredRow[],
 ) {
   const ownClaims = appliedSequences.allClaims();
-  const own = { id: store.id, claims: ownClaims, pastMs: notedPromise(store).pastMs };
+  const own = { id: store.id, claims: ownClaims, pastMs: recordedPromise(store).pastMs };
   const isLost = (id: StoreId) =>
     id !== store.id && peers.nodesOf(storeNameOf(id)).every(({ storeId }) => storeId !== id);
   const hasLostWrite = (vector: VersionVector) =>

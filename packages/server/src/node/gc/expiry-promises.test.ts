@@ -174,7 +174,7 @@ describe('the promise not to prolong expired values', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       await put(cluster, 'us-1', 'session', 5);
       await cluster.time.sleep(MINUTE_MS);
-      const notes = () => NODES.map((node) => cluster.member(node).process?.store.note('expiry-promise'));
+      const notes = () => NODES.map((node) => cluster.member(node).process?.store.metadataEntry('expiry-promise'));
       const before = notes();
       expect(before).not.toContain(undefined);
       await cluster.time.sleep(MINUTE_MS);

@@ -3,7 +3,7 @@ import type { UpdateView } from '../../ports/store.ts';
 import { Job } from '../runtime/job.ts';
 import { EXPIRED_KEPT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
-import { notedPromise, promiseNote } from '../store/notes/promise-note.ts';
+import { promiseEntry, recordedPromise } from '../store/notes/promise-note.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'peers' | 'status' | 'store'>;
 
@@ -29,7 +29,7 @@ export class ExpiryPromises {
 
   /** This store's expiry promise, as saved on disk: the store will never prolong a value that had expired by this time. */
   get pastMs(): number {
-    return notedPromise(this.#context.store).pastMs;
+    return recordedPromise(this.#context.store).pastMs;
   }
 
   /**
@@ -97,8 +97,8 @@ export class ExpiryPromises {
   /** Updates the expiry promise on disk in one transaction. `change` returns the new promise, or `undefined` to leave it as it is. */
   #change(change: (before: ExpiryPromise, view: UpdateView) => ExpiryPromise | undefined): Promise<void> {
     return this.#context.store.update([], (view) => {
-      const after = change(notedPromise(view), view);
-      return { writes: [], notes: after ? promiseNote(after) : new Map(), leadsToRemoval: true, result: undefined };
+      const after = change(recordedPromise(view), view);
+      return { writes: [], notes: after ? promiseEntry(after) : new Map(), leadsToRemoval: true, result: undefined };
     });
   }
 }

@@ -10,7 +10,7 @@ import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS
 import { beginChange, untilStable } from '../layout/rebalance/changing-cluster.testing.ts';
 import { FIRST_GREETING_MS, REMOVED_LISTED_MS } from '../runtime/limits.ts';
 import { putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
-import { RemovedNotes } from '../store/notes/removed-notes.ts';
+import { RemovedSummaries } from '../store/notes/removed-notes.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { GarbageCollector } from './garbage-collector.ts';
 
@@ -284,7 +284,7 @@ describe('a pass over the only replica', () => {
         },
         status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped, isVerified: facts.isUpToDate })),
         appliedSequences: { allClaims: () => vector({ [store.id]: store.sequence }) },
-        localStore: { removedNotes: new RemovedNotes() },
+        localStore: { removedSummaries: new RemovedSummaries() },
         storeChunks: { onRemoved: () => {} },
       }),
       stub({

@@ -328,7 +328,7 @@ export class GarbageCollector {
       removed.map((row) => ({ ...row, expiredAtMs: deadFromMs(row.record) })),
       this.#context.catalog,
     );
-    const notes = this.#context.localStore.removedNotes.after(view, summary, this.#context.clusterClock.wallMs());
+    const notes = this.#context.localStore.removedSummaries.after(view, summary, this.#context.clusterClock.wallMs());
     return { writes, notes, result: removed };
   }
 }

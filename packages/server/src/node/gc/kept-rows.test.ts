@@ -19,8 +19,8 @@ function scene() {
   const [clock, notes, namespace] = [manualClock(), new Map<string, string>(), { keepDeletedSeconds: 3_600 }];
   const store = {
     sequence: 1,
-    note: (name: string) => notes.get(name),
-    setNote: async (name: string, text: string) => void notes.set(name, text),
+    metadataEntry: (name: string) => notes.get(name),
+    setMetadataEntry: async (name: string, text: string) => void notes.set(name, text),
   };
   const [disk, catalog] = [{ isFull: false }, { held: () => [namespace], byId: () => namespace }];
   const status = statusWith(() => (disk.isFull ? { lastWrite: 'no-room' } : {}));

@@ -13,7 +13,7 @@ type Sample = readonly [atMs: number, sequence: Sequence];
 const AT_MS = 0;
 const SEQUENCE = 1;
 
-const NOTE = 'sequences-by-time';
+const METADATA_NAME = 'sequences-by-time';
 /** The samples are stored this often if a namespace keeps deleted keys for longer. Otherwise each restart would begin the wait anew. */
 const STORED_EVERY_MS = 60_000;
 /** Samples are thinned out as they age, so a row may stay longer by this fraction of its time. */
@@ -56,15 +56,19 @@ export class KeptRows {
     const { store, clusterClock, clock, catalog, log } = this.#context;
     const nowMs = clusterClock.wallMs();
     // The clock may have gone back, and the database may have been restored.
-    const known = (this.#samples ?? (JSON.parse(store.note(NOTE) ?? '[]') as readonly Sample[])).filter(
-      ([atMs, sequence]) => atMs <= nowMs && sequence <= store.sequence,
-    );
+    const known = (
+      this.#samples ?? (JSON.parse(store.metadataEntry(METADATA_NAME) ?? '[]') as readonly Sample[])
+    ).filter(([atMs, sequence]) => atMs <= nowMs && sequence <= store.sequence);
     if (known.at(-1)?.[SEQUENCE] !== store.sequence) known.push([nowMs, store.sequence]);
     this.#samples = thinned(known, nowMs);
     const isDue = clock.monotonicMs() - this.#storedAtMs >= STORED_EVERY_MS;
     if (!isDue || catalog.held().every((namespace) => this.#keepMs(namespace) <= STORED_EVERY_MS)) return;
     this.#storedAtMs = clock.monotonicMs();
-    inBackground(log, 'noting the age of deleted records', store.setNote(NOTE, JSON.stringify(this.#samples)));
+    inBackground(
+      log,
+      'noting the age of deleted records',
+      store.setMetadataEntry(METADATA_NAME, JSON.stringify(this.#samples)),
+    );
   }
 
   has(row: StoredRow): boolean {

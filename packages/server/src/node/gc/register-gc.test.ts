@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest';
 import { codeOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
-import { RemovedNotes } from '../store/notes/removed-notes.ts';
+import { RemovedSummaries } from '../store/notes/removed-notes.ts';
 import { RemovedRegisters } from '../store/notes/removed-registers.ts';
 import { onStore } from '../store/store.testing.ts';
 import { isChosenNotice } from '../strong/registers/register-messages.testing.ts';
@@ -199,7 +199,7 @@ describe('a tombstone of a strong key', () => {
           localStore: {
             update: store.update.bind(store),
             addChosen: (_key, stored) => stored,
-            removedNotes: new RemovedNotes(),
+            removedSummaries: new RemovedSummaries(),
             removedRegisters,
           },
         }),

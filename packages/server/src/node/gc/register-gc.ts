@@ -53,7 +53,7 @@ class OldRows {
     this.#keptMs = keptMs;
   }
 
-  note(atMs: number, sequence: Sequence): void {
+  sample(atMs: number, sequence: Sequence): void {
     if (this.#next && atMs - this.#next.atMs < this.#keptMs) return;
     this.upTo = this.#next?.sequence ?? NO_SEQUENCE;
     this.#next = { atMs, sequence };
@@ -119,7 +119,7 @@ export class RegisterGc {
     mayRemove: () => boolean,
   ): Promise<Outcome & { readonly onTheirWay: number; readonly failed: number }> {
     const { clock, store, links } = this.#context;
-    for (const old of [this.#old, this.#veryOld]) old.note(clock.monotonicMs(), store.sequence);
+    for (const old of [this.#old, this.#veryOld]) old.sample(clock.monotonicMs(), store.sequence);
     // Without its row, a promise could give way to a higher floor, and the store would refuse the value that is on its way.
     const promisesUpTo = (links.isArrivingFromAny(FLOW.requests) ? this.#veryOld : this.#old).upTo;
     const left: WaitingRow[] = [];
@@ -280,7 +280,7 @@ export class RegisterGc {
     return {
       writes: removed.map(({ row }) => ({ key: row.key, record: null })),
       notes: new Map([
-        ...localStore.removedNotes.after(view, removedOf(rows)),
+        ...localStore.removedSummaries.after(view, removedOf(rows)),
         ...raisedFloor(view, id, highestFloor(floors)),
         ...(removed.some(({ ballot }) => ballot) ? countedRemoval(view, id) : []),
       ]),

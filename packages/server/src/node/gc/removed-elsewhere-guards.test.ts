@@ -12,7 +12,7 @@ import { replicasOn } from '../store/catalog/replicas.testing.ts';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { floorOf } from '../store/notes/register-floors.ts';
-import { RemovedNotes, untracedRemovalMs } from '../store/notes/removed-notes.ts';
+import { RemovedSummaries, untracedRemovalMs } from '../store/notes/removed-notes.ts';
 import { RemovedRegisters } from '../store/notes/removed-registers.ts';
 import { onStore } from '../store/store.testing.ts';
 import { writtenValue } from '../strong/registers/registers.testing.ts';
@@ -43,7 +43,7 @@ async function learn(store: Store, { ap = 'lacks', row = register(5), mayLack = 
     self: { store: 'us' },
     bootstrap: { isBootstrapped: () => given.isBootstrapped ?? false },
     clusterClock: { wallMs: () => 1_234 },
-    localStore: { removedNotes: new RemovedNotes(), removedRegisters },
+    localStore: { removedSummaries: new RemovedSummaries(), removedRegisters },
     losses: { add: addLoss },
     incompleteStores: { has: () => false },
     lostKeys: { isWithoutReplica: () => given.isOnlyReplica ?? false },
@@ -112,7 +112,7 @@ describe('a store at the end of its bootstrap', () => {
   it('does not count removed writes as seen if it never merged them', () =>
     onStore(async ({ store }) => {
       await learn(store, {});
-      expect(new RemovedNotes().of(store, namespaceIdOf(KEY))).toBeUndefined();
+      expect(new RemovedSummaries().of(store, namespaceIdOf(KEY))).toBeUndefined();
     }));
 
   it.each([

@@ -123,12 +123,12 @@ export async function adoptPeerFloors(
     asked.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, scopedRemovedResult)),
   );
   await store.update([], (view) => {
-    const notes = new Map<string, string>();
+    const metadata = new Map<string, string>();
     const seenIn = new Map<NamespaceId, Removed>();
     ids.forEach((id, at) => {
       const theirs = responses.flatMap(([, removed]) => removed.slice(at, at + 1));
       const floors = theirs.map(([[round, version]]) => ({ round, version }));
-      for (const [name, text] of raisedFloor(view, id, highestFloor(floors))) notes.set(name, text);
+      for (const [name, text] of raisedFloor(view, id, highestFloor(floors))) metadata.set(name, text);
       localStore.removedRegisters.forget(id);
       // A write must not appear to supersede writes that this store has never merged. The first write of a key starts from the version
       // vector of all removed records. So cap the vector that the peers report at this store's claims.
@@ -136,8 +136,8 @@ export async function adoptPeerFloors(
       const seen = meet(all.seen, view.applied);
       if (seen.size > 0) seenIn.set(id, { upTo: NO_SEQUENCE, seen, scope: all.scope });
     });
-    for (const [name, text] of localStore.removedNotes.after(view, seenIn)) notes.set(name, text);
-    return { writes: [], notes, result: undefined };
+    for (const [name, text] of localStore.removedSummaries.after(view, seenIn)) metadata.set(name, text);
+    return { writes: [], notes: metadata, result: undefined };
   });
 }
 

@@ -132,13 +132,13 @@ export class TombstoneQuestions {
           if (promising) writes.push({ key, record: encodeRegister(promising) });
           return true;
         });
-        const notes = new Map(
+        const metadata = new Map(
           [...namespaces].flatMap((namespace) => [
             ...raisedFloor(view, namespace, floor),
             ...countedRemoval(view, namespace),
           ]),
         );
-        return { writes, notes, result: [agreed, promisedRound] };
+        return { writes, notes: metadata, result: [agreed, promisedRound] };
       },
     );
     return [id, ...response];

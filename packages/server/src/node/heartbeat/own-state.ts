@@ -13,7 +13,7 @@ import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
 import { lacksFormerData } from '../store/health/readiness.ts';
 import { warningsOf } from '../store/health/warnings.ts';
 import { layoutProgress } from '../store/notes/layout-notes.ts';
-import { notedPromise } from '../store/notes/promise-note.ts';
+import { recordedPromise } from '../store/notes/promise-note.ts';
 import { timelineFields } from '../store/shared-timelines.ts';
 import { incompleteFields, lossFields } from './loss-reports.ts';
 
@@ -45,7 +45,7 @@ export function ownState(
     [EXTRA.monotonic, Math.floor(context.clock.monotonicMs())],
     [EXTRA.versions, upgrade.announced()],
     [EXTRA.neededByAll, upgrade.neededByAll],
-    [EXTRA.promise, notedPromise(store).pastMs],
+    [EXTRA.promise, recordedPromise(store).pastMs],
     [EXTRA.layout, layout],
     ...(state === 'serving' ? [] : [[EXTRA.state, state] as const]),
     ...(problems.length === 0 ? [] : [[EXTRA.problems, problems] as const]),

@@ -12,7 +12,7 @@ import type { WriteOutcome } from '../routing/outcomes.ts';
 import { begin, type RunningRequest } from '../runtime/deadline.ts';
 import { Conflict, type KeyOperationResult, NO_VALUES, type PutValue } from '../service/key-values.ts';
 import { asFailure, mapAll, type Outcome } from '../service/outcome.ts';
-import { noteWrite, type RequestOptions } from '../service/request.ts';
+import { type RequestOptions, recordWrite } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { rowStalenessMsIn } from '../store/freshness/staleness.ts';
 import type { KeyWrite } from '../store/writes/next-record.ts';
@@ -195,7 +195,7 @@ export class Writes {
   ): KeyOperationResult {
     const { served, sequence } = outcome;
     const { level, deadline } = request;
-    noteWrite(request, served.store, sequence);
+    recordWrite(request, served.store, sequence);
     // Below level quorum, the answer shows what one replica holds, which may be stale.
     const stalenessMs = countsAllRegions(level)
       ? 0

@@ -13,7 +13,7 @@ import {
 } from '@meridian/core/consensus/codec/register-codec';
 import { decodeStored } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, Store } from '../../ports/store.ts';
-import { CLUSTER_NOTE } from '../cluster/membership.ts';
+import { CLUSTER_ENTRY } from '../cluster/membership.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
 import { isFenced } from '../store/losses/losses.ts';
@@ -27,7 +27,7 @@ const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
  * uses the store.
  */
 export async function leaveFormerCluster(store: Store, node: NodeName, file: Layout): Promise<void> {
-  const former = store.note(CLUSTER_NOTE);
+  const former = store.metadataEntry(CLUSTER_ENTRY);
   if (former === file.cluster) return;
   const before = layoutIn(await store.get(LAYOUT_KEY))?.running?.after ?? [];
   const known = before.flatMap(({ nodes }) => nodes);
@@ -39,14 +39,14 @@ export async function leaveFormerCluster(store: Store, node: NodeName, file: Lay
   const isElsewhere = known.every(({ name, peer }) => name !== node || peer !== own[0]?.peer);
   if (!isApart || (former === undefined && !(isElsewhere && mayBeCopy(store)))) {
     // Only `Membership` may replace a name, once the peers have confirmed the rename. It also retries if this write fails.
-    if (former === undefined) await store.setNote(CLUSTER_NOTE, file.cluster).catch(() => undefined);
+    if (former === undefined) await store.setMetadataEntry(CLUSTER_ENTRY, file.cluster).catch(() => undefined);
     return;
   }
   // Take a new id first. Under the old id, this write would reuse a sequence that the original store may have given to another write.
   await store.renewId();
   await store.update([LAYOUT_KEY], (view) => ({
     writes: known.length > 0 ? withLayoutOf(file, view.record(0)) : [],
-    notes: new Map([[CLUSTER_NOTE, file.cluster]]),
+    notes: new Map([[CLUSTER_ENTRY, file.cluster]]),
     result: undefined,
   }));
 }

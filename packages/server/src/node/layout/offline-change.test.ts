@@ -22,6 +22,6 @@ it.each<[string, LayoutDefinition, string[][]]>([
   const placement = new PlacementTable(AFTER, hashes.text);
   const learn = vi.fn();
   const losses = { describe: (stores: readonly string[]) => ({ stores }), learn };
-  await fileChecks(stub({ catalog, hashes, placement, losses, log: SILENT_LOG })).noteStrandedKeys();
+  await fileChecks(stub({ catalog, hashes, placement, losses, log: SILENT_LOG })).recordStrandedKeys();
   expect(learn.mock.calls.map(([[loss]]) => loss.stores)).toEqual(lostStores);
 });

@@ -7,7 +7,7 @@ import { hasReplicas } from '@meridian/core/cluster/placement/layout';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import { CLUSTER_NOTE } from '../cluster/membership.ts';
+import { CLUSTER_ENTRY } from '../cluster/membership.ts';
 import type { NodeContext } from '../store/context.ts';
 import { fingerprintOf } from './layout-agreement.ts';
 
@@ -15,17 +15,17 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'log' | 'losses' | 
 
 export interface FileChecks {
   rejectStrandingFile(): void;
-  noteStrandedKeys(): Promise<void>;
+  recordStrandedKeys(): Promise<void>;
 }
 
 /** A copy of one store, which an operator opens alone and under another cluster name, is not checked: it is meant to be partial. */
 export function fileChecks(context: Dependencies): FileChecks {
   const { cluster, regions } = context.placement.layout;
   const isAlone = regions.flatMap(({ nodes }) => nodes).length === 1;
-  const isCopy = isAlone && (context.store.note(CLUSTER_NOTE) ?? cluster) !== cluster;
+  const isCopy = isAlone && (context.store.metadataEntry(CLUSTER_ENTRY) ?? cluster) !== cluster;
   return {
     rejectStrandingFile: () => (isCopy ? undefined : rejectStrandingFile(context)),
-    noteStrandedKeys: () => (isCopy ? Promise.resolve() : noteStrandedKeys(context)),
+    recordStrandedKeys: () => (isCopy ? Promise.resolve() : recordStrandedKeys(context)),
   };
 }
 
@@ -63,7 +63,7 @@ function rejectStrandingFile(context: Dependencies): void {
  * Call it at the end of a bootstrap. All stores have the file by then, so one node with a wrong file cannot block a namespace. And the
  * loss is durable before this store votes for the new layout.
  */
-async function noteStrandedKeys(context: Dependencies): Promise<void> {
+async function recordStrandedKeys(context: Dependencies): Promise<void> {
   const { catalog, hashes, log, losses } = context;
   const agreed = replacedPlacement(context);
   if (!agreed) return;

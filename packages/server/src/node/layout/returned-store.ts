@@ -12,7 +12,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'store'>;
  * Keeps a store that returns after it was retired (declared lost) from taking a new id twice. Under this key, the store's metadata holds
  * the layout version of the retirement, and the new id.
  */
-const NOTE = 'returned-after';
+const METADATA_NAME = 'returned-after';
 /** The name of the task of giving a returning store its new id. If several nodes share the store, `LinkOwner` picks one to do it. */
 const TASK = 'return';
 const CALL_TIMEOUT_MS = 5_000;
@@ -53,8 +53,10 @@ export class ReturnedStore {
   async #pass(): Promise<PassEnd> {
     const { store } = this.#context;
     const entry = this.#retirement();
-    if (entry && store.note(NOTE) !== noteOf(entry, store.id)) {
-      this.#collaborators.identity.renewRetired(() => store.setNote(NOTE, noteOf(entry, store.id)));
+    if (entry && store.metadataEntry(METADATA_NAME) !== metadataValueOf(entry, store.id)) {
+      this.#collaborators.identity.renewRetired(() =>
+        store.setMetadataEntry(METADATA_NAME, metadataValueOf(entry, store.id)),
+      );
       return { isUnfinished: true };
     }
     await this.#return();
@@ -75,6 +77,6 @@ export class ReturnedStore {
   }
 }
 
-function noteOf({ since }: RetiredStore, id: StoreId): string {
+function metadataValueOf({ since }: RetiredStore, id: StoreId): string {
   return `${since} ${id}`;
 }

@@ -60,7 +60,7 @@ export class Subscriptions {
     this.#topicsOf.set(group, topics);
     this.#subscribers.set(sink, subscriber);
     subscriber.join(group);
-    topics.note(subscriber, 1);
+    topics.recordMembership(subscriber, 1);
     this.figures.subscriptions += 1;
     return {
       close: () => {
@@ -99,7 +99,7 @@ export class Subscriptions {
     this.figures.subscriptions -= 1;
     if (subscriber.groups.size === 0) this.#subscribers.delete(subscriber.sink);
     const topics = this.#topicsOf.get(group) as Topics;
-    topics.note(subscriber, -1);
+    topics.recordMembership(subscriber, -1);
     if (group.members.size === 0) topics.remove(group);
     if (topics.subscriptions === 0) this.#topics.delete(topics.id);
   }

@@ -36,7 +36,7 @@ export class Topics {
   }
 
   /** Notes that a subscriber has joined or left a group. */
-  note(subscriber: Subscriber, change: 1 | -1): void {
+  recordMembership(subscriber: Subscriber, change: 1 | -1): void {
     const held = (this.#held.get(subscriber) ?? 0) + change;
     if (held > 0) this.#held.set(subscriber, held);
     else this.#held.delete(subscriber);

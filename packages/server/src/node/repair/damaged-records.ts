@@ -125,7 +125,7 @@ function decide(
     applied: EMPTY_VECTOR,
     record: () => undefined,
     position: () => undefined,
-    note: () => undefined,
+    metadataEntry: () => undefined,
   };
   const rules: MergeRules = {
     wallMs,

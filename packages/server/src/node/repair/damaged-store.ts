@@ -1,4 +1,4 @@
-import { SALVAGE_NOTE, type Salvage } from '../../ports/store.ts';
+import { SALVAGE_METADATA, type Salvage } from '../../ports/store.ts';
 import { Job } from '../runtime/job.ts';
 import type { NodeContext } from '../store/context.ts';
 
@@ -44,7 +44,7 @@ export class DamagedStore {
     if (salvage && this.#isUnrepaired) metrics.filesDamaged = countOf(salvage.files);
     if (salvage?.stage !== 'salvaged') return;
     await bootstrap.begin('files of it were damaged');
-    await this.#note({ ...salvage, stage: 'filling' });
+    await this.#recordSalvage({ ...salvage, stage: 'filling' });
   }
 
   get #isUnrepaired(): boolean {
@@ -87,7 +87,7 @@ export class DamagedStore {
     if (!salvage) return;
     // Include dropped namespaces, because they may still be restored.
     const lost = lostKeys.withoutReplica(catalog.held());
-    await this.#note({ ...salvage, stage: 'filled', lost });
+    await this.#recordSalvage({ ...salvage, stage: 'filled', lost });
     const { files } = salvage;
     if (lost.length === 0) log.info({ event: 'store.repaired', files }, 'the other replicas have mended this store');
     else
@@ -97,8 +97,8 @@ export class DamagedStore {
       );
   }
 
-  #note(salvage: Salvage): Promise<void> {
-    return this.#context.store.setNote(SALVAGE_NOTE, JSON.stringify(salvage));
+  #recordSalvage(salvage: Salvage): Promise<void> {
+    return this.#context.store.setMetadataEntry(SALVAGE_METADATA, JSON.stringify(salvage));
   }
 }
 

@@ -5,7 +5,7 @@ import { replicasOn } from '../store/catalog/replicas.testing.ts';
 import { stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { onStore } from '../store/store.testing.ts';
-import { noteLostMajority } from './lost-majority.ts';
+import { recordLostMajority } from './lost-majority.ts';
 
 /** The disks of us and eu were replaced, and ap remembers the former one of us. */
 const REPLACED = {
@@ -53,7 +53,7 @@ async function lossesOf(situation: Situation) {
       layout: { latest: { regions: [{ stores: given.voters.map((name) => ({ name })) }] } },
     },
   });
-  await onStore(({ clock }) => noteLostMajority({ ...context, clock }));
+  await onStore(({ clock }) => recordLostMajority({ ...context, clock }));
   expect(save).toHaveBeenCalledOnce();
   return add.mock.lastCall;
 }

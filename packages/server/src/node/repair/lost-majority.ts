@@ -23,7 +23,7 @@ const FRESH_PINGS_MS_MAX = 10_000;
  * loss from it.
  * @throws if it cannot tell yet, or cannot write; the bootstrap must then try again
  */
-export async function noteLostMajority(context: Dependencies): Promise<void> {
+export async function recordLostMajority(context: Dependencies): Promise<void> {
   const { peers, losses, bootstrap } = context;
   const isEmptied =
     lacksFormerData(context) &&
@@ -39,8 +39,8 @@ export async function noteLostMajority(context: Dependencies): Promise<void> {
     );
     if (namespaces.length > 0) await losses.add(stores, namespaces);
   }
-  if (isEmptied || bootstrap.rollback) await noteOlderMajority(context, isEmptied);
-  if (lacksFormerData(context) || bootstrap.currentUpTo !== undefined) await noteLastCopyLost(context);
+  if (isEmptied || bootstrap.rollback) await recordOlderMajority(context, isEmptied);
+  if (lacksFormerData(context) || bootstrap.currentUpTo !== undefined) await recordLastCopyLost(context);
   await losses.save();
 }
 
@@ -48,7 +48,7 @@ export async function noteLostMajority(context: Dependencies): Promise<void> {
  * Records a loss for the keys that an incomplete store may lack, if each of their other replicas is empty, or retired and away. Otherwise
  * the end of a refill would clear the only alarm.
  */
-async function noteLastCopyLost(context: Dependencies): Promise<void> {
+async function recordLastCopyLost(context: Dependencies): Promise<void> {
   const { bootstrap, catalog, incompleteStores, losses, peers, self } = context;
   const isRefill = bootstrap.currentUpTo !== undefined;
   const everIncomplete = incompleteStores.ids().map(storeNameOf);
@@ -77,7 +77,7 @@ async function noteLastCopyLost(context: Dependencies): Promise<void> {
 }
 
 /** Records a loss for the keys whose majority is lost only if the older disks are counted too. */
-async function noteOlderMajority(context: Dependencies, isEmptied: boolean): Promise<void> {
+async function recordOlderMajority(context: Dependencies, isEmptied: boolean): Promise<void> {
   const { peers, losses, self } = context;
   const seen = seenByAny(context);
   if (!isEmptied && !olderStores(context, seen).includes(self.store)) return;

@@ -9,7 +9,7 @@ import type { Peer } from '../cluster/peer.ts';
 import type { Absence, AbsentRecords } from '../eventual/absent-records.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { notedPromise } from '../store/notes/promise-note.ts';
+import { recordedPromise } from '../store/notes/promise-note.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 
 type Dependencies = ClusterView &
@@ -136,7 +136,7 @@ export class MissingRows {
   /** A value may have been removed as expired before the clock was set back. The expiry promises remember that time. */
   #isLive(bytes: Uint8Array, { promisedPastMs }: Peer): boolean {
     const { clusterClock, store } = this.#context;
-    const { pastMs, ahead } = notedPromise(store);
+    const { pastMs, ahead } = recordedPromise(store);
     const expiredUpToMs = Math.max(clusterClock.wallMs(), pastMs, ahead.pastMs, promisedPastMs);
     return (deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) > expiredUpToMs;
   }

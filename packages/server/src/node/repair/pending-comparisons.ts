@@ -6,7 +6,13 @@ import { publicReason } from '../runtime/public-reason.ts';
 import { inBackground } from '../runtime/timing.ts';
 import { namespacesLostWith } from '../store/catalog/only-replicas.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { changeNote, noteOf, PENDING_NOTE, pendingIn, scheduleComparisons } from '../store/notes/owed-comparisons.ts';
+import {
+  changePendingEntry,
+  encodePending,
+  PENDING_ENTRY,
+  pendingIn,
+  scheduleComparisons,
+} from '../store/notes/owed-comparisons.ts';
 import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';
 import type { RegularComparisons } from './regular-comparisons.ts';
@@ -140,7 +146,7 @@ export class PendingComparisons {
 
   /** The stores with which an anti-entropy comparison is scheduled but not done yet. */
   pendingStores(): readonly StoreName[] {
-    const { pending } = pendingIn(this.#context.store.note(PENDING_NOTE));
+    const { pending } = pendingIn(this.#context.store.metadataEntry(PENDING_ENTRY));
     return this.#others()
       .filter(({ name, region }) => pending.has(name) || pending.has(region) || this.#pending.has(name))
       .map(({ name }) => name);
@@ -208,7 +214,7 @@ export class PendingComparisons {
     const isFirst = this.pendingStores().includes(other);
     const wasPending = this.#pending.delete(other);
     const wasBootstrapped = this.#context.peers.ofStore(other)?.isBootstrapped;
-    const { added } = pendingIn(store.note(PENDING_NOTE));
+    const { added } = pendingIn(store.metadataEntry(PENDING_ENTRY));
     const timeoutMs = this.#timeoutsMs.get(other) ?? COMPARE_TIMEOUT_MS;
     const held = this.#heldOfAbsent(other);
     const claimed = this.#lostClaims.reportOf(other);
@@ -241,10 +247,10 @@ export class PendingComparisons {
    * ran, because the finished one may have begun too early to satisfy the new request.
    */
   #settle(other: StoreName, addedBefore: number): Promise<void> {
-    return changeNote(this.#context.store, ({ pending, added }) => {
-      const noted = this.#others().filter(({ name, region }) => pending.has(name) || pending.has(region));
-      const left = new Set(noted.map(({ name }) => name));
-      return added === addedBefore && left.delete(other) ? noteOf(left, added) : undefined;
+    return changePendingEntry(this.#context.store, ({ pending, added }) => {
+      const recorded = this.#others().filter(({ name, region }) => pending.has(name) || pending.has(region));
+      const left = new Set(recorded.map(({ name }) => name));
+      return added === addedBefore && left.delete(other) ? encodePending(left, added) : undefined;
     });
   }
 }

@@ -19,7 +19,7 @@ import { compareInBootstrap, StoreComparison } from './compare-stores.ts';
 import { DamagedRecords } from './damaged-records.ts';
 import { DamagedStore } from './damaged-store.ts';
 import { handleDigestsCall } from './digest-comparison.ts';
-import { noteLostMajority } from './lost-majority.ts';
+import { recordLostMajority } from './lost-majority.ts';
 import { MissingRows } from './missing-rows.ts';
 import { PendingComparisons } from './pending-comparisons.ts';
 import { Refills } from './refills.ts';
@@ -77,7 +77,7 @@ export interface Repair {
   /** In a bootstrap: compares the eventual namespaces with each live store. */
   compareInBootstrap(): Promise<void>;
   /** In a bootstrap: notes the strong keys whose majority is lost. */
-  noteLostMajority(): Promise<void>;
+  recordLostMajority(): Promise<void>;
   readonly calls: CallHandlers<typeof ABSENT | typeof DIGESTS>;
   /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
   readonly tasks: Readonly<
@@ -107,7 +107,7 @@ export function buildRepair(context: Dependencies, collaborators: Collaborators,
     damagedStore,
     backUpRepairedStore: () => backUpRepairedStore(context),
     compareInBootstrap: () => compareInBootstrap(context, comparison),
-    noteLostMajority: () => noteLostMajority(context),
+    recordLostMajority: () => recordLostMajority(context),
     calls: {
       [DIGESTS]: (call, from, request) =>
         handleDigestsCall(context, from, call, extraOf(request, EXTRA.spotCheck, whole)),

@@ -1,6 +1,6 @@
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { expect, it } from 'vitest';
-import { REPAIRED_NOTE } from '../../ports/store.ts';
+import { REPAIRED_METADATA } from '../../ports/store.ts';
 import { saveChunks, savedChunks } from '../store/chunks/saved-chunks.ts';
 import { stub } from '../store/context.testing.ts';
 import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
@@ -10,7 +10,7 @@ import { backUpRepairedStore } from './repaired-store.ts';
 it('a repair causes one full backup, and discards the saved digests', () =>
   onStore(async ({ store }) => {
     await saveChunks(store, [{ id: namespaceIdFor('shop', 1), rules: '', holders: [], chunks: [] }]);
-    await store.setNote(REPAIRED_NOTE, 'yes');
+    await store.setMetadataEntry(REPAIRED_METADATA, 'yes');
     for (const nowMs of [10, 20]) await backUpRepairedStore({ store, clusterClock: stub({ wallMs: () => nowMs }) });
     expect([untracedRemovalMs(store), savedChunks(store).size]).toEqual([10, 0]);
   }));

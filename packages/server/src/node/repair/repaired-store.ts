@@ -1,4 +1,4 @@
-import { REPAIRED_NOTE } from '../../ports/store.ts';
+import { REPAIRED_METADATA } from '../../ports/store.ts';
 import { forgetChunks } from '../store/chunks/saved-chunks.ts';
 import type { NodeContext } from '../store/context.ts';
 import { untracedRemoval } from '../store/notes/removed-notes.ts';
@@ -11,8 +11,8 @@ export async function backUpRepairedStore({
   store,
   clusterClock,
 }: Pick<NodeContext, 'store' | 'clusterClock'>): Promise<void> {
-  if (!store.note(REPAIRED_NOTE)) return;
+  if (!store.metadataEntry(REPAIRED_METADATA)) return;
   await forgetChunks(store);
-  await store.setNote(...untracedRemoval(clusterClock.wallMs()));
-  await store.setNote(REPAIRED_NOTE, '');
+  await store.setMetadataEntry(...untracedRemoval(clusterClock.wallMs()));
+  await store.setMetadataEntry(REPAIRED_METADATA, '');
 }

@@ -2,9 +2,9 @@ import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/i
 import type { NodeContext } from '../store/context.ts';
 import {
   comparedSinceIn,
+  entryWithComparison,
   isComparedSince,
-  noteWithComparison,
-  RETIREMENT_NOTE,
+  RETIREMENT_ENTRY,
 } from '../store/notes/retirement-note.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'catalog' | 'peers' | 'store'>;
@@ -62,9 +62,9 @@ export class RetirementComparisons {
   async onCompared(other: StoreName, begun: ComparisonStart | undefined): Promise<void> {
     const { appliedSequences, bootstrap, store } = this.#context;
     while (begun?.id === store.id && begun.bootstrapCount === bootstrap.count) {
-      const before = store.note(RETIREMENT_NOTE);
-      const after = noteWithComparison(before, begun.id, [other, begun.version], this.#survivors());
-      if (await store.replaceNote(RETIREMENT_NOTE, before, after)) return appliedSequences.onProgress();
+      const before = store.metadataEntry(RETIREMENT_ENTRY);
+      const after = entryWithComparison(before, begun.id, [other, begun.version], this.#survivors());
+      if (await store.replaceMetadataEntry(RETIREMENT_ENTRY, before, after)) return appliedSequences.onProgress();
       await store.shared?.refresh();
     }
   }
@@ -81,7 +81,7 @@ export class RetirementComparisons {
 
   #uncompared(version: number): readonly StoreName[] {
     const { store } = this.#context;
-    const compared = comparedSinceIn(store.note(RETIREMENT_NOTE), store.id);
+    const compared = comparedSinceIn(store.metadataEntry(RETIREMENT_ENTRY), store.id);
     return this.#survivors().filter((name) => !isComparedSince(compared, name, version));
   }
 

@@ -37,7 +37,7 @@ function positionsAfter(
     applied: new Map(),
     record: () => undefined,
     position: () => stored as StreamPosition,
-    note: () => undefined,
+    metadataEntry: () => undefined,
   };
   const { positions } = mergeChanges(view, [batch], {
     missingRecords: { isCopying: () => false, removedWrites: () => undefined },

@@ -141,7 +141,7 @@ function viewOfRows(view: UpdateView, places: readonly number[]): MergeView {
     nextSequence: view.nextSequence,
     record: (at) => view.record(places[at] as number),
     position: (origin) => view.position(origin),
-    note: (name) => view.note(name),
+    metadataEntry: (name) => view.metadataEntry(name),
   };
 }
 

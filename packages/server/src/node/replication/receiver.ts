@@ -25,7 +25,7 @@ import type { Peer } from '../cluster/peer.ts';
 import { FLOW } from '../links/traffic.ts';
 import { STREAM_STALL_MS, type StreamLimits } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
-import { noteSource, readAgain, wasReadIncomplete } from '../store/bootstrap/sources.ts';
+import { readAgain, recordSource, wasReadIncomplete } from '../store/bootstrap/sources.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/rows/merge-rows.ts';
 import { ClaimDeferral } from './claim-deferral.ts';
@@ -235,15 +235,15 @@ export class StreamReceiver {
       this.#context.links.send(node, epoch === 0 ? follow : withExtras(follow, [[EXTRA.epoch, epoch]]));
     };
     const isSourceBootstrapped = peers.get(node)?.isBootstrapped ?? false;
-    const noted =
-      isBootstrap && !bootstrap.isBootstrapped() ? noteSource(store, storeId, isSourceBootstrapped) : undefined;
-    if (!noted) {
+    const recorded =
+      isBootstrap && !bootstrap.isBootstrapped() ? recordSource(store, storeId, isSourceBootstrapped) : undefined;
+    if (!recorded) {
       send();
       return;
     }
     // Send the request only once `noteSource` has recorded on disk whether the origin is itself fully bootstrapped. If that write fails,
     // `onTick` requests the stream again.
-    const sent = noted.then(() => this.#isFollowed(origin) && origin.stream === stream && send());
+    const sent = recorded.then(() => this.#isFollowed(origin) && origin.stream === stream && send());
     inBackground(log, 'noting which store is read', sent);
   }
 
@@ -256,8 +256,8 @@ export class StreamReceiver {
     if (!peer.isBootstrapped) {
       // Mark the peer as still bootstrapping, so that it is read again later. The check made when the stream was requested is not enough,
       // because the peer may have begun a new bootstrap since.
-      const noted = noteSource(this.#context.store, origin.storeId, false);
-      if (noted) inBackground(this.#context.log, 'filling', noted);
+      const recorded = recordSource(this.#context.store, origin.storeId, false);
+      if (recorded) inBackground(this.#context.log, 'filling', recorded);
       return;
     }
     if (!wasReadIncomplete(this.#context.store, origin.storeId)) return;

@@ -432,7 +432,7 @@ export class StreamSender {
         this.#sendPaced(follower);
       } else {
         if (commit.rows.some((row) => this.#isWantedBy(follower, row))) {
-          this.#noteWanted(follower, commit.from, commit.upTo);
+          this.#recordWanted(follower, commit.from, commit.upTo);
         }
         this.#pump(follower);
       }
@@ -524,7 +524,7 @@ export class StreamSender {
     return follower.isWhole || !this.#context.store.shared;
   }
 
-  #noteWanted(follower: Follower, from: Sequence, upTo: Sequence): void {
+  #recordWanted(follower: Follower, from: Sequence, upTo: Sequence): void {
     if (upTo <= follower.wantedTo) return;
     if (follower.claim >= follower.wantedTo) follower.wantedFrom = from;
     follower.wantedTo = upTo;
@@ -557,7 +557,7 @@ export class StreamSender {
     // The transport has refused a batch meanwhile, so this page would leave a gap. The next tick reads again.
     if (follower.readTo !== before) return;
     this.#hold(follower, page.rows, page.upTo, page.isComplete);
-    if (before < this.#startSequence) this.#noteOldWrite(follower);
+    if (before < this.#startSequence) this.#recordOldWrite(follower);
     if (follower.held.length > 0) this.#send(follower, follower.isWhole);
     // A long stretch of the index may have nothing for this follower. Report the progress, or it would consider the stream lost.
     const isSilent = this.#context.clock.monotonicMs() - follower.sentAtMs >= SILENCE_MS_MAX;
@@ -569,7 +569,7 @@ export class StreamSender {
   }
 
   /** A new store lacks all records, so their age would say nothing about its lag. */
-  #noteOldWrite(follower: Follower): void {
+  #recordOldWrite(follower: Follower): void {
     const wallMs = follower.oldWrite || follower.isBootstrap ? undefined : firstWrittenAtMs(follower.held);
     if (wallMs === undefined) return;
     const { clock, clusterClock } = this.#context;
@@ -582,7 +582,7 @@ export class StreamSender {
       .filter((row) => this.#isWantedBy(follower, row) && !this.#isEcho(follower, row))
       .map((row) => [row.key, row.record] as const);
     const [from, bytes] = [follower.readTo, bytesOfRows(wanted)];
-    if (wanted.length > 0) this.#noteWanted(follower, from, upTo);
+    if (wanted.length > 0) this.#recordWanted(follower, from, upTo);
     const isTooMuch = this.#isFull(follower.held.length + wanted.length, follower.heldBytes + bytes);
     if (isTooMuch && follower.held.length > 0) this.#send(follower, follower.isWhole);
     // If the transport has refused that batch, these rows are read from the index later.

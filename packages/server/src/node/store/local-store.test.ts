@@ -21,7 +21,7 @@ describe('a write that waits for a shared store', () => {
   it('is not made once another node has taken the store to the next phase of the layout', async () => {
     let noted = 1;
     let isResponding = (): void => {};
-    const view = { note: () => String(noted) } as unknown as UpdateView;
+    const view = { metadataEntry: () => String(noted) } as unknown as UpdateView;
     const store = {
       shared: {},
       update: <Result>(_keys: readonly RecordKey[], decide: Decide<Result>) =>

@@ -160,7 +160,7 @@ export class WatchSource {
     };
     const found = await this.#rows.after(request, from, before.clockMs);
     // And what was removed must be looked at afterwards.
-    await store.shared?.refreshNotes(0);
+    await store.shared?.refreshMetadata(0);
     this.#ensureServing(request);
     if (catalog.layout.epoch > before.epoch + 1) throw notReady();
     const untracedTimes = this.#untracedTimes(request, before.clockMs);

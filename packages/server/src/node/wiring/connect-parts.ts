@@ -49,7 +49,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     pendingComparisons: () => repair.pending.pendingStores(),
     hasAllOfRetired: (id, matters): boolean => repair.retirements.hasAllOf(id, matters),
     earlyWriteProblems: () => earlyWrites.problems(),
-    noteLosses: (): Promise<void> => repair.noteLostMajority().then(() => layout.noteStrandedKeys()),
+    recordLosses: (): Promise<void> => repair.recordLostMajority().then(() => layout.recordStrandedKeys()),
     backupProblems: () => backups.checks.problems(),
     backupWarnings: () => backups.checks.warnings(),
     removeAbsent: (heldData, mayLack) => gc.removeAbsent(heldData, mayLack),

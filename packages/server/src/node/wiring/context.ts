@@ -50,7 +50,7 @@ interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing
   readonly hasAllOfRetired: (id: StoreId, matters: (store: StoreName) => boolean) => boolean;
   readonly unstreamed: NodeContext['unstreamed'];
   readonly inheritedClaims: () => VersionVector;
-  readonly noteLosses: () => Promise<void>;
+  readonly recordLosses: () => Promise<void>;
   readonly removeAbsent: RemoveAbsent;
 }
 
@@ -86,9 +86,9 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
   const isRetired = (name: StoreName): boolean => catalog.layout.isRetiredAndAway(name);
   const upgrade = new Upgrade({ ...options, peers, isRetired, program: options.version });
   const valueCompressor = new ValueCompressor(options.compressor);
-  const { inheritedClaims, noteLosses, removeAbsent } = above;
+  const { inheritedClaims, recordLosses, removeAbsent } = above;
   const bootstrap: Bootstrap = new Bootstrap(
-    { ...options, peers, catalog, inheritedClaims, noteLosses, removeAbsent },
+    { ...options, peers, catalog, inheritedClaims, recordLosses, removeAbsent },
     fingerprint,
   );
   const metrics = newMetrics();

@@ -195,8 +195,8 @@ export class ClusterAlerts implements AlertNews {
     const { cluster, hashes } = this.#options;
     const atMs = this.#wallMs;
     if (!(await this.#webhook?.send(alertMessage(cluster, changes, atMs, hashes)))) return;
-    this.#sent.note(begun, false, atMs);
-    this.#sent.note(ended, true, atMs);
+    this.#sent.recordSent(begun, false, atMs);
+    this.#sent.recordSent(ended, true, atMs);
     // The others hear of it with the next ping: this node may stop before its next look.
     this.#hasNews = true;
   }

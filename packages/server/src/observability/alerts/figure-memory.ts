@@ -62,9 +62,9 @@ export class FigureMemory {
     const { outcomes, secretsRejected, node } = figures;
     const count = (codes: Iterable<string>): number =>
       [...codes].reduce((sum, code) => sum + (outcomes.get(code) ?? 0), 0);
-    this.#noteRise('recordsDamaged', node.recordsDamaged, nowMs);
-    this.#noteRise('secretsRejected', secretsRejected, nowMs);
-    this.#noteRise('internalErrors', count(['INTERNAL']), nowMs);
+    this.#recordRise('recordsDamaged', node.recordsDamaged, nowMs);
+    this.#recordRise('secretsRejected', secretsRejected, nowMs);
+    this.#recordRise('internalErrors', count(['INTERNAL']), nowMs);
     const all = count(outcomes.keys());
     const values = [all, count(COUNTED_FROM_START), all - count(['ok'])];
     this.#requests = [...since(this.#requests, nowMs - REQUESTS_MS), { atMs: nowMs, values }];
@@ -78,7 +78,7 @@ export class FigureMemory {
     };
   }
 
-  #noteRise(counter: Counter, value: number, nowMs: number): void {
+  #recordRise(counter: Counter, value: number, nowMs: number): void {
     const { value: before, roseAtMs } = this.#rises.get(counter) ?? { value: 0, roseAtMs: Number.NEGATIVE_INFINITY };
     this.#rises.set(counter, { value, roseAtMs: value > before ? nowMs : roseAtMs });
   }

@@ -6,18 +6,18 @@ const EU = { ...US, subject: 'eu-1' };
 
 it('keeps the latest message, even if the clock went back or an older one arrives late', () => {
   const told = new SentAlerts();
-  told.note([US], false, 100);
+  told.recordSent([US], false, 100);
   const older = told.all;
   expect([told.isKnown(US), told.isKnown(EU)]).toEqual([true, false]);
-  told.note([US], true, 50);
+  told.recordSent([US], true, 50);
   told.learn(older, 50);
   expect(told.isKnown(US)).toBe(false);
 });
 
 it('knows when each alert was last seen, and forgets only those that have been over for ten minutes', () => {
   const told = new SentAlerts();
-  told.note([US], false, 1);
-  told.note([EU], true, 1);
+  told.recordSent([US], false, 1);
+  told.recordSent([EU], true, 1);
   told.markActive([US], 600_000);
   expect(told.all.map(({ seenAtMs }) => seenAtMs)).toEqual([600_000, 1]);
   told.markActive([], 600_001);

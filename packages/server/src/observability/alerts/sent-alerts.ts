@@ -27,7 +27,7 @@ export class SentAlerts {
   }
 
   /** A receiver has these messages now. They count as the latest even if the clock went back: nothing may be sent again and again. */
-  note(alerts: readonly Alert[], isOver: boolean, wallMs: number): void {
+  recordSent(alerts: readonly Alert[], isOver: boolean, wallMs: number): void {
     const timeOf = (alert: Alert): number => Math.max(wallMs, (this.#last.get(idOf(alert))?.atMs ?? 0) + 1);
     this.learn(
       alerts.map((alert) => ({ ...alert, atMs: timeOf(alert), isOver, seenAtMs: wallMs })),

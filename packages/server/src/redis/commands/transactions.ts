@@ -179,11 +179,11 @@ async function watch(client: Client, space: Keyspace, watched: Watched, keys: re
   const added = [...new Set(keys)].filter((key) => !versions.has(key));
   if (versions.size + added.length > STEP_KEYS_MAX)
     throw rejection('VALUE_TOO_LARGE', `A connection may watch at most ${STEP_KEYS_MAX} keys.`);
-  const noting = (key: string): CommandWork => ({
+  const recordingVersion = (key: string): CommandWork => ({
     keys: [key],
     run: () => space.get(key, (found) => versions.set(key, versionOf(found)) && OK),
   });
-  const failure = (await runAll(client, added.map(noting))).find((reply) => reply instanceof RedisError);
+  const failure = (await runAll(client, added.map(recordingVersion))).find((reply) => reply instanceof RedisError);
   if (!failure) watched.unconfirmed -= 1;
   return failure ?? OK;
 }

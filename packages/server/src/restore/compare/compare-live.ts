@@ -77,7 +77,7 @@ async function compareNamespace(
 ): Promise<ComparedNamespace> {
   const counts = { equal: 0, changed: 0, missing: 0, extra: 0, different: 0, perhapsDeleted: 0, undecided: 0 };
   const examples: ComparedNamespace['examples'] = {};
-  const note = (key: string, finding: DifferenceFinding): void => {
+  const recordFinding = (key: string, finding: DifferenceFinding): void => {
     if (++counts[finding] > EXAMPLES_MAX || finding === 'equal' || finding === 'changed') return;
     examples[finding] = [...(examples[finding] ?? []), key];
   };
@@ -88,12 +88,13 @@ async function compareNamespace(
   let waitingBytes = 0;
   const judgeWaiting = async (): Promise<void> => {
     waitingBytes = 0;
-    for await (const [key, finding] of judgeDifferences(waiting.splice(0), copied, cluster)) note(key, finding);
+    for await (const [key, finding] of judgeDifferences(waiting.splice(0), copied, cluster))
+      recordFinding(key, finding);
   };
   for await (const pair of paired(from && rows.keys(from), cluster.list(namespace))) {
     onKey();
     const found = differenceOf(pair, source.atMs, cluster.nowMs());
-    if (typeof found === 'string') note(pair.key, found);
+    if (typeof found === 'string') recordFinding(pair.key, found);
     else {
       waiting.push(found);
       waitingBytes += found.bytes;

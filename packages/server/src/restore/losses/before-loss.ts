@@ -88,8 +88,8 @@ function useStateBeforeLoss(rows: MergedRows, before: MergedRows, id: NamespaceI
   const { risks, recovered, atMs } = before.sourceOf(id);
   risks.takeOver(rows.risks, id, 'lost-since-cut');
   risks.add(id, 'lost-since-cut', disks);
-  risks.noteCut(id, 'lost-since-cut', atMs);
-  risks.noteLeftOut(id, 'lost-since-cut');
+  risks.recordCut(id, 'lost-since-cut', atMs);
+  risks.markLeftOut(id, 'lost-since-cut');
   if (rows.recovered.has(id)) recovered.add(id);
 }
 
@@ -103,5 +103,5 @@ async function useSurvivingState(
   rows.takeFrom(left, id);
   left.risks.takeOver(rows.risks, id, 'lost-disk-damaged');
   await flagLostWrites(id, left, rows, disks);
-  left.risks.noteLeftOut(id, 'no-cut-before-loss');
+  left.risks.markLeftOut(id, 'no-cut-before-loss');
 }

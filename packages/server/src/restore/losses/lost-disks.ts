@@ -105,7 +105,7 @@ export async function recoverLost(
     if (damaged.length > 0) rows.risks.add(id, 'lost-disk-damaged', damaged);
     const mayLeaveOut = !mayMix && (await showsCluster(rows, id));
     if (mayLeaveOut && rows.risks.has(id, 'written-since-loss')) {
-      rows.risks.noteLeftOut(id, 'written-since-loss');
+      rows.risks.markLeftOut(id, 'written-since-loss');
       continue;
     }
     // Leaving single keys out could cut a transaction. `read/cut-points.ts` goes back to before the loss instead.
@@ -115,7 +115,7 @@ export async function recoverLost(
       rows.flagRisk('lost-disk', key, lost.copies);
       return !leavesKeysOut;
     });
-    if (leavesKeysOut) rows.risks.noteLeftOut(id, 'lost-disk');
+    if (leavesKeysOut) rows.risks.markLeftOut(id, 'lost-disk');
     rows.risks.takeOver(lost.risks, id);
   }
   return recovered;

@@ -39,7 +39,7 @@ export async function flagWritesSinceCut(
 ): Promise<void> {
   for (const writes of [newerWrites(id, rows, atCut, rows.atMs), newerWrites(id, atCut, rows, rows.atMs)])
     for await (const { key } of writes) rows.flagRisk('lost-since-cut', key, disks);
-  rows.risks.noteCut(id, 'lost-since-cut', atCut.atMs);
+  rows.risks.recordCut(id, 'lost-since-cut', atCut.atMs);
 }
 
 /** Notes a doubt in `left` for each key to which the lost `disks` have added a write in `mixed`. */

@@ -23,7 +23,7 @@ interface Source {
 }
 
 /** Notes the writes of `lost` that `rows` has replaced without having had them. It changes no row. */
-export async function noteOverwritten(
+export async function flagOverwritten(
   { backup, segments, scratchFolder }: Source,
   rows: MergedRows,
   lost: MergedRows,
@@ -44,7 +44,7 @@ export async function noteOverwritten(
       for await (const page of unseen.pages(id))
         for (const [key] of page)
           rows.flagRisk('overwritten-since-loss', key, rows.breaks.get(id)?.disks ?? lost.copies);
-      rows.risks.noteLeftOut(id, 'overwritten-since-loss');
+      rows.risks.markLeftOut(id, 'overwritten-since-loss');
     }
   } finally {
     await unseen.close();

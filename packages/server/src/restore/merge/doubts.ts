@@ -35,7 +35,7 @@ export class RestoreRisks {
     if (++risk.keys <= EXAMPLES_MAX) risk.examples.push(key);
   }
 
-  noteCut(id: NamespaceId, reason: RiskReason, atMs: number): void {
+  recordCut(id: NamespaceId, reason: RiskReason, atMs: number): void {
     for (const risk of this.about(id)) if (risk.reason === reason) risk.cutAtMs = atMs;
   }
 
@@ -47,7 +47,7 @@ export class RestoreRisks {
     return this.about(id).some((risk) => risk.reason === reason && risk.isLeftOut);
   }
 
-  noteLeftOut(id: NamespaceId, reason: RiskReason): void {
+  markLeftOut(id: NamespaceId, reason: RiskReason): void {
     for (const risk of this.about(id)) if (risk.reason === reason) risk.isLeftOut = true;
   }
 

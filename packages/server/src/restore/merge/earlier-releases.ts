@@ -33,15 +33,15 @@ export async function inferSummaries(
     const { id, store, segments } = copy.point;
     // Streams keep the order of each origin's writes, so a store that has one of them has had the earlier ones too.
     let reached = join(EMPTY_VECTOR, new Map(segments.slice(-1).map(({ upTo }) => [id, upTo])));
-    const note = async (read: readonly Segment[]): Promise<void> => {
+    const addVectorsOf = async (read: readonly Segment[]): Promise<void> => {
       for await (const { rows = [] } of readSegments(backup, read))
         for (const { record } of rows)
           if (!isRegisterBytes(record) && isReadable(record)) reached = join(reached, decodeVector(record));
     };
-    await note(segments);
+    await addVectorsOf(segments);
     const before = pointBefore(copy.point, listed);
     // The copy before may have been encrypted with another key. Without it, more keys are in doubt.
-    await note(before?.id === id ? before.segments : []).catch((error: unknown) => {
+    await addVectorsOf(before?.id === id ? before.segments : []).catch((error: unknown) => {
       if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
     });
     const ofStore = listed.filter((segment) => storeNameOf(segment.store) === store);

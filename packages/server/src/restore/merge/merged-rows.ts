@@ -173,7 +173,7 @@ export class MergedRows {
       for (const row of kept) {
         const copied = this.#copied(row, holding);
         if (copied.key === LAYOUT_KEY && copied.record) layout = mergedBytes(layout, copied.record);
-        if (isNamespaceKey(copied.key)) this.#noteNamespaces(copy, copied);
+        if (isNamespaceKey(copied.key)) this.#recordNamespaces(copy, copied);
         waiting.push(copied);
       }
       // A row keeps its whole segment in memory.
@@ -188,7 +188,7 @@ export class MergedRows {
     copy.layout = this.#parsed(layout);
   }
 
-  #noteNamespaces(copy: StoreCopy, { key, record }: CopiedRow): void {
+  #recordNamespaces(copy: StoreCopy, { key, record }: CopiedRow): void {
     const definition = this.#parsed<Definition>(record);
     if (!definition) return;
     const dropped = definition.kept?.filter(({ isFilling }) => !isFilling) ?? [];

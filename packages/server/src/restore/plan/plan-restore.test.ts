@@ -7,7 +7,7 @@ import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import { noteSettings } from '../../node/backup/copy-notes.ts';
+import { writeSettings } from '../../node/backup/copy-notes.ts';
 import type { BackupRow } from '../../node/backup/segment.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import type { RestoreCluster, Warning } from '../contract/surroundings.ts';
@@ -36,7 +36,7 @@ async function planOf(
 ) {
   const backup = new SimulatedTarget();
   const name = await writeSegment(backup, { store: 'us-1.a' as StoreId, atMs: AT_MS }, {}, rows);
-  await noteSettings(backup, parseSegmentName(name)!, { region });
+  await writeSettings(backup, parseSegmentName(name)!, { region });
   const scratchFolder = mkdtempSync(join(tmpdir(), 'meridian-plan-'));
   onTestFinished(() => rmSync(scratchFolder, { recursive: true }));
   const warnings: Warning[] = [];

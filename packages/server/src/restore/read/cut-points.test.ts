@@ -79,7 +79,7 @@ it.each([
       namespaces: async () => [{ id: 'bank.1', name: 'bank', definition: { mode: 'strong', placement: 'all' } }],
       needsCut: () => true,
       hasEveryKey: async () => isWhole,
-      risks: { add: () => {}, noteCut: () => {} },
+      risks: { add: () => {}, recordCut: () => {} },
       breaks: new Map(),
       copies: [],
       sourceOf: () => rowsAt(atMs),

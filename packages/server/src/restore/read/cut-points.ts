@@ -73,7 +73,7 @@ export async function takeFromCuts(
       const source = atCut.sourceOf(id);
       warnings.push({ kind: 'cut-behind', namespace, atMs: source.atMs });
       await flagChanges(rows, atCut, id);
-      source.risks.noteCut(id, 'cut-behind', atCut.atMs);
+      source.risks.recordCut(id, 'cut-behind', atCut.atMs);
     }
   }
   return warnings;

@@ -12,7 +12,7 @@ import {
   suspectedLosses,
 } from '../losses/lost-disks.ts';
 import { copiesBetween, keepDeleted, onlyInLost } from '../losses/outlived-rows.ts';
-import { noteOverwritten } from '../losses/overwritten-rows.ts';
+import { flagOverwritten } from '../losses/overwritten-rows.ts';
 import { inferSummaries } from '../merge/earlier-releases.ts';
 import { MergedRows, type Wants } from '../merge/merged-rows.ts';
 import { dropOutdated } from '../merge/outdated-rows.ts';
@@ -101,7 +101,7 @@ export async function settle(reading: BackupReading, rows: MergedRows): Promise<
       await settleAmongCopies(reading, lost);
       for (const copy of later) await dropOutlived({ ...reading, wants }, rows, lost, found, copy);
       const keys = await recoverLost(rows, lost, found, later, reading.allowsMissing);
-      await noteOverwritten(reading, rows, lost, found);
+      await flagOverwritten(reading, rows, lost, found);
       const stores = lost.copies.filter(({ isBootstrapped }) => isBootstrapped).map((copy) => copy.point.id);
       if (keys > 0) warnings.push({ kind: 'disks-lost', stores });
       rows.standIns.push(...lost.copies.filter((copy) => !later.some((one) => one.point.store === copy.point.store)));

@@ -26,7 +26,7 @@ import { takeFromCuts } from './cut-points.ts';
 import { candidatesFrom, sampledTimes, timesAfter } from './leads.ts';
 import { incompleteWarnings, warnOfLostRows } from './lost-rows.ts';
 import { addCopies, addEarlierCopies, type BackupReading, settle, withMerged } from './merge-copies.ts';
-import { noteReplacedDisks } from './replaced-disks.ts';
+import { flagReplacedDisks } from './replaced-disks.ts';
 
 /*
  * The rule: a restore gives the newest whole state of one history, says what it leaves out for that, and fails only if the backup shows
@@ -141,7 +141,7 @@ async function addOldCopies(reading: BackupReading, rows: MergedRows, all: reado
 
 async function finish(reading: BackupReading, rows: MergedRows, listing: BackupListing): Promise<readonly Warning[]> {
   const ofLosses = await settle(reading, rows);
-  await noteReplacedDisks(reading, rows);
+  await flagReplacedDisks(reading, rows);
   const readCut = (cut: readonly StorePoint[], names: readonly string[], skipsLost?: boolean): Promise<MergedRows> => {
     const ofCut: BackupReading = {
       ...reading,

@@ -19,13 +19,13 @@ import { type BackupReading, withMerged } from './merge-copies.ts';
  */
 
 /** Notes the keys whose writes only the last copy of a replaced disk has. It changes no row. */
-export async function noteReplacedDisks(reading: BackupReading, rows: MergedRows): Promise<void> {
+export async function flagReplacedDisks(reading: BackupReading, rows: MergedRows): Promise<void> {
   // Without claims, a lost write looks like a deleted key.
   if (!rows.copies.every(({ summary }) => summary)) return;
   const eventual = (await rows.namespaces()).filter(({ definition }) => definition.mode !== 'strong');
   for (const tail of unreplicatedTails(reading, rows))
     await withMerged(reading, [tail], async (replaced) => {
-      for (const namespace of eventual) await noteIn(namespace, rows, replaced, tail);
+      for (const namespace of eventual) await flagUnreplicatedIn(namespace, rows, replaced, tail);
       await replaced.close();
     }).catch(async (error: unknown) => {
       if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
@@ -50,7 +50,7 @@ function* unreplicatedTails({ segments }: BackupReading, { copies }: MergedRows)
   }
 }
 
-async function noteIn(
+async function flagUnreplicatedIn(
   { id, definition }: BackupNamespace,
   rows: MergedRows,
   replaced: MergedRows,
@@ -79,5 +79,5 @@ async function noteIn(
         rows.flagRisk('replaced-disk', key, replaced.copies);
     }
   }
-  rows.risks.noteLeftOut(id, 'replaced-disk');
+  rows.risks.markLeftOut(id, 'replaced-disk');
 }

@@ -8,7 +8,7 @@ import { compareKeys, type RecordKey, type Sequence, type StoreId, type StoreNam
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { PROTOCOL_NOTE, SALVAGE_NOTE, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
+import { PROTOCOL_METADATA, SALVAGE_METADATA, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
 import { systemRandom } from '../../system/system-random.ts';
 import { Database } from '../database.ts';
 import type { EmbeddedStoreOptions } from '../embedded-store.ts';
@@ -85,7 +85,7 @@ async function filesIn(top: string): Promise<ReadonlyMap<string, string>> {
 /** Opens the store as one of several. Each key must have its right value, or be noted as lost. Returns the keys that are missing. */
 async function expectSalvaged(text: (key: string) => string | null = textOf) {
   const store = await open({ hasOtherStores: true });
-  const salvage = salvageIn(store.note(SALVAGE_NOTE)) as Salvage;
+  const salvage = salvageIn(store.metadataEntry(SALVAGE_METADATA)) as Salvage;
   expect([store.id === formerId, store.positions.size, salvage.stage]).toEqual([false, 0, 'salvaged']);
   const { rows } = await store.changes(0 as Sequence, ALL);
   expect((await store.metrics()).records).toBe(rows.length);
@@ -166,7 +166,7 @@ describe('a store that was damaged while it was closed', () => {
     expect(files).toEqual([name]);
     const share = (keys: readonly string[]) => (keys.length === 0 ? 'none' : keys.length < 100 ? 'some' : 'all');
     expect([share(missing), share(lost)]).toEqual([loss, loss]);
-    expect(store.note('kept')).toBe(loss === 'all' ? undefined : 'yes');
+    expect(store.metadataEntry('kept')).toBe(loss === 'all' ? undefined : 'yes');
     const kept = await readFile(join(path, 'leveldb-damaged', 'rows', name), 'base64').catch(() => undefined);
     expect(kept).toBe(before.get(inRows(name)));
     expect(await store.olderCopies?.()).toEqual(['leveldb-damaged']);
@@ -223,7 +223,7 @@ describe('a store that was damaged while it was closed', () => {
     const before = await readdir(inRows());
     await writeFile(join(path, 'accept-loss'), '');
     const store = await open();
-    expect(salvageIn(store.note(SALVAGE_NOTE))?.lost).toEqual([]);
+    expect(salvageIn(store.metadataEntry(SALVAGE_METADATA))?.lost).toEqual([]);
     expect((await store.metrics()).records).toBeGreaterThan(500);
     expect(await readdir(join(path, 'leveldb-damaged', 'rows'))).toEqual(before);
     expect(existsSync(join(path, 'accept-loss'))).toBe(false);
@@ -235,7 +235,7 @@ describe('a store that was damaged while it was closed', () => {
     await store.close();
     await change(inRows('CURRENT'), flip(2));
     const again = await open({ hasOtherStores: true });
-    expect(salvageIn(again.note(SALVAGE_NOTE))?.formerIds).toEqual([formerId, store.id]);
+    expect(salvageIn(again.metadataEntry(SALVAGE_METADATA))?.formerIds).toEqual([formerId, store.id]);
   });
 
   it.each([
@@ -245,7 +245,7 @@ describe('a store that was damaged while it was closed', () => {
     { needed: undefined, hasOtherStores: false, format: 10 },
   ])('gets a format although its head is lost: %o', async ({ needed, hasOtherStores, format }) => {
     const store = await open();
-    if (needed) await store.setNote(PROTOCOL_NOTE, JSON.stringify({ needed }));
+    if (needed) await store.setMetadataEntry(PROTOCOL_METADATA, JSON.stringify({ needed }));
     await store.close();
     for (const name of await readdir(inRows())) if (TABLE.test(name)) await rm(inRows(name));
     await writeFile(join(path, 'accept-loss'), '');

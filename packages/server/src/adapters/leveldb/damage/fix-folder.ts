@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { SALVAGE_NOTE, type Store, salvageIn } from '../../../ports/store.ts';
+import { SALVAGE_METADATA, type Store, salvageIn } from '../../../ports/store.ts';
 import { syncDirectories, unusedName } from '../directory/store-directory.ts';
 import { ROWS_FOLDER } from '../stored-form.ts';
 import { type Salvaged, type SalvageOptions, salvage } from './salvage.ts';
@@ -60,8 +60,8 @@ export function isLossAccepted(path: string): boolean {
  * damage needs a new decision.
  */
 export async function acceptLoss(path: string, store: Store): Promise<void> {
-  const salvaged = salvageIn(store.note(SALVAGE_NOTE));
-  if (salvaged) await store.setNote(SALVAGE_NOTE, JSON.stringify({ ...salvaged, lost: [] }));
+  const salvaged = salvageIn(store.metadataEntry(SALVAGE_METADATA));
+  if (salvaged) await store.setMetadataEntry(SALVAGE_METADATA, JSON.stringify({ ...salvaged, lost: [] }));
   await rm(join(path, ACCEPT_FILE));
   await syncDirectories(path, join(path, ACCEPT_FILE));
 }

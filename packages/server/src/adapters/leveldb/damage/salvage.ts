@@ -1,7 +1,7 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import { type KeySpan, PROTOCOL_NOTE, SALVAGE_NOTE, type Salvage, salvageIn } from '../../../ports/store.ts';
+import { type KeySpan, PROTOCOL_METADATA, SALVAGE_METADATA, type Salvage, salvageIn } from '../../../ports/store.ts';
 import type { StoreState } from '../../commit-batch.ts';
 import { Database, type DatabaseLimits, UnknownFormat } from '../database.ts';
 import { syncDirectories, touchAfterCreation } from '../directory/store-directory.ts';
@@ -78,12 +78,12 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
     await database.raiseFormat(state.format ?? formatWithoutHead(state, options));
     const sequence = await copyRows(source, state, new RowWriter(database, hasRoomFor));
     const files = [...new Set([...found.damagedNames, ...state.damagedLogs])];
-    const earlier = salvageIn(state.notes.get(SALVAGE_NOTE));
+    const earlier = salvageIn(state.notes.get(SALVAGE_METADATA));
     // Keep the lost ranges of an earlier salvage too, because they may not have been refilled yet.
     const lost = [...(earlier?.lost ?? []), ...source.lostRecords()];
     const formerIds = [...(earlier?.formerIds ?? []), ...(state.formerId ? [state.formerId] : [])];
-    const note: Salvage = { stage: 'salvaged', files, lost, formerIds };
-    const notes = new Map([...state.notes, [SALVAGE_NOTE, JSON.stringify(note)]]);
+    const salvageMetadata: Salvage = { stage: 'salvaged', files, lost, formerIds };
+    const notes = new Map([...state.notes, [SALVAGE_METADATA, JSON.stringify(salvageMetadata)]]);
     const rows = new PendingRows(emptyState(id));
     rows.addCommit({ rows: [], removed: [], after: { ...emptyState(id), sequence, notes } });
     await writeRows(database, rows, { logNumber: 0, logSalt: log.salt, logBytes: log.bytesMin }, hasRoomFor, false);
@@ -102,7 +102,7 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
  * from its peers, which refuse the previous release after a finished upgrade. The only store has nobody to ask, so it assumes the worst.
  */
 function formatWithoutHead({ notes }: RecoveredState, { hasOtherStores }: SalvageOptions): number {
-  const { needed } = JSON.parse(notes.get(PROTOCOL_NOTE) ?? '{}') as { readonly needed?: number };
+  const { needed } = JSON.parse(notes.get(PROTOCOL_METADATA) ?? '{}') as { readonly needed?: number };
   return needed === undefined && !hasOtherStores ? NEWEST_FORMAT : formatFor(needed ?? 0);
 }
 

@@ -234,7 +234,7 @@ export class TableMonitor implements HeldTables {
 
   async #release({ number, bytes, held }: Table, isReplaced: boolean): Promise<void> {
     try {
-      if (held && isReplaced) this.#note(await checkTable(tableName(number), held, bytes));
+      if (held && isReplaced) this.#recordCorruption(await checkTable(tableName(number), held, bytes));
     } finally {
       this.#tables.delete(number);
       if (held) this.#held -= 1;
@@ -267,18 +267,18 @@ export class TableMonitor implements HeldTables {
       const isInUse = !this.#database || this.#database.tables()?.has(number);
       // A missing file that LevelDB still uses is damage. But if `CURRENT` is missing too, the whole folder is probably gone, and may be
       // put back intact, so nothing is reported.
-      if (isInUse && existsSync(join(this.#folder, 'CURRENT'))) this.#note({ name: tableName(number) });
+      if (isInUse && existsSync(join(this.#folder, 'CURRENT'))) this.#recordCorruption({ name: tableName(number) });
       return;
     }
     try {
-      this.#note(await checkTable(tableName(number), file, bytes, afterRead));
+      this.#recordCorruption(await checkTable(tableName(number), file, bytes, afterRead));
       table.checkedAtMs = performance.now();
     } finally {
       await file.close();
     }
   }
 
-  #note(damaged: DamagedFile | undefined): void {
+  #recordCorruption(damaged: DamagedFile | undefined): void {
     if (!damaged || this.#found.has(damaged.name)) return;
     this.#found.set(damaged.name, damaged);
     this.#database?.onDamage();

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ALL, allChanges, FIRST, LAST, put, seen } from '../../../../../../test/conformance/store/moves.ts';
-import { REPAIRED_NOTE } from '../../../ports/store.ts';
+import { REPAIRED_METADATA } from '../../../ports/store.ts';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
 import { DiskSpace } from '../directory/disk-space.ts';
 import { withStore } from '../embedded-store.testing.ts';
@@ -39,7 +39,7 @@ function open(path: string) {
       rows: seen((await store.scan(FIRST, LAST, ALL)).rows),
       changes: await allChanges(store),
       records: (await store.metrics()).records,
-      faults: JSON.parse(store.note(REPAIRED_NOTE) ?? 'null') as unknown,
+      faults: JSON.parse(store.metadataEntry(REPAIRED_METADATA) ?? 'null') as unknown,
       inspections: onRepaired.mock.calls.length,
     }),
     { onRepaired },

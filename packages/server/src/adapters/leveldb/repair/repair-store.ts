@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { REPAIRED_NOTE } from '../../../ports/store.ts';
+import { REPAIRED_METADATA } from '../../../ports/store.ts';
 import { DamageFound, isCorruption } from '../damage/damaged-file.ts';
 import type { Database } from '../database.ts';
 import { bytesToWrite, OPEN_BYTES_MIN } from '../directory/disk-space.ts';
@@ -25,7 +25,7 @@ export async function repairStore(database: Database, found: Inspection, hasRoom
     const bytes = bytesToWrite(keys, bytesToRewrite);
     if (!hasRoomFor(bytes)) throw new NoRoomForRows(bytes + OPEN_BYTES_MIN);
     const toPut = new Map([[COUNT_KEY, String(records)]]);
-    if (wasWrong) toPut.set(KIND.note + REPAIRED_NOTE, JSON.stringify(faults));
+    if (wasWrong) toPut.set(KIND.note + REPAIRED_METADATA, JSON.stringify(faults));
     await database.correct(toDelete, toPut, toRewrite);
   }
   // A full disk must not keep a sound store from serving reads. Its next flush writes the mark too.

@@ -65,7 +65,7 @@ export async function readRows(
   const numbers = kinds?.map((kind) => kind === 'numbers');
   const rows = csvRowsOf(pieces, table, prefix, numbers);
   if (flags.detectTypes && !again && !isWhole) notes.push(TYPES_OF_BEGINNING);
-  return { rows, notes: [...notes, noteOn(table, encoding, flags, name), ...notesOnCommas(table, kinds)] };
+  return { rows, notes: [...notes, describeTable(table, encoding, flags, name), ...commaWarnings(table, kinds)] };
 }
 
 const TYPES_OF_BEGINNING =
@@ -82,14 +82,19 @@ function rejected(name: string, problem: string): CommandFailure {
   return new CommandFailure(EXIT.usage, `${name}: ${problem}`);
 }
 
-function noteOn({ separator, columns, names }: Table, encoding: string, flags: FormatFlags, name: string): string {
+function describeTable(
+  { separator, columns, names }: Table,
+  encoding: string,
+  flags: FormatFlags,
+  name: string,
+): string {
   const others = names.filter((other) => other !== '' && other !== columns.key);
   const value = columns.value === undefined ? `an object of ${quoted(others)}` : quoted([columns.value]);
   const cells = flags.detectTypes ? '' : ' Cells stay text; --detect-types converts numbers, true and false.';
   return `${name} is read as CSV with the separator ${JSON.stringify(separator)}, in ${encoding}. Key: ${quoted([columns.key])}. Value: ${value}.${cells}`;
 }
 
-function notesOnCommas({ names, columns }: Table, kinds: readonly ColumnKind[] = []): readonly string[] {
+function commaWarnings({ names, columns }: Table, kinds: readonly ColumnKind[] = []): readonly string[] {
   const isInValue = (name: string) => (columns.value === undefined ? name !== columns.key : name === columns.value);
   const unclear = names.filter((name, at) => kinds[at] === 'commas' && isInValue(name));
   if (unclear.length === 0) return [];

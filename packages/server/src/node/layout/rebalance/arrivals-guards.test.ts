@@ -43,7 +43,7 @@ function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled 
     localStore: {
       merge,
       readAllBytes: async () => [],
-      removedNotes: { after: () => new Map() },
+      removedSummaries: { after: () => new Map() },
       removedRegisters: { forget: () => {} },
     },
     peers: { otherStores: () => [['eu']], ofStore: () => eu, isLive: () => true, isStoreServing: () => true },

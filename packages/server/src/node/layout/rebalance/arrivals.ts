@@ -27,7 +27,7 @@ import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
 import { changePositions } from '../../store/notes/positions.ts';
 import { fingerprintOf } from '../../store/rows/fingerprint.ts';
 import { above, pagesOf } from '../../store/rows/pages.ts';
-import { noteCopied } from './copied-data.ts';
+import { recordCopied } from './copied-data.ts';
 import { type Fingerprints, fingerprintsAt } from './fingerprints.ts';
 import { reachable } from './reachable-stores.ts';
 import { mustRejoin } from './rejoining.ts';
@@ -49,7 +49,7 @@ const FETCH_MAX = 256;
  * Marks that this store has copied all keys that it gains in a change of the layout. Under this key, the store's metadata holds the id of
  * that change (`RunningLayout.since`).
  */
-const NOTE = 'layout-arrived';
+const METADATA_NAME = 'layout-arrived';
 
 /** How far a copy has come. After a failed call it goes on from here. */
 interface Progress {
@@ -96,7 +96,7 @@ export class Arrivals {
     const running = catalog.layout.latest?.running;
     if (!running || !(running.isCancelled || running.phase === 'announced' || running.phase === 'copying'))
       return false;
-    return store.note(NOTE) !== String(running.since);
+    return store.metadataEntry(METADATA_NAME) !== String(running.since);
   }
 
   #isGained(key: RecordKey): boolean {
@@ -147,7 +147,7 @@ export class Arrivals {
       const mayLack = (stores: readonly StoreName[]) => !sources.some(({ storeName }) => stores.includes(storeName));
       await adoptPeerFloors(this.#context, gained, mayLack);
       if (catalog.layout.epoch !== epoch) return false;
-      await store.setNote(NOTE, String(since));
+      await store.setMetadataEntry(METADATA_NAME, String(since));
     }
     // Remove the copied records that the old replicas have since garbage-collected. Any earlier, a late message could have brought an old
     // value back. Now this store's claims cover the gained keys, so such a message is dropped as already seen.
@@ -195,7 +195,7 @@ export class Arrivals {
     const before = this.#copied;
     for (const bytes of await localStore.readAllBytes(counted))
       if (bytes) this.#copied = plus(this.#copied, { keys: 1, bytes: bytes.length });
-    if (this.#copied !== before) await noteCopied(store, since, this.#copied);
+    if (this.#copied !== before) await recordCopied(store, since, this.#copied);
   }
 
   async #differing(page: Fingerprints): Promise<readonly RecordKey[]> {

@@ -3,7 +3,7 @@ import type { Peer } from '../../cluster/peer.ts';
 import { layoutOf } from '../../cluster.testing.ts';
 import { stub } from '../../store/context.testing.ts';
 import { onStore } from '../../store/store.testing.ts';
-import { copiedByAll, copiedHere, keysToCopy, noteBootstrapped } from './copied-data.ts';
+import { copiedByAll, copiedHere, keysToCopy, recordBootstrapProgress } from './copied-data.ts';
 
 it('the progress of a change counts each store once, never falls, and begins anew with the next change', () =>
   onStore(async ({ store }) => {
@@ -17,9 +17,9 @@ it('the progress of a change counts each store once, never falls, and begins ane
       storeChunks: stub({ usage: () => sizeOf(keys) }),
       catalog: stub({ held: () => [{}], layout: { rows: 0, latest: { running } } }),
     });
-    for (const context of [holding(50, 'us-1'), holding(5), holding(2)]) await noteBootstrapped(context);
+    for (const context of [holding(50, 'us-1'), holding(5), holding(2)]) await recordBootstrapProgress(context);
     expect([copiedByAll(holding(0)), keysToCopy(holding(0))]).toEqual([sizeOf(25), 75]);
-    await noteBootstrapped(holding(90));
+    await recordBootstrapProgress(holding(90));
     expect(keysToCopy(holding(0))).toBe(0);
     running.since = 8;
     expect(copiedHere(holding(0))).toEqual(sizeOf(0));

@@ -9,10 +9,10 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'self' | 'store' | '
  * The key in the store's metadata for its progress in a change of the layout. The value has the epoch (phase number) in which the change
  * began, and the numbers of keys and bytes copied.
  */
-const COPIED_NOTE = 'layout-copied';
+const COPIED_METADATA_NAME = 'layout-copied';
 
-export function noteCopied(store: Store, since: number, { keys, bytes }: Size): Promise<void> {
-  return store.setNote(COPIED_NOTE, `${since} ${keys} ${bytes}`);
+export function recordCopied(store: Store, since: number, { keys, bytes }: Size): Promise<void> {
+  return store.setMetadataEntry(COPIED_METADATA_NAME, `${since} ${keys} ${bytes}`);
 }
 
 /**
@@ -21,34 +21,34 @@ export function noteCopied(store: Store, since: number, { keys, bytes }: Size): 
  */
 const heldNow = new WeakMap<Store, Size & { readonly since: number }>();
 
-function notedHere({ store, catalog }: Dependencies): Size {
+function recordedHere({ store, catalog }: Dependencies): Size {
   const running = catalog.layout.latest?.running;
   if (!running || running.phase === 'stable') return ZERO_SIZE;
-  const [since, keys = 0, bytes = 0] = store.note(COPIED_NOTE)?.split(' ').map(Number) ?? [];
+  const [since, keys = 0, bytes = 0] = store.metadataEntry(COPIED_METADATA_NAME)?.split(' ').map(Number) ?? [];
   return since === running.since ? { keys, bytes } : ZERO_SIZE;
 }
 
 /** The keys and bytes that this store has received in the current change of the layout, not counting what it held before. */
 export function copiedHere(context: Dependencies): Size {
   const running = context.catalog.layout.latest?.running;
-  const noted = notedHere(context);
+  const recorded = recordedHere(context);
   const held = heldNow.get(context.store);
-  return held && held.since === running?.since && running.phase !== 'stable' && held.keys > noted.keys
+  return held && held.since === running?.since && running.phase !== 'stable' && held.keys > recorded.keys
     ? { keys: held.keys, bytes: held.bytes }
-    : noted;
+    : recorded;
 }
 
 /**
  * Records the progress of a new store: how much data it has received since the current change of the layout added it. Does nothing on other
  * stores. The figure on disk is only ever raised, because the store counts its keys again from zero in each phase. Called every `PING_MS`.
  */
-export async function noteBootstrapped(context: Dependencies): Promise<void> {
+export async function recordBootstrapProgress(context: Dependencies): Promise<void> {
   const { store, catalog, storeChunks, self } = context;
   const running = catalog.layout.latest?.running;
   if (!running || running.phase === 'stable' || running.isCancelled) return;
   if (running.before.some(({ stores }) => stores.some(({ name }) => name === self.store))) return;
   const held = catalog.held().reduce((sum, { id }) => plus(sum, storeChunks.usage(id)), ZERO_SIZE);
-  if (held.keys > notedHere(context).keys) await noteCopied(store, running.since, held);
+  if (held.keys > recordedHere(context).keys) await recordCopied(store, running.since, held);
   // The sizes per namespace come from a background scan, which lags far behind the incoming data. So also estimate the progress from the
   // store's total number of records.
   const { records } = await store.metrics();

@@ -20,7 +20,7 @@ function coordinator() {
     self: { node: 'eu-1', store: 'eu-1' },
     log: recordedLog(),
     clock: { monotonicMs: () => nowMs },
-    store: { note: () => String(layout.epoch) },
+    store: { metadataEntry: () => String(layout.epoch) },
     catalog: { layout, all: () => [], held: () => [] },
     placement: { layout: FILE, allStores: () => FILE.regions.flatMap(({ stores }) => stores) },
     peers: {

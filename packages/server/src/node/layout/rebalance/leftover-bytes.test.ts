@@ -8,8 +8,8 @@ function bench() {
   const warn = vi.fn();
   const lifecycle = { isStopping: false };
   const store = {
-    note: (name: string) => notes.get(name),
-    setNote: async (name: string, text: string) => void notes.set(name, text),
+    metadataEntry: (name: string) => notes.get(name),
+    setMetadataEntry: async (name: string, text: string) => void notes.set(name, text),
     eraseRemoved: vi.fn(() => Promise.resolve()),
   };
   const [clock, running] = [manualClock(), { phase: 'cleaning' }];

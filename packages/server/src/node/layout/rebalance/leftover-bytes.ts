@@ -7,7 +7,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'log' 
  * The key of a flag in the store's metadata. It is set while the store's files may still contain deleted data that must not stay in this
  * region.
  */
-const NOTE = 'leftover-bytes';
+const METADATA_NAME = 'leftover-bytes';
 const IS_DUE = 'due';
 /** The pauses after failures are long, because each attempt may rewrite the whole store. */
 const RETRY_MS = { min: 600_000, max: 6 * 3_600_000 };
@@ -44,11 +44,11 @@ export class LeftoverBytes {
   async expect(): Promise<void> {
     const { store } = this.#context;
     this.#isMoreExpected = true;
-    if (store.eraseRemoved && !this.#isDue) await store.setNote(NOTE, IS_DUE);
+    if (store.eraseRemoved && !this.#isDue) await store.setMetadataEntry(METADATA_NAME, IS_DUE);
   }
 
   get #isDue(): boolean {
-    return this.#context.store.note(NOTE) === IS_DUE;
+    return this.#context.store.metadataEntry(METADATA_NAME) === IS_DUE;
   }
 
   async #pass(): Promise<PassEnd> {
@@ -86,6 +86,6 @@ export class LeftoverBytes {
       );
       return;
     }
-    if (!this.#isMoreExpected) await store.setNote(NOTE, '');
+    if (!this.#isMoreExpected) await store.setMetadataEntry(METADATA_NAME, '');
   }
 }

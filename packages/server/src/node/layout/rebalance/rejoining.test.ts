@@ -10,8 +10,8 @@ const RUNNING: RunningLayout = { epoch: 9, phase: 'announced', before: [], after
 function joining({ lastEpoch, isNew }: { readonly lastEpoch: number; readonly isNew: boolean }) {
   const notes = new Map([['layout-epoch', String(lastEpoch)]]);
   const store = {
-    note: (name: string) => notes.get(name),
-    setNote: (name: string, value: string) => Promise.resolve(void notes.set(name, value)),
+    metadataEntry: (name: string) => notes.get(name),
+    setMetadataEntry: (name: string, value: string) => Promise.resolve(void notes.set(name, value)),
   };
   const context = {
     store,

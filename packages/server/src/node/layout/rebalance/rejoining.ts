@@ -1,7 +1,7 @@
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import type { NodeContext } from '../../store/context.ts';
 import type { StoreIdentity } from '../../store/identity/identity.ts';
-import { notedEpoch } from '../../store/notes/layout-notes.ts';
+import { recordedEpoch } from '../../store/notes/layout-notes.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'self' | 'store'>;
 
@@ -9,7 +9,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'self' | 'store'>;
  * Marks that this store, which had left the cluster and is being added again, has taken its new id. Under this key, the store's metadata
  * holds the id of the change of the layout that adds it (`RunningLayout.since`).
  */
-const NOTE = 'rejoined-since';
+const METADATA_NAME = 'rejoined-since';
 
 /**
  * Whether this store had left the cluster, is being added again with its old disk, and has not yet taken a new id.
@@ -19,9 +19,9 @@ const NOTE = 'rejoined-since';
  * a new store.
  */
 export function mustRejoin({ store, self, catalog }: Dependencies, { since }: RunningLayout): boolean {
-  const epochBefore = notedEpoch(store);
+  const epochBefore = recordedEpoch(store);
   const wasAway = catalog.change?.isNew(self.store) === true && epochBefore > 0 && epochBefore < since;
-  return wasAway && store.note(NOTE) !== String(since);
+  return wasAway && store.metadataEntry(METADATA_NAME) !== String(since);
 }
 
 /**
@@ -29,5 +29,5 @@ export function mustRejoin({ store, self, catalog }: Dependencies, { since }: Ru
  * after it has that id.
  */
 export function rejoin({ store }: Dependencies, identity: StoreIdentity, { since }: RunningLayout): void {
-  identity.renewRejoined(() => store.setNote(NOTE, String(since)));
+  identity.renewRejoined(() => store.setMetadataEntry(METADATA_NAME, String(since)));
 }

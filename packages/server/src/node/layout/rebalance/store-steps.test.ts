@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { recordedLog } from '../../recorded-log.testing.ts';
 import { PING_MS } from '../../runtime/limits.ts';
-import { layoutProgress, notedEpoch, noteEpoch } from '../../store/notes/layout-notes.ts';
+import { layoutProgress, recordEpoch, recordedEpoch } from '../../store/notes/layout-notes.ts';
 import { onStore } from '../../store/store.testing.ts';
 import { StoreSteps } from './store-steps.ts';
 
@@ -21,7 +21,7 @@ it.each([
     const events: string[] = [];
     const layout = { epoch: 2, savedRunning: { epoch: savedEpoch, phase: 'copying', since: 1 } };
     const copying = async () => {
-      events.push(`work in ${notedEpoch(store)}`);
+      events.push(`work in ${recordedEpoch(store)}`);
       layout.epoch = epochAfterWork;
       return canFinish;
     };
@@ -31,12 +31,12 @@ it.each([
         clock,
         log: recordedLog(),
         catalog: { layout },
-        bootstrap: { noteRunning() {} },
+        bootstrap: { recordRunningLayout() {} },
         askToWrite: () => isBlocked,
       } as never,
       { works: { copying }, linkOwner: { isDoneHere: () => isOwner }, saveChosen: () => events.push('save') } as never,
     );
-    await noteEpoch(store, notedBefore);
+    await recordEpoch(store, notedBefore);
     steps.job.onTick();
     steps.job.onTick();
     await time.sleep(PING_MS);

@@ -5,8 +5,8 @@ import { Job, type PassEnd, WHOLE_STORE_MS } from '../../runtime/job.ts';
 import { inBackground } from '../../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
 import type { StoreIdentity } from '../../store/identity/identity.ts';
-import { layoutProgress, noteDone, notedEpoch, noteEpoch } from '../../store/notes/layout-notes.ts';
-import { keysToCopy, noteBootstrapped } from './copied-data.ts';
+import { layoutProgress, recordEpoch, recordEpochDone, recordedEpoch } from '../../store/notes/layout-notes.ts';
+import { keysToCopy, recordBootstrapProgress } from './copied-data.ts';
 import { mustRejoin, rejoin } from './rejoining.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'bootstrap' | 'clock' | 'log' | 'storeChunks' | 'askToWrite'>;
@@ -53,7 +53,7 @@ export class StoreSteps {
   #onTurn(): void {
     const { catalog, log } = this.#context;
     const running = catalog.layout.savedRunning;
-    if (catalog.layout.isChanging) inBackground(log, 'counting copied keys', noteBootstrapped(this.#context));
+    if (catalog.layout.isChanging) inBackground(log, 'counting copied keys', recordBootstrapProgress(this.#context));
     // Save the latest layout to disk first. Otherwise a restart could take this store back to a phase that the others have left.
     if ((running?.epoch ?? 0) < catalog.layout.epoch) this.#collaborators.saveChosen();
   }
@@ -64,7 +64,7 @@ export class StoreSteps {
     const running = catalog.layout.savedRunning;
     if (!running || running.epoch !== catalog.layout.epoch) return undefined;
     // Another node that shares this store has recorded a later phase than this node knows. Wait until peers send the newer layout.
-    if (notedEpoch(store) > running.epoch) return undefined;
+    if (recordedEpoch(store) > running.epoch) return undefined;
     return layoutProgress(store, running.epoch).isDone || !this.#collaborators.linkOwner.isDoneHere(TASK)
       ? undefined
       : running;
@@ -72,7 +72,7 @@ export class StoreSteps {
 
   async #pass(): Promise<PassEnd> {
     const running = this.#due();
-    if (running) await this.#work(running, notedEpoch(this.#context.store));
+    if (running) await this.#work(running, recordedEpoch(this.#context.store));
     return { isUnfinished: this.#due() !== undefined };
   }
 
@@ -85,10 +85,10 @@ export class StoreSteps {
       return;
     }
     if (epochBefore !== running.epoch) {
-      await bootstrap.noteRunning();
-      await noteEpoch(store, running.epoch);
+      await bootstrap.recordRunningLayout();
+      await recordEpoch(store, running.epoch);
     }
     if ((await this.#collaborators.works[running.phase]?.(running)) === false) return;
-    if (this.#context.catalog.layout.epoch === running.epoch) await noteDone(store, running.epoch);
+    if (this.#context.catalog.layout.epoch === running.epoch) await recordEpochDone(store, running.epoch);
   }
 }

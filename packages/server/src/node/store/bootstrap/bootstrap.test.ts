@@ -17,7 +17,7 @@ import type { Catalog } from '../catalog/catalog.ts';
 import { onStore, type StoreAlone } from '../store.testing.ts';
 import { Bootstrap } from './bootstrap.ts';
 
-const BOOTSTRAPPED_NOTE = 'filled-under-layout';
+const BOOTSTRAPPED_ENTRY = 'filled-under-layout';
 const FILLING_ANEW = 'filling-anew';
 const random = new SeededRandom(1);
 const isBootstrapped = (cluster: TestCluster, node: string): boolean => cluster.node(node).metrics().isFilled;
@@ -328,7 +328,7 @@ describe('a bootstrap', () => {
   /** A store that was bootstrapped, and has taken in all that its peers hold. */
   const onFilledStore = (play: (alone: StoreAlone) => Promise<void>): Promise<void> =>
     onStore(async (alone) => {
-      await alone.store.setNote(BOOTSTRAPPED_NOTE, fingerprint);
+      await alone.store.setMetadataEntry(BOOTSTRAPPED_ENTRY, fingerprint);
       await takeIn(alone);
       await play(alone);
     });
@@ -360,7 +360,7 @@ describe('a bootstrap', () => {
         random,
         log,
         inheritedClaims: () => inherited,
-        noteLosses: async () => {},
+        recordLosses: async () => {},
         removeAbsent: async () => {},
         ...parts,
       },
@@ -388,7 +388,7 @@ describe('a bootstrap', () => {
       await bootstrap.begin('another reason');
       await ended;
       expect(bootstrap.isBootstrapped()).toBe(false);
-      expect(alone.store.note(BOOTSTRAPPED_NOTE)).toMatch(FILLING_ANEW);
+      expect(alone.store.metadataEntry(BOOTSTRAPPED_ENTRY)).toMatch(FILLING_ANEW);
       expect(alone.store.positions.size).toBe(0);
     }),
   );
@@ -417,7 +417,7 @@ describe('a bootstrap', () => {
 
   it('ends once, however often it is checked', () =>
     onFilledStore(async (alone) => {
-      await alone.store.setNote(BOOTSTRAPPED_NOTE, FILLING_ANEW);
+      await alone.store.setMetadataEntry(BOOTSTRAPPED_ENTRY, FILLING_ANEW);
       const said: string[] = [];
       const bootstrap = fillingOf(alone, { ...silent, info: (_figures, event) => said.push(event) });
       await Promise.all([bootstrap.check(), bootstrap.check()]);
@@ -429,7 +429,7 @@ describe('a bootstrap', () => {
     'that is begun %s is owed by whatever a stop on the way leaves on the disk',
     (_how, note) =>
       onFilledStore(async (alone) => {
-        await alone.store.setNote(BOOTSTRAPPED_NOTE, note);
+        await alone.store.setMetadataEntry(BOOTSTRAPPED_ENTRY, note);
         const bootstrap = fillingOf(alone);
         const left: SimulatedDisk[] = [];
         let isBegun = false;
@@ -442,8 +442,8 @@ describe('a bootstrap', () => {
         const notes = new Set<string | undefined>();
         for (const disk of left) {
           const store = alone.open(disk);
-          notes.add(store.note(BOOTSTRAPPED_NOTE));
-          const isUntouched = store.note(BOOTSTRAPPED_NOTE) === fingerprint && store.positions.size === 2;
+          notes.add(store.metadataEntry(BOOTSTRAPPED_ENTRY));
+          const isUntouched = store.metadataEntry(BOOTSTRAPPED_ENTRY) === fingerprint && store.positions.size === 2;
           const afterwards = fillingOf({ ...alone, store });
           await afterwards.start();
           expect(afterwards.isBootstrapped()).toBe(isUntouched);
@@ -464,7 +464,7 @@ describe('a bootstrap', () => {
       expect([bootstrap.isBootstrapped(), alone.store.positions.size]).toEqual([false, 0]);
       await takeIn(alone);
       await bootstrap.check();
-      expect([bootstrap.isBootstrapped(), alone.store.note(BOOTSTRAPPED_NOTE)]).toEqual([true, fingerprint]);
+      expect([bootstrap.isBootstrapped(), alone.store.metadataEntry(BOOTSTRAPPED_ENTRY)]).toEqual([true, fingerprint]);
     }));
 
   it('reports missing stores once, after ten seconds', () =>
@@ -487,7 +487,7 @@ describe('a bootstrap', () => {
 
   it('takes over the claims of its origins for lost stores only', () =>
     onFilledStore(async (alone) => {
-      await alone.store.setNote(BOOTSTRAPPED_NOTE, FILLING_ANEW);
+      await alone.store.setMetadataEntry(BOOTSTRAPPED_ENTRY, FILLING_ANEW);
       const bootstrap = fillingOf(
         alone,
         silent,

@@ -12,7 +12,7 @@ import type { Peers } from '../../cluster/peers.ts';
 import { Job, WHOLE_STORE_MS } from '../../runtime/job.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { changePositions } from '../notes/positions.ts';
-import { moreCertainOf, noteOwnWrites, ownWritesOf, type Rollback } from './own-writes.ts';
+import { moreCertainOf, ownWritesOf, type Rollback, recordOwnWrites } from './own-writes.ts';
 import { SkippedStores } from './skipped-stores.ts';
 import { wasReadIncomplete } from './sources.ts';
 
@@ -20,7 +20,7 @@ import { wasReadIncomplete } from './sources.ts';
  * The key in the store's metadata that holds the state of its bootstrap. The value is the fingerprint of the layout under which the
  * store was last bootstrapped, or one of `FORGETTING`, `BOOTSTRAPPING_AGAIN` and `BOOTSTRAPPED_RUNNING`.
  */
-const BOOTSTRAPPED_NOTE = 'filled-under-layout';
+const BOOTSTRAPPED_ENTRY = 'filled-under-layout';
 /**
  * The first state of a repeated bootstrap: the store is resetting its replication positions. A node that restarts in this state
  * resets them again.
@@ -33,7 +33,7 @@ const FORGETTING = 'forgetting';
 const BOOTSTRAPPING_AGAIN = 'filling-anew';
 const BOOTSTRAP_ID_LENGTH = 8;
 /** The metadata key that is `yes` if the store's very first bootstrap was started over before it had ended. */
-const NEVER_BOOTSTRAPPED_NOTE = 'never-filled';
+const NEVER_BOOTSTRAPPED_ENTRY = 'never-filled';
 /**
  * The state of a fully bootstrapped store in a cluster whose layout has been changed online. In this state, a changed cluster file starts
  * no new bootstrap. None is needed, because an online change moves the records itself.
@@ -46,7 +46,7 @@ const BOOTSTRAPPED_RUNNING = 'filled-under-running-layout';
 const MISSING_UNREPORTED_MS = 10_000;
 
 /** The metadata key for `Bootstrap.currentUpTo`. Empty if the latest bootstrap is no refill. */
-const REFILL_NOTE = 'refill-after';
+const REFILL_ENTRY = 'refill-after';
 
 interface BootstrapDependencies {
   readonly store: Store;
@@ -59,7 +59,7 @@ interface BootstrapDependencies {
   /** Returns how far the peers had merged the writes of other stores. The bootstrap takes over these claims for stores that no longer exist. */
   readonly inheritedClaims: () => VersionVector;
   /** Records on disk what the peers could not give back, because they had lost it too. If it fails, it is called again later. */
-  readonly noteLosses: () => Promise<void>;
+  readonly recordLosses: () => Promise<void>;
   /**
    * The last step of a bootstrap. It learns which deleted records the peers have garbage-collected, and removes them here too if
    * this store held data before the bootstrap. If it fails, it is called again later.
@@ -126,20 +126,22 @@ export class Bootstrap {
    * shares the store may finish the bootstrap or begin a new one.
    */
   isBootstrapped = (): boolean => {
-    const note = this.#dependencies.store.note(BOOTSTRAPPED_NOTE);
-    return !this.#mustForget && (note === this.#fingerprint || (this.#followsRunning && note === BOOTSTRAPPED_RUNNING));
+    const entry = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
+    return (
+      !this.#mustForget && (entry === this.#fingerprint || (this.#followsRunning && entry === BOOTSTRAPPED_RUNNING))
+    );
   };
 
   /** Whether this disk has yet to complete its first bootstrap. If so, it has never been part of a quorum. */
   get isNeverBootstrapped(): boolean {
     const { store } = this.#dependencies;
-    if (store.note(BOOTSTRAPPED_NOTE) === undefined) return true;
-    return this.#hasBegunAgain && store.note(NEVER_BOOTSTRAPPED_NOTE) === 'yes';
+    if (store.metadataEntry(BOOTSTRAPPED_ENTRY) === undefined) return true;
+    return this.#hasBegunAgain && store.metadataEntry(NEVER_BOOTSTRAPPED_ENTRY) === 'yes';
   }
 
   get #hasBegunAgain(): boolean {
-    const note = this.#dependencies.store.note(BOOTSTRAPPED_NOTE) ?? '';
-    return note === FORGETTING || note.startsWith(BOOTSTRAPPING_AGAIN);
+    const entry = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) ?? '';
+    return entry === FORGETTING || entry.startsWith(BOOTSTRAPPING_AGAIN);
   }
 
   /**
@@ -148,8 +150,8 @@ export class Bootstrap {
    */
   get currentUpTo(): Sequence | undefined {
     if (this.#mustForget) return this.#currentUpTo;
-    const note = this.#hasBegunAgain && this.#dependencies.store.note(REFILL_NOTE);
-    return note ? (Number(note) as Sequence) : undefined;
+    const entry = this.#hasBegunAgain && this.#dependencies.store.metadataEntry(REFILL_ENTRY);
+    return entry ? (Number(entry) as Sequence) : undefined;
   }
 
   /** Whether the store may hold values whose tombstones its peers have removed, so that absence at one peer counts as a delete. */
@@ -177,9 +179,9 @@ export class Bootstrap {
    * Records on disk that this store, if its bootstrap is complete, needs no new bootstrap when the cluster file changes. Call it after
    * `followRunning`.
    */
-  async noteRunning(): Promise<void> {
-    if (this.#dependencies.store.note(BOOTSTRAPPED_NOTE) === this.#fingerprint)
-      await this.#dependencies.store.replaceNote(BOOTSTRAPPED_NOTE, this.#fingerprint, BOOTSTRAPPED_RUNNING);
+  async recordRunningLayout(): Promise<void> {
+    if (this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) === this.#fingerprint)
+      await this.#dependencies.store.replaceMetadataEntry(BOOTSTRAPPED_ENTRY, this.#fingerprint, BOOTSTRAPPED_RUNNING);
   }
 
   /**
@@ -191,7 +193,7 @@ export class Bootstrap {
    */
   async start(): Promise<void> {
     if (this.isBootstrapped()) return;
-    const former = this.#dependencies.store.note(BOOTSTRAPPED_NOTE);
+    const former = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
     const { isNew, sequence, shared } = this.#dependencies.store;
     // Only a repeated bootstrap checks whether existing records were deleted elsewhere.
     if (shared && isNew && sequence > 0) await this.begin('its database has records, but had lost its metadata');
@@ -224,19 +226,19 @@ export class Bootstrap {
     this.#isForgetting = true;
     try {
       const neverBootstrapped = this.isNeverBootstrapped ? 'yes' : '';
-      if ((this.#dependencies.store.note(NEVER_BOOTSTRAPPED_NOTE) ?? '') !== neverBootstrapped)
-        await this.#dependencies.store.setNote(NEVER_BOOTSTRAPPED_NOTE, neverBootstrapped);
+      if ((this.#dependencies.store.metadataEntry(NEVER_BOOTSTRAPPED_ENTRY) ?? '') !== neverBootstrapped)
+        await this.#dependencies.store.setMetadataEntry(NEVER_BOOTSTRAPPED_ENTRY, neverBootstrapped);
       const refill = String(this.#currentUpTo ?? '');
-      if ((this.#dependencies.store.note(REFILL_NOTE) ?? '') !== refill)
-        await this.#dependencies.store.setNote(REFILL_NOTE, refill);
-      await noteOwnWrites(
+      if ((this.#dependencies.store.metadataEntry(REFILL_ENTRY) ?? '') !== refill)
+        await this.#dependencies.store.setMetadataEntry(REFILL_ENTRY, refill);
+      await recordOwnWrites(
         this.#dependencies.store,
         ownWritesOf(this.#dependencies.store, this.#rollback, this.#hasBegunAgain),
       );
-      await this.#dependencies.store.setNote(BOOTSTRAPPED_NOTE, FORGETTING);
+      await this.#dependencies.store.setMetadataEntry(BOOTSTRAPPED_ENTRY, FORGETTING);
       await this.#dependencies.store.forgetPositions();
-      await this.#dependencies.store.setNote(
-        BOOTSTRAPPED_NOTE,
+      await this.#dependencies.store.setMetadataEntry(
+        BOOTSTRAPPED_ENTRY,
         `${BOOTSTRAPPING_AGAIN} ${this.#dependencies.random.id(BOOTSTRAP_ID_LENGTH)}`,
       );
       if (count === this.count) this.#mustForget = false;
@@ -281,7 +283,7 @@ export class Bootstrap {
    * to serve.
    */
   get isAlone(): boolean {
-    if (this.isBootstrapped() || this.#dependencies.store.note(BOOTSTRAPPED_NOTE) !== undefined) return false;
+    if (this.isBootstrapped() || this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) !== undefined) return false;
     const older = this.#olderStores();
     return older.length > 0 && !older.some((name) => this.#dependencies.peers.isStoreLive(name));
   }
@@ -310,13 +312,13 @@ export class Bootstrap {
   async check(): Promise<void> {
     if (this.isEnding || this.#isForgetting) return;
     if (this.#mustForget) return this.#resetPositions(this.count);
-    const note = this.#dependencies.store.note(BOOTSTRAPPED_NOTE);
+    const entry = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
     // Another node of this shared store began to reset the positions, and may have stopped halfway.
-    if (note === FORGETTING)
+    if (entry === FORGETTING)
       return this.begin('another node of this store did not finish the bootstrap', undefined, this.currentUpTo);
     // There is nothing to finish: the bootstrap is complete, or another node that shares this store has completed it under another
     // layout.
-    if (note !== undefined && !note.startsWith(BOOTSTRAPPING_AGAIN)) return;
+    if (entry !== undefined && !entry.startsWith(BOOTSTRAPPING_AGAIN)) return;
     const own = storeNameOf(this.#dependencies.store.id);
     const others = this.#dependencies.placement
       .allStores()
@@ -348,7 +350,7 @@ export class Bootstrap {
     this.skipped.reset(unread.length > 0 && this.#replacesLostDisk ? unread : []);
     this.isEnding = true;
     try {
-      await this.#end(this.count, note, sources.size, unread.length === 0 && incompleteSources.length === 0);
+      await this.#end(this.count, entry, sources.size, unread.length === 0 && incompleteSources.length === 0);
     } finally {
       this.isEnding = false;
     }
@@ -395,13 +397,13 @@ export class Bootstrap {
   }
 
   /** Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless a newer bootstrap has begun meanwhile. */
-  async #end(count: number, note: string | undefined, sources: number, hasReadAll: boolean): Promise<void> {
-    await this.#dependencies.noteLosses();
+  async #end(count: number, entry: string | undefined, sources: number, hasReadAll: boolean): Promise<void> {
+    await this.#dependencies.recordLosses();
     await this.#inheritClaims(count, hasReadAll);
-    await this.#dependencies.removeAbsent(note !== undefined, (stores) => this.mayFinishWithout(stores));
+    await this.#dependencies.removeAbsent(entry !== undefined, (stores) => this.mayFinishWithout(stores));
     if (count !== this.count) return;
     const layout = this.#followsRunning ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
-    if (!(await this.#dependencies.store.replaceNote(BOOTSTRAPPED_NOTE, note, layout))) return;
+    if (!(await this.#dependencies.store.replaceMetadataEntry(BOOTSTRAPPED_ENTRY, entry, layout))) return;
     this.#dependencies.log.info(
       { event: 'bootstrap.completed', origins: sources, sequence: this.#dependencies.store.sequence },
       'bootstrap complete',

@@ -6,9 +6,9 @@ import type { Peers } from '../../cluster/peers.ts';
 import type { Bootstrap } from './bootstrap.ts';
 
 /** Set by `meridian layout start-alone`. It is lost with the disk, so the next empty store waits again. */
-const ALONE_NOTE = 'started-alone';
+const ALONE_ENTRY = 'started-alone';
 /** Set once an empty store has met a peer with data, so that it still knows of that data after a restart without peers. */
-const COPYING_NOTE = 'copying-data';
+const COPYING_ENTRY = 'copying-data';
 
 /**
  * What a store that began empty knows of its cluster. If it hears nobody, it cannot tell a new cluster from a network partition. So with
@@ -19,7 +19,7 @@ export class EmptyStart {
   readonly #peers: Peers;
   readonly #bootstrap: Pick<Bootstrap, 'isNeverBootstrapped'>;
   #isOver: boolean;
-  #isNoting = false;
+  #isRecording = false;
 
   constructor(store: Store, peers: Peers, bootstrap: Pick<Bootstrap, 'isNeverBootstrapped'>, isOn: boolean) {
     this.#store = store;
@@ -29,7 +29,7 @@ export class EmptyStart {
   }
 
   get isWaiting(): boolean {
-    if (this.#isOver || this.#store.note(ALONE_NOTE)) return false;
+    if (this.#isOver || this.#store.metadataEntry(ALONE_ENTRY)) return false;
     // Only a ping brings `versions`. It also makes this node fetch the definition of `default` before its first write.
     const isMet = (peer: Peer): boolean => peer.versions !== undefined && this.#peers.isLive(peer);
     const hasData = ({ isBootstrapped, sequence }: Peer): boolean => isBootstrapped || sequence !== NO_SEQUENCE;
@@ -43,21 +43,21 @@ export class EmptyStart {
     if (!this.#bootstrap.isNeverBootstrapped) return false;
     const hadData = (peer: Peer): boolean =>
       peer.sequence !== NO_SEQUENCE && (peer.isBootstrapped || (peer.versions !== undefined && !peer.lacksFormerData));
-    return Boolean(this.#store.note(COPYING_NOTE)) || [...this.#peers.all()].some(hadData);
+    return Boolean(this.#store.metadataEntry(COPYING_ENTRY)) || [...this.#peers.all()].some(hadData);
   }
 
   /** Once the wait has ended, a lost connection does not bring it back. */
   onTick(): void {
     this.#isOver ||= !this.isWaiting || this.#store.sequence !== NO_SEQUENCE;
-    if (this.#isNoting || !this.isCopyingData) return;
-    this.#isNoting = true;
+    if (this.#isRecording || !this.isCopyingData) return;
+    this.#isRecording = true;
     // A failing disk is reported elsewhere, and the next tick tries again.
-    this.#store.setNote(COPYING_NOTE, 'yes').catch(() => {
-      this.#isNoting = false;
+    this.#store.setMetadataEntry(COPYING_ENTRY, 'yes').catch(() => {
+      this.#isRecording = false;
     });
   }
 
   skip(): Promise<void> {
-    return this.#store.setNote(ALONE_NOTE, 'yes');
+    return this.#store.setMetadataEntry(ALONE_ENTRY, 'yes');
   }
 }

@@ -3,15 +3,15 @@ import { START_POSITION } from '@meridian/core/replication/change-stream';
 import { expect, it } from 'vitest';
 import { stub } from '../context.testing.ts';
 import { onStore } from '../store.testing.ts';
-import { noteOwnWrites, ownWritesOf } from './own-writes.ts';
+import { ownWritesOf, recordOwnWrites } from './own-writes.ts';
 
 it('remembers a proven rollback and the writes of its former ids, until the bootstrap ends', () =>
   onStore(async ({ store }) => {
     const positions = new Map(
       ['us-1.old', 'eu-1.a'].map((id) => [id as StoreId, { ...START_POSITION, applied: 7 as Sequence }]),
     );
-    await noteOwnWrites(store, ownWritesOf(stub({ id: store.id, positions }), 'proven', false));
+    await recordOwnWrites(store, ownWritesOf(stub({ id: store.id, positions }), 'proven', false));
     expect(ownWritesOf(store, 'suspected', true)).toEqual({ rollback: 'proven', held: [['us-1.old', 7]] });
-    await noteOwnWrites(store, ownWritesOf(store, undefined, false));
+    await recordOwnWrites(store, ownWritesOf(store, undefined, false));
     expect(ownWritesOf(store, undefined, true)).toEqual({ held: [] });
   }));

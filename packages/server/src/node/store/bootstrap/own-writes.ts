@@ -6,7 +6,7 @@ import type { Store } from '../../../ports/store.ts';
 // A repeated bootstrap forgets the store's claims, also those about its own former ids. This file keeps these until the bootstrap ends,
 // because the peer that can prove the disk to be an older copy may connect only later.
 
-const NOTE = 'own-writes';
+const OWN_WRITES_ENTRY = 'own-writes';
 
 /** How sure a store is that its disk was put back to an earlier time. A disk that was only moved is suspected too. */
 export type Rollback = 'suspected' | 'proven';
@@ -19,14 +19,15 @@ interface OwnWrites {
 
 /** Joins what was just `found` with what the disk says. The note of a bootstrap that has ended does not count. */
 export function ownWritesOf(store: Store, found: Rollback | undefined, isBootstrapping: boolean): OwnWrites {
-  const note = isBootstrapping && store.note(NOTE);
-  const { rollback, held }: OwnWrites = note ? JSON.parse(note) : { held: [] };
+  const entry = isBootstrapping && store.metadataEntry(OWN_WRITES_ENTRY);
+  const { rollback, held }: OwnWrites = entry ? JSON.parse(entry) : { held: [] };
   return { rollback: moreCertainOf(rollback, found), held: vectorEntries(vectorOf([...held, ...formerClaims(store)])) };
 }
 
 /** Call this before a bootstrap forgets the claims. */
-export async function noteOwnWrites(store: Store, own: OwnWrites): Promise<void> {
-  if (own.rollback || own.held.length > 0 || store.note(NOTE)) await store.setNote(NOTE, JSON.stringify(own));
+export async function recordOwnWrites(store: Store, own: OwnWrites): Promise<void> {
+  if (own.rollback || own.held.length > 0 || store.metadataEntry(OWN_WRITES_ENTRY))
+    await store.setMetadataEntry(OWN_WRITES_ENTRY, JSON.stringify(own));
 }
 
 export function moreCertainOf(one: Rollback | undefined, other: Rollback | undefined): Rollback | undefined {

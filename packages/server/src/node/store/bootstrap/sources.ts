@@ -12,7 +12,7 @@ import { changePositions } from '../notes/positions.ts';
  */
 const READ_INCOMPLETE_PREFIX = 'taken-in-unfilled/';
 
-function readIncompleteNote(id: StoreId): string {
+function readIncompleteEntry(id: StoreId): string {
   return READ_INCOMPLETE_PREFIX + storeNameOf(id);
 }
 
@@ -21,13 +21,13 @@ function readIncompleteNote(id: StoreId): string {
  * records by now.
  */
 export function wasReadIncomplete(store: Store, id: StoreId): boolean {
-  return store.note(readIncompleteNote(id)) === id;
+  return store.metadataEntry(readIncompleteEntry(id)) === id;
 }
 
 /** Whether this store has read a peer that was bootstrapping under a new id. Such a peer may have been an older copy, with deleted values. */
 export function hasReadRenewedStore(store: Store): boolean {
-  const idsByStore = Map.groupBy(store.positions.keys(), readIncompleteNote);
-  return [...idsByStore].some(([note, ids]) => ids.length > 1 && store.note(note) !== undefined);
+  const idsByStore = Map.groupBy(store.positions.keys(), readIncompleteEntry);
+  return [...idsByStore].some(([entry, ids]) => ids.length > 1 && store.metadataEntry(entry) !== undefined);
 }
 
 /**
@@ -37,12 +37,12 @@ export function hasReadRenewedStore(store: Store): boolean {
  *
  * The promise resolves when the change is durable. Returns `undefined` if nothing has to change.
  */
-export function noteSource(store: Store, id: StoreId, isSourceBootstrapped: boolean): Promise<void> | undefined {
+export function recordSource(store: Store, id: StoreId, isSourceBootstrapped: boolean): Promise<void> | undefined {
   if (!isSourceBootstrapped)
-    return wasReadIncomplete(store, id) ? undefined : store.setNote(readIncompleteNote(id), id);
+    return wasReadIncomplete(store, id) ? undefined : store.setMetadataEntry(readIncompleteEntry(id), id);
   const { cursor, isFilled: isRead } = store.positions.get(id) ?? START_POSITION;
   if (cursor > 0 || isRead || !wasReadIncomplete(store, id)) return undefined;
-  return store.setNote(readIncompleteNote(id), '');
+  return store.setMetadataEntry(readIncompleteEntry(id), '');
 }
 
 /**

@@ -3,12 +3,12 @@
 import type { NamespaceId, RecordKey, StoreName } from '@meridian/core/base/ids';
 import { type ChunkList, emptyChunk, type PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
 import type { PeerDigests } from '@meridian/core/replication/digests/peer-digests';
-import { REPAIRED_NOTE, type Store } from '../../../ports/store.ts';
+import { REPAIRED_METADATA, type Store } from '../../../ports/store.ts';
 
 /** Its first line names the state of the store. Each further line is a `SavedNamespace` in JSON. */
-const NOTE = 'namespace-chunks';
+const CHUNKS_ENTRY = 'namespace-chunks';
 /** Enough for about 100 million keys, if they all have the same replicas, or 12 million with 26 peers. The namespaces beyond it are scanned again. */
-const NOTE_LENGTH_MAX = 16 * 1024 * 1024;
+const ENTRY_LENGTH_MAX = 16 * 1024 * 1024;
 
 type SavedChunk = readonly [
   upTo: RecordKey,
@@ -78,18 +78,18 @@ export async function saveChunks(store: Store, namespaces: Iterable<SavedNamespa
   let length = 0;
   for (const namespace of namespaces) {
     const line = JSON.stringify(namespace);
-    if (length + line.length > NOTE_LENGTH_MAX) continue;
+    if (length + line.length > ENTRY_LENGTH_MAX) continue;
     length += line.length;
     lines.push(line);
   }
-  if (lines.length > 1) await store.setNote(NOTE, lines.join('\n'));
+  if (lines.length > 1) await store.setMetadataEntry(CHUNKS_ENTRY, lines.join('\n'));
 }
 
 /** Returns nothing if the store was repaired since, or written, for example by an earlier release. */
 export function savedChunks(store: Store): Map<NamespaceId, SavedNamespace> {
-  const [state, ...lines] = store.note(NOTE)?.split('\n') ?? [];
+  const [state, ...lines] = store.metadataEntry(CHUNKS_ENTRY)?.split('\n') ?? [];
   const saved =
-    state === stateOf(store) && !store.note(REPAIRED_NOTE)
+    state === stateOf(store) && !store.metadataEntry(REPAIRED_METADATA)
       ? lines.map((line) => JSON.parse(line) as SavedNamespace)
       : [];
   return new Map(saved.map((namespace) => [namespace.id, namespace]));
@@ -97,7 +97,7 @@ export function savedChunks(store: Store): Map<NamespaceId, SavedNamespace> {
 
 /** Must come before any removal, because those do not change the store's sequence. The note also names keys, which may be erased later. */
 export async function forgetChunks(store: Store): Promise<void> {
-  if (store.note(NOTE)) await store.setNote(NOTE, '');
+  if (store.metadataEntry(CHUNKS_ENTRY)) await store.setMetadataEntry(CHUNKS_ENTRY, '');
 }
 
 function stateOf({ id, sequence }: Store): string {

@@ -2,7 +2,7 @@ import type { NamespaceId } from '@meridian/core/base/ids';
 import type { Store } from '../../../ports/store.ts';
 
 /** The note with the size of each namespace, as JSON: `[[id, keys, bytes], ...]`. */
-const NOTE = 'namespace-sizes';
+const SIZES_ENTRY = 'namespace-sizes';
 
 export interface SavedSize {
   readonly keys: number;
@@ -10,7 +10,11 @@ export interface SavedSize {
 }
 
 export function savedSizes(store: Store): Map<NamespaceId, SavedSize> {
-  const entries = JSON.parse(store.note(NOTE) ?? '[]') as readonly (readonly [NamespaceId, number, number])[];
+  const entries = JSON.parse(store.metadataEntry(SIZES_ENTRY) ?? '[]') as readonly (readonly [
+    NamespaceId,
+    number,
+    number,
+  ])[];
   return new Map(entries.map(([id, keys, bytes]) => [id, { keys, bytes }]));
 }
 
@@ -19,5 +23,5 @@ export async function saveSizes(store: Store, sizes: ReadonlyMap<NamespaceId, Sa
   const text = JSON.stringify(
     [...sizes].filter(([, { bytes }]) => bytes > 0).map(([id, { keys, bytes }]) => [id, keys, bytes]),
   );
-  if (text !== (store.note(NOTE) ?? '[]')) await store.setNote(NOTE, text);
+  if (text !== (store.metadataEntry(SIZES_ENTRY) ?? '[]')) await store.setMetadataEntry(SIZES_ENTRY, text);
 }

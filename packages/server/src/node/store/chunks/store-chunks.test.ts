@@ -50,11 +50,11 @@ describe('a comparison of stores', () => {
   it('does not trust the saved digests of a store that was written since', () =>
     onScanned(async (cluster) => {
       await cluster.node('us-1').stop();
-      const saved = cluster.member('us-1').process!.store.note('namespace-chunks') as string;
+      const saved = cluster.member('us-1').process!.store.metadataEntry('namespace-chunks') as string;
       cluster.crash('us-1');
       await cluster.start('us-1');
       await cluster.put('us-1', 'one-more', 'first');
-      await cluster.member('us-1').process!.store.setNote('namespace-chunks', saved);
+      await cluster.member('us-1').process!.store.setMetadataEntry('namespace-chunks', saved);
       cluster.crash('us-1');
       await cluster.start('us-1');
       await cluster.settle();

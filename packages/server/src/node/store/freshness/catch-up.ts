@@ -99,12 +99,12 @@ export class CatchUp {
     const { bootstrap, peers } = this.#context;
     // A bootstrap brings everything, and has its own rules for requests and readiness.
     const stores = bootstrap.isBootstrapped() ? peers.otherStores().map(([name]) => name) : [];
-    for (const name of stores) this.#noteBacklog(peers.ofStore(name) as Peer);
+    for (const name of stores) this.#recordBacklog(peers.ofStore(name) as Peer);
     this.#isWaiting &&= stores.some((name) => this.#isExpectedSoon(name));
     this.#isBehind = this.#isWaiting || this.#lagsRegion(stores.filter((name) => this.#isInRegion(name)));
   }
 
-  #noteBacklog(peer: Peer): void {
+  #recordBacklog(peer: Peer): void {
     const { storeName, storeId: id, sequence, applied, reportedAtMs } = peer;
     if (!id || this.#backlogs.get(storeName)?.id === id || reportedAtMs < this.#reportsFromMs) return;
     const claims = [...applied].filter(([other]) => this.#isInRegion(storeNameOf(other)));

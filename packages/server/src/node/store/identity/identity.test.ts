@@ -299,7 +299,7 @@ describe('a store that was restored from an older disk', () => {
       // Look at the disk after each commit.
       for (let states = 0; states < 3_000; states++) {
         await cluster.time.sleep(0.5);
-        if (store?.note('filled-under-layout')?.startsWith('[')) {
+        if (store?.metadataEntry('filled-under-layout')?.startsWith('[')) {
           const holdsLost = [...disk.durableKeys()].some((key) => key.endsWith('\0young'));
           expect(store.id === former || holdsLost).toBe(true);
         }

@@ -7,7 +7,7 @@ import { FIRST_GREETING_MS, GREETINGS_OF_COPY_MS } from '../../runtime/limits.ts
 import { inBackground } from '../../runtime/timing.ts';
 import type { Rollback } from '../bootstrap/own-writes.ts';
 import type { NodeContext } from '../context.ts';
-import { forgetHeldAtStart, heldAtStart, mayBeCopy, noteFile, noteHeldAtStart } from '../notes/disk-notes.ts';
+import { forgetHeldAtStart, heldAtStart, mayBeCopy, recordFile, recordHeldAtStart } from '../notes/disk-notes.ts';
 import { changePositions } from '../notes/positions.ts';
 import { storeFull } from '../store-errors.ts';
 import type { WriteGate } from './write-gate.ts';
@@ -33,11 +33,11 @@ const RENEW_AGAIN_MS = 500;
  * How often the store records which file it runs on, so that it can later recognize a copy of that file. 120 ticks are one minute. A failed
  * attempt is not retried sooner.
  */
-const TICKS_PER_FILE_NOTE = 120;
+const TICKS_PER_FILE_RECORDING = 120;
 
 interface Renewal {
   readonly seen?: Sequence;
-  readonly note?: () => Promise<void>;
+  readonly onRenewed?: () => Promise<void>;
   readonly rollback?: Rollback;
   /** See `Bootstrap.currentUpTo`. */
   readonly currentUpTo?: Sequence | undefined;
@@ -102,7 +102,7 @@ export class StoreIdentity {
     this.#isVerified = store.isNew || peers.count === 0;
     if (this.#isVerified) return;
     this.#gate.hold();
-    this.#noteHeld();
+    this.#recordHeldAtStart();
     this.#waitForPeers();
   }
 
@@ -115,8 +115,8 @@ export class StoreIdentity {
 
   onTick(): void {
     this.#tickCount += 1;
-    this.#noteHeld();
-    if (this.#tickCount % TICKS_PER_FILE_NOTE === 1) this.#noteFile();
+    this.#recordHeldAtStart();
+    if (this.#tickCount % TICKS_PER_FILE_RECORDING === 1) this.#recordFile();
     if (this.#gate.isHeld && this.#gate.isReady && this.#isWaitFutile) this.#renewAsPrecaution();
   }
 
@@ -223,8 +223,8 @@ export class StoreIdentity {
     this.#isVerified = true;
     this.#mayBeCopy = false;
     // Start writing the metadata that marks the store as up to date before unblocking writes, so that it reaches the disk ahead of them.
-    this.#noteHeld();
-    this.#noteFile();
+    this.#recordHeldAtStart();
+    this.#recordFile();
     this.#gate.open();
     for (const peer of this.#context.peers.sharingStore()) if (peer.isUp) this.#events.greet(peer);
   }
@@ -233,20 +233,20 @@ export class StoreIdentity {
    * Keeps the store's sequence from its start on disk until the check for lost writes is over, and then deletes it. The next start needs it
    * if this run ends before the check. Each tick calls this again, in case the write failed.
    */
-  #noteHeld(): void {
+  #recordHeldAtStart(): void {
     const { store, log } = this.#context;
     if (this.#isVerified) inBackground(log, 'noting that the store is up to date', forgetHeldAtStart(store));
     else if (this.#surelyHeldTo !== undefined)
-      inBackground(log, 'noting what the store held at its start', noteHeldAtStart(store, this.#surelyHeldTo));
+      inBackground(log, 'noting what the store held at its start', recordHeldAtStart(store, this.#surelyHeldTo));
   }
 
   /**
    * Records which file the store runs on, so that a copy of it can be recognized later. This waits until the store is known to be up to
    * date. A node without peers records nothing, because it may be a trial run on a copy, which would then pass for the original.
    */
-  #noteFile(): void {
+  #recordFile(): void {
     const { store, peers, log } = this.#context;
-    if (this.#isVerified && peers.count > 0) inBackground(log, 'noting the file of the store', noteFile(store));
+    if (this.#isVerified && peers.count > 0) inBackground(log, 'noting the file of the store', recordFile(store));
   }
 
   /** Detects lost writes, by comparing how many of this store's writes a peer has seen with how many the store holds. */
@@ -338,13 +338,13 @@ export class StoreIdentity {
    * tombstones that this store never saw, so neither its data nor its replication positions can be trusted. `note` is called once the store
    * has the new id.
    */
-  renewRetired(note: () => Promise<void>): void {
+  renewRetired(onRenewed: () => Promise<void>): void {
     if (this.#isRenewing) return;
     // Taking a new id normally lowers the store's claim to the writes of its old id, in case some were lost. Skip that if the disk is known
     // to have lost nothing, because it may be the only disk that has all of those writes.
     if (this.#isVerified) this.#surelyHeldTo = undefined;
     const reason = 'it was retired while it was away';
-    this.#renew('it was retired while it was offline', reason, () => this.renewRetired(note), { note });
+    this.#renew('it was retired while it was offline', reason, () => this.renewRetired(onRenewed), { onRenewed });
   }
 
   /**
@@ -352,11 +352,11 @@ export class StoreIdentity {
    * to other stores, even its own writes. So its claim to the writes of its old id is reset to 0. Otherwise it would drop them as
    * superseded when the peers send them back. `note` is called once the store has the new id.
    */
-  renewRejoined(note: () => Promise<void>): void {
+  renewRejoined(onRenewed: () => Promise<void>): void {
     if (this.#isRenewing) return;
     this.#surelyHeldTo = NO_SEQUENCE;
     const reason = 'it comes back after it had left the layout';
-    this.#renew('it is rejoining the layout', reason, () => this.renewRejoined(note), { note });
+    this.#renew('it is rejoining the layout', reason, () => this.renewRejoined(onRenewed), { onRenewed });
   }
 
   /** Takes a new id and bootstraps the store again, because it has lost rows, and with them perhaps Paxos promises. */
@@ -415,7 +415,7 @@ export class StoreIdentity {
     warning: string,
     bootstrapReason: string | undefined,
     again: (wasFull: boolean) => void,
-    { seen, note, ...cause }: Renewal = {},
+    { seen, onRenewed, ...cause }: Renewal = {},
   ): void {
     const { store, log, losses } = this.#context;
     // Under a new id, the peers would let a lost disk in again.
@@ -431,7 +431,7 @@ export class StoreIdentity {
       bootstrapReason === undefined ? this.#takeNewId() : this.#bootstrapUnderNewId(bootstrapReason, cause);
     // If the new id cannot be stored, writes stay blocked and a timer retries. The retry is not left to the next client write, because
     // replication is blocked too.
-    renewed.then(note).then(
+    renewed.then(onRenewed).then(
       () => {
         this.#isRenewing = false;
         this.#mustRenew = false;
@@ -447,7 +447,7 @@ export class StoreIdentity {
         // Another failure may pass within a write's timeout, but a full disk needs an operator.
         const isFull = error instanceof StoreFullError;
         if (isFull) {
-          this.#context.localStore.noteFailure(error);
+          this.#context.localStore.recordFailure(error);
           this.#gate.turnAway(storeFull());
         }
         this.#cancelTimer();

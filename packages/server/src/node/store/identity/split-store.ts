@@ -55,7 +55,7 @@ export class SplitStore {
     }
     const ids = `${store.id} ${peer.storeId}`;
     const known = this.#differing.get(peer);
-    if (known?.ids === ids) return Math.min(peer.reportedAtMs, store.shared.notesAsOfMs) - known.sinceMs >= AGREE_MS;
+    if (known?.ids === ids) return Math.min(peer.reportedAtMs, store.shared.metadataAsOfMs) - known.sinceMs >= AGREE_MS;
     this.#differing.set(peer, { ids, sinceMs: clock.monotonicMs() });
     return false;
   }

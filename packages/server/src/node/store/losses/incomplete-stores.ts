@@ -3,7 +3,7 @@ import { INCOMPLETE_IDS_MAX } from '@meridian/core/protocol/extra-fields';
 import type { Store } from '../../../ports/store.ts';
 
 /** The ids, oldest first, separated by spaces. */
-const NOTE = 'incomplete-stores';
+const INCOMPLETE_STORES_ENTRY = 'incomplete-stores';
 
 /**
  * The store ids that are known to lack rows which their claims cover, as after a partial restore of a database. If such a store has no
@@ -14,7 +14,7 @@ const NOTE = 'incomplete-stores';
 export class IncompleteStores {
   readonly #store: Store;
   #ids: readonly StoreId[] = [];
-  #note: string | undefined;
+  #entry: string | undefined;
 
   constructor(store: Store) {
     this.#store = store;
@@ -22,9 +22,9 @@ export class IncompleteStores {
 
   /** The note is read each time, because another node of a shared store may have written it. */
   ids(): readonly StoreId[] {
-    const note = this.#store.note(NOTE);
-    if (note !== this.#note) this.#ids = union(idsIn(note), this.#ids);
-    this.#note = note;
+    const entry = this.#store.metadataEntry(INCOMPLETE_STORES_ENTRY);
+    if (entry !== this.#entry) this.#ids = union(idsIn(entry), this.#ids);
+    this.#entry = entry;
     return this.#ids;
   }
 
@@ -39,18 +39,20 @@ export class IncompleteStores {
   /** Takes effect immediately, and is durable when the promise resolves. */
   async add(ids: readonly StoreId[]): Promise<void> {
     this.#ids = union(this.ids(), ids);
-    const saved = idsIn(this.#note);
+    const saved = idsIn(this.#entry);
     if (ids.every((id) => saved.includes(id))) return;
     await this.#store.update([], (view) => ({
       writes: [],
-      notes: new Map([[NOTE, union(idsIn(view.note(NOTE)), ids).join(' ')]]),
+      notes: new Map([
+        [INCOMPLETE_STORES_ENTRY, union(idsIn(view.metadataEntry(INCOMPLETE_STORES_ENTRY)), ids).join(' ')],
+      ]),
       result: undefined,
     }));
   }
 }
 
-function idsIn(note: string | undefined): readonly StoreId[] {
-  return note ? (note.split(' ') as StoreId[]) : [];
+function idsIn(entry: string | undefined): readonly StoreId[] {
+  return entry ? (entry.split(' ') as StoreId[]) : [];
 }
 
 function union(older: readonly StoreId[], newer: readonly StoreId[]): readonly StoreId[] {

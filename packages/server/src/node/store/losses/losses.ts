@@ -8,7 +8,7 @@ import type { Log } from '../../../ports/log.ts';
 import type { Store } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 
-const NOTE = 'losses';
+const LOSSES_ENTRY = 'losses';
 /** So many pings name all losses after one has changed. */
 const ANNOUNCEMENT_PINGS = 10;
 
@@ -29,7 +29,7 @@ interface Dependencies {
 export class Losses {
   readonly #dependencies: Dependencies;
   #known: readonly Loss[] = [];
-  #note: string | undefined;
+  #entry: string | undefined;
   #open: readonly Loss[] = [];
   /** What `#open` was computed from. Every strong request needs it. */
   #openFor: { readonly known: readonly Loss[]; readonly definitions: number } | undefined;
@@ -41,9 +41,9 @@ export class Losses {
 
   /** Includes the accepted ones. The note is read each time, because another node of a shared store may have written it. */
   get known(): readonly Loss[] {
-    const note = this.#dependencies.store.note(NOTE);
-    if (note !== this.#note) this.#known = withLosses(this.#known, lossesIn(note));
-    this.#note = note;
+    const entry = this.#dependencies.store.metadataEntry(LOSSES_ENTRY);
+    if (entry !== this.#entry) this.#known = withLosses(this.#known, lossesIn(entry));
+    this.#entry = entry;
     return this.#known;
   }
 
@@ -139,26 +139,26 @@ export class Losses {
 
   async save(): Promise<void> {
     const { known } = this;
-    const saved = lossesIn(this.#note);
+    const saved = lossesIn(this.#entry);
     if (withLosses(saved, known) === saved) return;
     await this.#dependencies.store.update([], (view) => {
-      const all = withLosses(lossesIn(view.note(NOTE)), known);
-      return { writes: [], notes: new Map([[NOTE, JSON.stringify(all)]]), result: undefined };
+      const all = withLosses(lossesIn(view.metadataEntry(LOSSES_ENTRY)), known);
+      return { writes: [], notes: new Map([[LOSSES_ENTRY, JSON.stringify(all)]]), result: undefined };
     });
   }
 }
 
 /** Like `Losses.isOwnDiskShutOut`, for a store that no node uses yet. */
 export function isFenced(store: Store): boolean {
-  return lossesIn(store.note(NOTE)).some(({ shutOut }) => shutOut?.includes(store.id));
+  return lossesIn(store.metadataEntry(LOSSES_ENTRY)).some(({ shutOut }) => shutOut?.includes(store.id));
 }
 
 export function storesIn(losses: readonly Loss[]): readonly StoreName[] {
   return [...new Set(losses.flatMap(({ stores }) => stores))].sort();
 }
 
-function lossesIn(note: string | undefined): readonly Loss[] {
-  return note ? (JSON.parse(note) as Loss[]) : [];
+function lossesIn(entry: string | undefined): readonly Loss[] {
+  return entry ? (JSON.parse(entry) as Loss[]) : [];
 }
 
 function notAccepted({ stores }: Loss): MeridianError {

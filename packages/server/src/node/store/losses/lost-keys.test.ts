@@ -1,7 +1,7 @@
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
-import { SALVAGE_NOTE, type Store } from '../../../ports/store.ts';
+import { SALVAGE_METADATA, type Store } from '../../../ports/store.ts';
 import { codeOf, layoutOf } from '../../cluster.testing.ts';
 import { putRow, storedKey, stub } from '../context.testing.ts';
 import { onStore } from '../store.testing.ts';
@@ -11,8 +11,8 @@ const PAGE = { rowsMax: 9, bytesMax: 999 };
 
 /** A store in `us` that has lost the keys from b up to d, and has been bootstrapped since. */
 async function salvaged(store: Store, stage: string, placement: Record<string, number>): Promise<LostKeys> {
-  await store.setNote(
-    SALVAGE_NOTE,
+  await store.setMetadataEntry(
+    SALVAGE_METADATA,
     JSON.stringify({ stage, files: [], lost: [{ from: storedKey('b'), to: storedKey('d') }] }),
   );
   return new LostKeys(

@@ -1,7 +1,7 @@
 import { compareKeys, endOfNamespace, type RecordKey, type RegionName, recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import { type KeySpan, SALVAGE_NOTE, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
+import { type KeySpan, SALVAGE_METADATA, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
 import { type Catalog, replicasPerRegion } from '../catalog/catalog.ts';
 import { lostWithDamage } from '../store-errors.ts';
 
@@ -21,7 +21,7 @@ interface Dependencies {
  */
 export class LostKeys {
   readonly #dependencies: Dependencies;
-  #note: string | undefined;
+  #entry: string | undefined;
   #salvage: Salvage | undefined;
 
   constructor(dependencies: Dependencies) {
@@ -30,9 +30,9 @@ export class LostKeys {
 
   /** The record of the last salvage from damaged files: the lost key ranges, and how far recovery is. `undefined` if there was none. */
   get salvage(): Salvage | undefined {
-    const note = this.#dependencies.store.note(SALVAGE_NOTE);
-    if (note !== this.#note) this.#salvage = salvageIn(note);
-    this.#note = note;
+    const entry = this.#dependencies.store.metadataEntry(SALVAGE_METADATA);
+    if (entry !== this.#entry) this.#salvage = salvageIn(entry);
+    this.#entry = entry;
     return this.#salvage;
   }
 

@@ -4,9 +4,9 @@ import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries'
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Store } from '../../../ports/store.ts';
 
-const NOTE = 'missed-deletes';
+const MISSED_DELETES_ENTRY = 'missed-deletes';
 
-type Noted = readonly [witnesses: readonly StoreName[], upTo: VectorEntries];
+type StoredState = readonly [witnesses: readonly StoreName[], upTo: VectorEntries];
 
 /**
  * Records that this store counts in quorums, but may still hold values whose tombstones it never saw. That happens if a bootstrap has ended
@@ -23,17 +23,17 @@ export class MissedDeletes {
 
   /** Changes with each `add` and `settle`. */
   get state(): string | undefined {
-    return this.#store.note(NOTE);
+    return this.#store.metadataEntry(MISSED_DELETES_ENTRY);
   }
 
   witnesses(): readonly StoreName[] {
-    const [witnesses] = notedIn(this.state);
+    const [witnesses] = parseState(this.state);
     return witnesses;
   }
 
   /** The writes that count as deleted if `store` has merged them and lacks their key. */
   upTo(store: StoreName): VersionVector {
-    const [witnesses, upTo] = notedIn(this.state);
+    const [witnesses, upTo] = parseState(this.state);
     return witnesses.includes(store) ? vectorOf(upTo) : EMPTY_VECTOR;
   }
 
@@ -46,7 +46,7 @@ export class MissedDeletes {
 
   /** Call it after a complete comparison with `store`, with the `state` from before that comparison. */
   async settle(store: StoreName, before: string | undefined): Promise<void> {
-    const [witnessesBefore, upToBefore] = notedIn(before);
+    const [witnessesBefore, upToBefore] = parseState(before);
     if (!witnessesBefore.includes(store)) return;
     await this.#change(([witnesses, upTo]) => [
       witnesses.filter((name) => name !== store || upTo.join() !== upToBefore.join()),
@@ -54,15 +54,15 @@ export class MissedDeletes {
     ]);
   }
 
-  #change(change: (noted: Noted) => Noted): Promise<void> {
+  #change(change: (stored: StoredState) => StoredState): Promise<void> {
     return this.#store.update([], (view) => {
-      const [witnesses, upTo] = change(notedIn(view.note(NOTE)));
+      const [witnesses, upTo] = change(parseState(view.metadataEntry(MISSED_DELETES_ENTRY)));
       const text = witnesses.length === 0 ? '' : JSON.stringify([witnesses, upTo]);
-      return { writes: [], notes: new Map([[NOTE, text]]), result: undefined };
+      return { writes: [], notes: new Map([[MISSED_DELETES_ENTRY, text]]), result: undefined };
     });
   }
 }
 
-function notedIn(note: string | undefined): Noted {
-  return note ? (JSON.parse(note) as Noted) : [[], []];
+function parseState(entry: string | undefined): StoredState {
+  return entry ? (JSON.parse(entry) as StoredState) : [[], []];
 }

@@ -21,30 +21,30 @@ import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts'
  */
 
 export const HELD_RETRY_MS = 40;
-const HOLDS_NOTE = 'backup-holds';
+const HOLDS_ENTRY = 'backup-holds';
 const NO_HOLDS = '[]';
 
 type Hold = readonly [cut: string, sinceMs: number];
 
-const holdsIn = (view: UpdateView): readonly Hold[] => JSON.parse(view.note(HOLDS_NOTE) ?? NO_HOLDS);
-const noteOf = (holds: readonly Hold[]): readonly [string, string] => [HOLDS_NOTE, JSON.stringify(holds)];
+const holdsIn = (view: UpdateView): readonly Hold[] => JSON.parse(view.metadataEntry(HOLDS_ENTRY) ?? NO_HOLDS);
+const entryOf = (holds: readonly Hold[]): readonly [string, string] => [HOLDS_ENTRY, JSON.stringify(holds)];
 /** Uses the absolute difference, so that a clock that has jumped back cannot prolong a hold. */
 const isRecent = ([, sinceMs]: Hold, nowMs: number): boolean => Math.abs(nowMs - sinceMs) < HOLD_MS_MAX;
 
 export function wasEverHeld(store: Store): boolean {
-  return store.note(HOLDS_NOTE) !== undefined;
+  return store.metadataEntry(HOLDS_ENTRY) !== undefined;
 }
 
 /** Makes `wasEverHeld` true, without a hold. @throws StoreFullError, StoreFailedError */
 export function expectHolds(store: Store): Promise<void> {
-  return store.update([], (view) => ({ writes: [], notes: new Map([noteOf(holdsIn(view))]), result: undefined }));
+  return store.update([], (view) => ({ writes: [], notes: new Map([entryOf(holdsIn(view))]), result: undefined }));
 }
 
 /** @throws StoreFullError, StoreFailedError */
 export function hold(store: Store, cut: string, nowMs: number): Promise<void> {
   return store.update([], (view) => {
     const others = holdsIn(view).filter((one) => isRecent(one, nowMs));
-    return { writes: [], notes: new Map([noteOf([...others, [cut, nowMs]])]), result: undefined };
+    return { writes: [], notes: new Map([entryOf([...others, [cut, nowMs]])]), result: undefined };
   });
 }
 
@@ -53,7 +53,7 @@ export function release(store: Store, cut: string): Promise<boolean> {
   return store.update([], (view) => {
     const holds = holdsIn(view);
     const others = holds.filter(([id]) => id !== cut);
-    return { writes: [], notes: new Map([noteOf(others)]), result: others.length < holds.length };
+    return { writes: [], notes: new Map([entryOf(others)]), result: others.length < holds.length };
   });
 }
 
@@ -67,11 +67,11 @@ export function unlessHeld<Result>(
   view: UpdateView,
   clock: WallClock,
 ): UpdateDecision<Result> | undefined {
-  if (decision.writes.length === 0 || (view.note(HOLDS_NOTE) ?? NO_HOLDS) === NO_HOLDS) return decision;
+  if (decision.writes.length === 0 || (view.metadataEntry(HOLDS_ENTRY) ?? NO_HOLDS) === NO_HOLDS) return decision;
   if (!decision.writes.some(({ key, record }) => mustWait(key, record, () => view.record(keys.indexOf(key)))))
     return decision;
   if (holdsIn(view).some((one) => isRecent(one, clock.wallMs()))) return undefined;
-  return { ...decision, notes: new Map([...(decision.notes ?? []), noteOf([])]) };
+  return { ...decision, notes: new Map([...(decision.notes ?? []), entryOf([])]) };
 }
 
 function mustWait(key: RecordKey, record: Uint8Array | null, stored: () => Uint8Array | undefined): boolean {

@@ -7,17 +7,17 @@ import type { Store } from '../../../ports/store.ts';
  * The name of the metadata entry that says which file the store runs on, so that a copy of the file can be recognized. It holds
  * `Store.birth`, and is written once the store is known to be up to date. Earlier releases wrote two such values while they moved a store.
  */
-const FILE_NOTE = 'lies-in';
+const FILE_ENTRY = 'lies-in';
 const BETWEEN_FILES = ' ';
 /** The note that holds `<store id> <sequence>` as of the store's start. It exists only until the store knows that it has lost no writes. */
-const HELD_NOTE = 'held-at-start';
+const HELD_ENTRY = 'held-at-start';
 
 /**
  * Whether the store's file differs from the file on which the store last ran. If so, the store was moved to another disk, or is an older
  * copy that may lack writes that its peers have seen.
  */
 export function mayBeCopy(store: Store): boolean {
-  const known = store.note(FILE_NOTE);
+  const known = store.metadataEntry(FILE_ENTRY);
   return known !== undefined && store.birth !== undefined && !isAmong(known, store.birth);
 }
 
@@ -26,9 +26,10 @@ function isAmong(known: string, birth: string): boolean {
 }
 
 /** Records the identity of the store's file. Call this once the store is known to be up to date, or has a new id. */
-export async function noteFile(store: Store): Promise<void> {
+export async function recordFile(store: Store): Promise<void> {
   const { birth } = store;
-  if (birth !== undefined && !isAmong(store.note(FILE_NOTE) ?? '', birth)) await store.setNote(FILE_NOTE, birth);
+  if (birth !== undefined && !isAmong(store.metadataEntry(FILE_ENTRY) ?? '', birth))
+    await store.setMetadataEntry(FILE_ENTRY, birth);
 }
 
 /**
@@ -38,14 +39,14 @@ export async function noteFile(store: Store): Promise<void> {
  * sequences of lost writes. So the result is then the sequence at which that run started.
  */
 export function heldAtStart(store: Store): Sequence {
-  const [id, held] = (store.note(HELD_NOTE) ?? '').split(' ');
+  const [id, held] = (store.metadataEntry(HELD_ENTRY) ?? '').split(' ');
   return id === store.id ? (Math.min(Number(held), store.sequence) as Sequence) : store.sequence;
 }
 
 /** Persists the result of `heldAtStart`. Call this before anything is merged, so that the note reaches the disk first. */
-export async function noteHeldAtStart(store: Store, held: Sequence): Promise<void> {
+export async function recordHeldAtStart(store: Store, held: Sequence): Promise<void> {
   const text = `${store.id} ${held}`;
-  if (store.note(HELD_NOTE) !== text) await store.setNote(HELD_NOTE, text);
+  if (store.metadataEntry(HELD_ENTRY) !== text) await store.setMetadataEntry(HELD_ENTRY, text);
 }
 
 /**
@@ -53,5 +54,5 @@ export async function noteHeldAtStart(store: Store, held: Sequence): Promise<voi
  * the store's first write, so that the deletion reaches the disk ahead of that write.
  */
 export async function forgetHeldAtStart(store: Store): Promise<void> {
-  if (store.note(HELD_NOTE)) await store.setNote(HELD_NOTE, '');
+  if (store.metadataEntry(HELD_ENTRY)) await store.setMetadataEntry(HELD_ENTRY, '');
 }

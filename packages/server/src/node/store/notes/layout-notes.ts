@@ -10,27 +10,30 @@ import type { LayoutProgress } from '../../cluster/peer.ts';
  * The name of the metadata entry that says which phase (epoch) of a layout change the store has reached. Every write of an earlier phase
  * was committed before this entry.
  */
-const EPOCH_NOTE = 'layout-epoch';
+const EPOCH_ENTRY = 'layout-epoch';
 /** The name of the metadata entry with the last layout epoch (phase of a layout change) whose work this store has completed. */
-const DONE_NOTE = 'layout-done';
+const DONE_ENTRY = 'layout-done';
 
-export function notedEpoch(store: Pick<Store, 'note'>): number {
-  return Number(store.note(EPOCH_NOTE) ?? 0);
+export function recordedEpoch(store: Pick<Store, 'metadataEntry'>): number {
+  return Number(store.metadataEntry(EPOCH_ENTRY) ?? 0);
 }
 
 /**
  * Reports this store's progress in a layout change, but no phase later than `known`, the one that this node follows. A shared store may be
  * further, because another of its nodes may have advanced it.
  */
-export function layoutProgress(store: Pick<Store, 'note'>, known: number): LayoutProgress {
-  const epoch = notedEpoch(store);
-  return { epoch: Math.min(epoch, known), isDone: epoch === known && Number(store.note(DONE_NOTE) ?? 0) === epoch };
+export function layoutProgress(store: Pick<Store, 'metadataEntry'>, known: number): LayoutProgress {
+  const epoch = recordedEpoch(store);
+  return {
+    epoch: Math.min(epoch, known),
+    isDone: epoch === known && Number(store.metadataEntry(DONE_ENTRY) ?? 0) === epoch,
+  };
 }
 
-export function noteEpoch(store: Store, epoch: number): Promise<void> {
-  return store.setNote(EPOCH_NOTE, String(epoch));
+export function recordEpoch(store: Store, epoch: number): Promise<void> {
+  return store.setMetadataEntry(EPOCH_ENTRY, String(epoch));
 }
 
-export function noteDone(store: Store, epoch: number): Promise<void> {
-  return store.setNote(DONE_NOTE, String(epoch));
+export function recordEpochDone(store: Store, epoch: number): Promise<void> {
+  return store.setMetadataEntry(DONE_ENTRY, String(epoch));
 }

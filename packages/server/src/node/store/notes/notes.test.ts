@@ -3,22 +3,24 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { record, vector } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
-import { REPAIRED_NOTE, type Store } from '../../../ports/store.ts';
-import { noteSource, readAgain, wasReadIncomplete } from '../bootstrap/sources.ts';
+import { REPAIRED_METADATA, type Store } from '../../../ports/store.ts';
+import { readAgain, recordSource, wasReadIncomplete } from '../bootstrap/sources.ts';
 import { forgetChunks, saveChunks, savedChunks } from '../chunks/saved-chunks.ts';
 import { savedSizes, saveSizes } from '../chunks/saved-sizes.ts';
 import { putRow, storedKey } from '../context.testing.ts';
 import { onStore } from '../store.testing.ts';
-import { forgetHeldAtStart, heldAtStart, noteHeldAtStart } from './disk-notes.ts';
-import { layoutProgress, noteDone, noteEpoch } from './layout-notes.ts';
-import { PENDING_NOTE, pendingIn, scheduleComparisons } from './owed-comparisons.ts';
+import { forgetHeldAtStart, heldAtStart, recordHeldAtStart } from './disk-notes.ts';
+import { layoutProgress, recordEpoch, recordEpochDone } from './layout-notes.ts';
+import { PENDING_ENTRY, pendingIn, scheduleComparisons } from './owed-comparisons.ts';
 import { changePositions } from './positions.ts';
-import { notedPromise, promiseNote } from './promise-note.ts';
+import { promiseEntry, recordedPromise } from './promise-note.ts';
 import { raisedFloor } from './register-floors.ts';
-import { RemovedNotes, removedOf } from './removed-notes.ts';
+import { RemovedSummaries, removedOf } from './removed-notes.ts';
 
 const ID = namespaceIdFor('default', 1);
-const viewOf = (notes: Iterable<readonly [string, string]>) => ({ note: (name: string) => new Map(notes).get(name) });
+const viewOf = (notes: Iterable<readonly [string, string]>) => ({
+  metadataEntry: (name: string) => new Map(notes).get(name),
+});
 
 describe('a store remembers', () => {
   it.each([
@@ -26,7 +28,7 @@ describe('a store remembers', () => {
     ['it has a new id', (store: Store) => store.renewId()],
   ])('where it has started, until %s', (_name, end) =>
     onStore(async ({ store }) => {
-      await noteHeldAtStart(store, store.sequence);
+      await recordHeldAtStart(store, store.sequence);
       await putRow(store, storedKey('a'), encodeRecord(record([])));
       expect(heldAtStart(store)).toBe(0);
       await end(store);
@@ -36,9 +38,9 @@ describe('a store remembers', () => {
 
   it('which phase of a layout it has done, and a node reports that only of the phase that it follows', () =>
     onStore(async ({ store }) => {
-      await noteEpoch(store, 2);
+      await recordEpoch(store, 2);
       expect(layoutProgress(store, 2).isDone).toBe(false);
-      await noteDone(store, 2);
+      await recordEpochDone(store, 2);
       expect([1, 2, 3].map((known) => layoutProgress(store, known))).toEqual([
         { epoch: 1, isDone: false },
         { epoch: 2, isDone: true },
@@ -49,18 +51,18 @@ describe('a store remembers', () => {
   it('all comparisons that are scheduled at the same time', () =>
     onStore(async ({ store }) => {
       await Promise.all(['eu', 'ap'].map((name) => scheduleComparisons(store, [name as StoreName])));
-      expect(pendingIn(store.note(PENDING_NOTE))).toEqual({ pending: new Set(['eu', 'ap']), added: 2 });
+      expect(pendingIn(store.metadataEntry(PENDING_ENTRY))).toEqual({ pending: new Set(['eu', 'ap']), added: 2 });
     }));
 
   it('that it has read a store that was not bootstrapped, until it reads that one from the beginning', () =>
     onStore(async ({ store }) => {
       const [id, sequence] = ['eu.a' as StoreId, 5 as Sequence];
-      await noteSource(store, id, false);
+      await recordSource(store, id, false);
       await changePositions(store, () => [[id, { cursor: sequence, applied: sequence, isFilled: false }]]);
-      await noteSource(store, id, true);
+      await recordSource(store, id, true);
       expect([wasReadIncomplete(store, id), wasReadIncomplete(store, 'eu.b' as StoreId)]).toEqual([true, false]);
       await readAgain(store, id);
-      await noteSource(store, id, true);
+      await recordSource(store, id, true);
       expect([wasReadIncomplete(store, id), store.positions.get(id)]).toMatchObject([false, { cursor: 0, applied: 5 }]);
     }));
 
@@ -74,7 +76,7 @@ describe('a store remembers', () => {
       vector: vector({ [store]: 1 }),
       expiredAtMs,
     });
-    const notes = new RemovedNotes();
+    const notes = new RemovedSummaries();
     const first = notes.after(viewOf([]), removedOf([{ ...row('a', 9, 900), unshownAtMs: 7 }, row('b', 1, 100)]));
     const second = notes.after(viewOf(first), removedOf([row('c', 2, 200)]), nowMs);
     expect(notes.of(viewOf(second), ID)).toEqual({
@@ -96,21 +98,21 @@ describe('a store remembers', () => {
 
   it('what it has promised while its clock was ahead', () => {
     const promise = { pastMs: 1, ahead: { pastMs: 2, seen: vector({ a: 3 }) } };
-    expect(notedPromise(viewOf(promiseNote(promise)))).toEqual(promise);
+    expect(recordedPromise(viewOf(promiseEntry(promise)))).toEqual(promise);
   });
 
   it('the sizes of namespaces that are not empty, and writes them only if they have changed', () =>
     onStore(async ({ store }) => {
       const sizes = new Map([[ID, { keys: 1, bytes: 2 }]]);
       await saveSizes(store, new Map([...sizes, [namespaceIdFor('empty', 1), { keys: 0, bytes: 0 }]]));
-      store.setNote = () => Promise.reject(new Error('a needless write'));
+      store.setMetadataEntry = () => Promise.reject(new Error('a needless write'));
       await saveSizes(store, sizes);
       expect(savedSizes(store)).toEqual(sizes);
     }));
 
   it.each([
     ['it is told to forget them', forgetChunks],
-    ['it is repaired', (store: Store) => store.setNote(REPAIRED_NOTE, '{}')],
+    ['it is repaired', (store: Store) => store.setMetadataEntry(REPAIRED_METADATA, '{}')],
   ])('its digests until %s', (_name, end) =>
     onStore(async ({ store }) => {
       await saveChunks(store, [{ id: ID, rules: '', holders: [], chunks: [] }]);

@@ -10,22 +10,22 @@ import type { Store } from '../../../ports/store.ts';
  * The value also has a counter, such as `#3`, that rises whenever comparisons are scheduled. If it rises during a comparison, that peer
  * stays listed, because the comparison may have begun too early for the new request.
  */
-export const PENDING_NOTE = 'comparisons-owed';
+export const PENDING_ENTRY = 'comparisons-owed';
 
 /**
  * Schedules anti-entropy comparisons of `store` with each of `others`. Each runs once that store can be reached. The schedule is durable
  * when this resolves.
  */
 export function scheduleComparisons(store: Store, others: readonly StoreName[]): Promise<void> {
-  return changeNote(store, ({ pending, added }) => noteOf(new Set([...pending, ...others]), added + 1));
+  return changePendingEntry(store, ({ pending, added }) => encodePending(new Set([...pending, ...others]), added + 1));
 }
 
 /** Updates the stored list of pending comparisons by compare-and-set, with retries. `change` returns `undefined` to leave it as it is. */
-export async function changeNote(store: Store, change: (noted: Pending) => string | undefined): Promise<void> {
+export async function changePendingEntry(store: Store, change: (stored: Pending) => string | undefined): Promise<void> {
   for (;;) {
-    const before = store.note(PENDING_NOTE);
+    const before = store.metadataEntry(PENDING_ENTRY);
     const after = change(pendingIn(before));
-    if (after === undefined || (await store.replaceNote(PENDING_NOTE, before, after))) return;
+    if (after === undefined || (await store.replaceMetadataEntry(PENDING_ENTRY, before, after))) return;
     // The compare-and-set failed because another node that shares this store has changed the list. Read the list again.
     await store.shared?.refresh();
   }
@@ -36,12 +36,12 @@ interface Pending {
   readonly added: number;
 }
 
-export function pendingIn(note: string | undefined): Pending {
-  const words = (note ?? '').split(' ').filter((word) => word !== '');
+export function pendingIn(entry: string | undefined): Pending {
+  const words = (entry ?? '').split(' ').filter((word) => word !== '');
   const added = words.find((word) => word.startsWith('#'));
   return { pending: new Set(words.filter((word) => word !== added)), added: Number(added?.slice(1) ?? 0) };
 }
 
-export function noteOf(pending: ReadonlySet<string>, added: number): string {
+export function encodePending(pending: ReadonlySet<string>, added: number): string {
   return [`#${added}`, ...pending].join(' ');
 }

@@ -6,19 +6,23 @@ import type { UpdateView } from '../../../ports/store.ts';
  * The metadata entry with the store's `ExpiryPromise`: its promise not to extend the TTL of values that expired before some time. It is
  * stored so that it survives restarts and binds all nodes of a shared store.
  */
-const NOTE = 'expiry-promise';
+const EXPIRY_PROMISE_ENTRY = 'expiry-promise';
 
-type Noted = readonly [pastMs: number, aheadPastMs: number, aheadSeen: readonly (readonly [StoreId, Sequence])[]];
+type StoredPromise = readonly [
+  pastMs: number,
+  aheadPastMs: number,
+  aheadSeen: readonly (readonly [StoreId, Sequence])[],
+];
 
-export function notedPromise(notes: Pick<UpdateView, 'note'>): ExpiryPromise {
-  const text = notes.note(NOTE);
+export function recordedPromise(metadata: Pick<UpdateView, 'metadataEntry'>): ExpiryPromise {
+  const text = metadata.metadataEntry(EXPIRY_PROMISE_ENTRY);
   if (text === undefined) return NO_PROMISE;
-  const [pastMs, aheadPastMs, seen] = JSON.parse(text) as Noted;
+  const [pastMs, aheadPastMs, seen] = JSON.parse(text) as StoredPromise;
   return { pastMs, ahead: { pastMs: aheadPastMs, seen: new Map(seen) } };
 }
 
 /** Encodes the promise as a metadata entry, for `UpdateDecision.notes`. */
-export function promiseNote({ pastMs, ahead }: ExpiryPromise): ReadonlyMap<string, string> {
-  const noted: Noted = [pastMs, ahead.pastMs, [...ahead.seen]];
-  return new Map([[NOTE, JSON.stringify(noted)]]);
+export function promiseEntry({ pastMs, ahead }: ExpiryPromise): ReadonlyMap<string, string> {
+  const stored: StoredPromise = [pastMs, ahead.pastMs, [...ahead.seen]];
+  return new Map([[EXPIRY_PROMISE_ENTRY, JSON.stringify(stored)]]);
 }

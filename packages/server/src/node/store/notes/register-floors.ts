@@ -2,7 +2,7 @@ import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/
 import { type Floor, highestFloor, NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
 import type { UpdateView } from '../../../ports/store.ts';
 
-type Notes = Pick<UpdateView, 'note'>;
+type MetadataView = Pick<UpdateView, 'metadataEntry'>;
 
 const PREFIX = 'register-floor/';
 
@@ -11,23 +11,27 @@ const PREFIX = 'register-floor/';
  * Paxos round and version. For a key without a row, the store acts as if it had promised that round. The floor is raised in the transaction
  * that removes the registers.
  */
-export function floorOfNamespace(notes: Notes, id: NamespaceId): Floor {
-  const note = notes.note(PREFIX + id);
-  if (note === undefined) return NO_FLOOR;
-  const [round, version] = note.split(' ').map(Number);
+export function floorOfNamespace(metadata: MetadataView, id: NamespaceId): Floor {
+  const entry = metadata.metadataEntry(PREFIX + id);
+  if (entry === undefined) return NO_FLOOR;
+  const [round, version] = entry.split(' ').map(Number);
   return round === undefined || version === undefined ? NO_FLOOR : { round, version };
 }
 
-export function floorOf(notes: Notes, key: RecordKey): Floor {
-  return floorOfNamespace(notes, namespaceIdOf(key));
+export function floorOf(metadata: MetadataView, key: RecordKey): Floor {
+  return floorOfNamespace(metadata, namespaceIdOf(key));
 }
 
 /**
  * Returns the metadata entry that raises a namespace's floor (the highest Paxos round and version among its removed registers) to `floor`.
  * Returns no entry if the stored floor is already that high, because a floor never falls.
  */
-export function raisedFloor(notes: Notes, id: NamespaceId, floor: Floor): readonly (readonly [string, string])[] {
-  const before = floorOfNamespace(notes, id);
+export function raisedFloor(
+  metadata: MetadataView,
+  id: NamespaceId,
+  floor: Floor,
+): readonly (readonly [string, string])[] {
+  const before = floorOfNamespace(metadata, id);
   const { round, version } = highestFloor([before, floor]);
   return round > before.round || version > before.version ? [[PREFIX + id, `${round} ${version}`]] : [];
 }
@@ -38,16 +42,16 @@ const COUNT_PREFIX = 'register-removals/';
  * How often this store has removed registers of a namespace, or has agreed to that. A snapshot needs it to know that a key without a row has
  * not come and gone. It is `undefined` until the first snapshot has begun the count.
  */
-export function removalCountOf(notes: Notes, id: NamespaceId): number | undefined {
-  const count = notes.note(COUNT_PREFIX + id);
+export function removalCountOf(metadata: MetadataView, id: NamespaceId): number | undefined {
+  const count = metadata.metadataEntry(COUNT_PREFIX + id);
   return count === undefined ? undefined : Number(count);
 }
 
-export function startOfRemovalCount(notes: Notes, id: NamespaceId): readonly (readonly [string, string])[] {
-  return removalCountOf(notes, id) === undefined ? [[COUNT_PREFIX + id, '0']] : [];
+export function startOfRemovalCount(metadata: MetadataView, id: NamespaceId): readonly (readonly [string, string])[] {
+  return removalCountOf(metadata, id) === undefined ? [[COUNT_PREFIX + id, '0']] : [];
 }
 
-export function countedRemoval(notes: Notes, id: NamespaceId): readonly (readonly [string, string])[] {
-  const count = removalCountOf(notes, id);
+export function countedRemoval(metadata: MetadataView, id: NamespaceId): readonly (readonly [string, string])[] {
+  const count = removalCountOf(metadata, id);
   return count === undefined ? [] : [[COUNT_PREFIX + id, String(count + 1)]];
 }

@@ -28,7 +28,10 @@ interface ParsedSummary {
   readonly removed: Removed;
 }
 
-type Noted = Omit<Removed, 'seen' | 'scope'> & { readonly seen: [StoreId, Sequence][]; readonly scope?: EncodedScope };
+type StoredSummary = Omit<Removed, 'seen' | 'scope'> & {
+  readonly seen: [StoreId, Sequence][];
+  readonly scope?: EncodedScope;
+};
 type Placing = Pick<Catalog, 'byId' | 'hasRegionOfSeveralStores' | 'partitionIn'>;
 
 const PREFIX = 'removed/';
@@ -38,7 +41,7 @@ const PREFIX = 'removed/';
  * summary with a version vector, and a write to a key without a record starts from the part for its partition
  * (`replication/removed-writes.ts`). The summary is a metadata entry, which is updated in the transaction that removes the records.
  */
-export class RemovedNotes {
+export class RemovedSummaries {
   /** The name of the last note is kept, because a string that was just built is slow to look up. */
   #last = { id: '', name: PREFIX };
   /** Caches the parsed notes, because every write to a new key reads one. */
@@ -49,20 +52,20 @@ export class RemovedNotes {
   };
 
   /** The summary of the records that were removed from a namespace. `undefined` if none were. */
-  of(view: Pick<UpdateView, 'note'>, id: NamespaceId): Removed | undefined {
+  of(view: Pick<UpdateView, 'metadataEntry'>, id: NamespaceId): Removed | undefined {
     if (id !== this.#last.id) this.#last = { id, name: PREFIX + id };
-    const text = view.note(this.#last.name);
+    const text = view.metadataEntry(this.#last.name);
     if (text === undefined) return undefined;
     const known = this.#known.get(id);
     if (known?.text === text) return known.removed;
-    const noted = JSON.parse(text) as Noted;
-    const removed = { ...noted, seen: new Map(noted.seen), scope: decodeScope(noted.scope) };
+    const stored = JSON.parse(text) as StoredSummary;
+    const removed = { ...stored, seen: new Map(stored.seen), scope: decodeScope(stored.scope) };
     this.#known.set(id, { text, removed });
     return removed;
   }
 
   /** The removed writes that a new record of this key must supersede. */
-  before(view: Pick<UpdateView, 'note'>, key: RecordKey, catalog: Placing): VersionVector | undefined {
+  before(view: Pick<UpdateView, 'metadataEntry'>, key: RecordKey, catalog: Placing): VersionVector | undefined {
     const removed = this.of(view, namespaceIdOf(key));
     if (!removed?.scope) return removed?.seen;
     if (removed !== this.#recent.removed) this.#recent = { removed, byPartition: new Map() };
@@ -74,11 +77,11 @@ export class RemovedNotes {
 
   /** The metadata entries with the updated summaries of removed records. Store them in the transaction that removes the records. */
   after(
-    view: Pick<UpdateView, 'note'>,
+    view: Pick<UpdateView, 'metadataEntry'>,
     removed: ReadonlyMap<NamespaceId, Removed>,
     nowMs = Number.POSITIVE_INFINITY,
   ): ReadonlyMap<string, string> {
-    const notes = new Map<string, string>();
+    const entries = new Map<string, string>();
     for (const [id, now] of removed) {
       const before = this.of(view, id);
       const upTo = Math.max(now.upTo, before?.upTo ?? 0);
@@ -94,9 +97,9 @@ export class RemovedNotes {
         unshownAtMs,
         scope: scope && encodeScope(scope),
       });
-      if (text !== view.note(PREFIX + id)) notes.set(PREFIX + id, text);
+      if (text !== view.metadataEntry(PREFIX + id)) entries.set(PREFIX + id, text);
     }
-    return notes;
+    return entries;
   }
 }
 
@@ -111,8 +114,8 @@ export function untracedRemoval(nowMs: number): readonly [string, string] {
 }
 
 /** When this store last removed values without having held their tombstones, by the cluster's clock. 0 if it never did. */
-export function untracedRemovalMs(store: Pick<UpdateView, 'note'>): number {
-  return Number(store.note(UNTRACED) ?? 0);
+export function untracedRemovalMs(store: Pick<UpdateView, 'metadataEntry'>): number {
+  return Number(store.metadataEntry(UNTRACED) ?? 0);
 }
 
 interface RemovedRow {

@@ -5,7 +5,7 @@ import { RemovedRegisters } from './removed-registers.ts';
 
 const [SHOP, BANK] = [namespaceIdFor('shop', 1), namespaceIdFor('bank', 1)];
 const KEY = recordKey(SHOP, 'cart');
-const withFloor = (round: number) => ({ note: () => `${round} 1` });
+const withFloor = (round: number) => ({ metadataEntry: () => `${round} 1` });
 
 it('lists what was removed above the floor that it has first seen', () => {
   const removed = new RemovedRegisters();

@@ -15,7 +15,11 @@ export class RemovedRegisters {
   readonly #unlistedRounds = new Map<NamespaceId, number>();
 
   /** Call it in each update that raises the floor for these tombstones, or for rows without one. `view` has the floor before that. */
-  add(view: Pick<UpdateView, 'note'>, id: NamespaceId, tombstones: Iterable<readonly [RecordKey, number]>): void {
+  add(
+    view: Pick<UpdateView, 'metadataEntry'>,
+    id: NamespaceId,
+    tombstones: Iterable<readonly [RecordKey, number]>,
+  ): void {
     if (!this.#unlistedRounds.has(id)) this.#unlistedRounds.set(id, floorOfNamespace(view, id).round);
     for (const [key, round] of tombstones) {
       const before = this.#rounds.get(key) ?? 0;

@@ -1,6 +1,6 @@
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { comparedSinceIn, isComparedSince, noteWithComparison } from './retirement-note.ts';
+import { comparedSinceIn, entryWithComparison, isComparedSince } from './retirement-note.ts';
 
 const ID = 'us-1.k3x9' as StoreId;
 const [EU, AP, NEW] = ['eu-1', 'ap-1', 'new-1'] as StoreName[] as [StoreName, StoreName, StoreName];
@@ -14,13 +14,13 @@ it('reads the stored text', () => {
 
 it('counts no comparison of a former id', () => {
   expect(isComparedSince(comparedSinceIn('us-1.old 2 eu-1:5', ID), EU, 2)).toBe(false);
-  expect(noteWithComparison('us-1.old 2 ap-1:5', ID, [EU, 5], [EU, AP])).toBe('us-1.k3x9 0 eu-1:5');
+  expect(entryWithComparison('us-1.old 2 ap-1:5', ID, [EU, 5], [EU, AP])).toBe('us-1.k3x9 0 eu-1:5');
 });
 
 it('becomes one number when all survivors are compared, and never goes back', () => {
-  const first = noteWithComparison('us-1.k3x9 2', ID, [EU, 5], [EU, AP]);
+  const first = entryWithComparison('us-1.k3x9 2', ID, [EU, 5], [EU, AP]);
   expect(first).toBe('us-1.k3x9 2 eu-1:5');
-  expect(noteWithComparison(first, ID, [EU, 3], [EU, AP])).toBe(first);
-  expect(noteWithComparison(first, ID, [AP, 3], [EU, AP])).toBe('us-1.k3x9 3 eu-1:5');
-  expect(noteWithComparison(first, ID, [AP, 5], [EU, AP])).toBe('us-1.k3x9 5');
+  expect(entryWithComparison(first, ID, [EU, 3], [EU, AP])).toBe(first);
+  expect(entryWithComparison(first, ID, [AP, 3], [EU, AP])).toBe('us-1.k3x9 3 eu-1:5');
+  expect(entryWithComparison(first, ID, [AP, 5], [EU, AP])).toBe('us-1.k3x9 5');
 });

@@ -6,7 +6,7 @@ import type { StoreId, StoreName } from '@meridian/core/base/ids';
  * The value is, for example, `us-1.k3x9 2 eu-1:5 ap-1:5`: under this id, the store has been compared with all others since the retirement
  * in layout version 2, and with eu-1 and ap-1 since the one in version 5. A store with a new id may have lost what the comparisons brought.
  */
-export const RETIREMENT_NOTE = 'compared-since-retirement';
+export const RETIREMENT_ENTRY = 'compared-since-retirement';
 
 /** The layout versions of the latest retirements that comparisons have followed. */
 export interface ComparedSince {
@@ -14,8 +14,8 @@ export interface ComparedSince {
   readonly withStore: ReadonlyMap<StoreName, number>;
 }
 
-export function comparedSinceIn(note: string | undefined, id: StoreId): ComparedSince {
-  const [owner, withAll, ...entries] = (note ?? '').split(' ');
+export function comparedSinceIn(metadataEntry: string | undefined, id: StoreId): ComparedSince {
+  const [owner, withAll, ...entries] = (metadataEntry ?? '').split(' ');
   if (owner !== id) return { withAll: 0, withStore: new Map() };
   const pairs = entries.map((entry) => entry.split(':'));
   return {
@@ -32,13 +32,13 @@ export function isComparedSince({ withAll, withStore }: ComparedSince, store: St
  * Adds a comparison with `store` that began after the retirement in `version`. Once all `survivors` are compared, their entries become one
  * number. That also covers stores that join later, because they get the retired store's writes only from the survivors.
  */
-export function noteWithComparison(
-  note: string | undefined,
+export function entryWithComparison(
+  metadataEntry: string | undefined,
   id: StoreId,
   [store, version]: readonly [StoreName, number],
   survivors: readonly StoreName[],
 ): string {
-  const before = comparedSinceIn(note, id);
+  const before = comparedSinceIn(metadataEntry, id);
   const withStore = new Map(before.withStore).set(store, Math.max(version, before.withStore.get(store) ?? 0));
   const withAll = Math.max(before.withAll, Math.min(version, ...survivors.map((name) => withStore.get(name) ?? 0)));
   const later = [...withStore].filter(([, since]) => since > withAll);

@@ -81,7 +81,7 @@ describe('an acceptor', () => {
     onAcceptor(async (alone) => {
       const { acceptor, store } = alone;
       for (const [name, text] of raisedFloor(store, namespaceIdOf(KEY), { round: 40, version: 3 }))
-        await store.setNote(name, text);
+        await store.setMetadataEntry(name, text);
       expect(await alone.answer(prepare(39))).toMatchObject({ kind: 'refused' });
       expect(await alone.answer(prepare((await acceptor.promisedRound(KEY)) + 1))).toMatchObject({ kind: 'promised' });
     }));
@@ -103,7 +103,7 @@ describe('an acceptor', () => {
       await acceptor.known.learn(EU.id);
       greet(acceptor, EU.id);
       expect(await acceptor.answer(prepare(3))).toMatchObject({ kind: 'promised' });
-      await acceptor.store.setNote(`known-store/${EU.name}`, 'eu-1.cccc');
+      await acceptor.store.setMetadataEntry(`known-store/${EU.name}`, 'eu-1.cccc');
       for (const question of [accept(3), prepare(5), query()])
         expect(await acceptor.answer(question)).toEqual({
           kind: 'stale-member',

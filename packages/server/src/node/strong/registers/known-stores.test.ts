@@ -39,7 +39,7 @@ describe('the ids by which a store knows the others', () => {
       greeted(FIRST);
       expect(known.idOf(EU)).toBe(FIRST);
       // Learned by another node of this store: this one hears nothing of eu-1 meanwhile.
-      await store.setNote(`known-store/${EU}`, SECOND);
+      await store.setMetadataEntry(`known-store/${EU}`, SECOND);
       expect(known.idOf(EU)).toBe(SECOND);
       greeted('eu-1.dddd' as StoreId);
       expect(known.idOf(EU)).toBe('eu-1.dddd');

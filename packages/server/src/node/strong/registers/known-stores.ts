@@ -2,7 +2,7 @@ import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/i
 import type { Store } from '../../../ports/store.ts';
 import type { Peers } from '../../cluster/peers.ts';
 
-const NOTE_PREFIX = 'known-store/';
+const ENTRY_PREFIX = 'known-store/';
 
 /** What this node has learned of another store. */
 interface KnownStore {
@@ -45,8 +45,12 @@ export class KnownStores {
   }
 
   #add(name: StoreName): KnownStore {
-    const note = NOTE_PREFIX + name;
-    const learned = { note, id: this.#store.note(note) as StoreId | undefined, former: new Set<StoreId>() };
+    const entryName = ENTRY_PREFIX + name;
+    const learned = {
+      note: entryName,
+      id: this.#store.metadataEntry(entryName) as StoreId | undefined,
+      former: new Set<StoreId>(),
+    };
     this.#learned.set(name, learned);
     return learned;
   }
@@ -58,8 +62,8 @@ export class KnownStores {
     if (name === this.#own.name) return ownId;
     // The store may have joined the cluster after this node started, and then has no entry yet.
     const learned = this.#learned.get(name) ?? (this.#peers.ofStore(name) && this.#add(name));
-    if (!learned) return this.#store.note(NOTE_PREFIX + name) as StoreId | undefined;
-    const id = this.#store.note(learned.note) as StoreId | undefined;
+    if (!learned) return this.#store.metadataEntry(ENTRY_PREFIX + name) as StoreId | undefined;
+    const id = this.#store.metadataEntry(learned.note) as StoreId | undefined;
     if (id !== learned.id) {
       if (learned.id !== undefined) learned.former.add(learned.id);
       learned.id = id;
@@ -71,8 +75,11 @@ export class KnownStores {
 
   /** Records the id of another store. It is durable when the promise resolves. */
   async learn(id: StoreId): Promise<void> {
-    const note = NOTE_PREFIX + storeNameOf(id);
-    await this.#meet(id, this.#store.note(note) === id ? undefined : () => this.#store.setNote(note, id));
+    const entryName = ENTRY_PREFIX + storeNameOf(id);
+    await this.#meet(
+      id,
+      this.#store.metadataEntry(entryName) === id ? undefined : () => this.#store.setMetadataEntry(entryName, id),
+    );
   }
 
   /**
@@ -80,10 +87,10 @@ export class KnownStores {
    * id. So a saved id that differs from the one in use makes this `false`, unless the saved id is known to be older. It is older if the
    * peer reports having merged writes made under that id.
    */
-  get areAsNoted(): boolean {
+  get areIdsCurrent(): boolean {
     return this.#peers.otherStores().every(([name]) => {
-      const noted = this.#store.note(NOTE_PREFIX + name) as StoreId | undefined;
-      return noted === undefined || noted === this.idOf(name) || this.#peers.ofStore(name)?.applied.has(noted) === true;
+      const saved = this.#store.metadataEntry(ENTRY_PREFIX + name) as StoreId | undefined;
+      return saved === undefined || saved === this.idOf(name) || this.#peers.ofStore(name)?.applied.has(saved) === true;
     });
   }
 }

@@ -315,23 +315,28 @@ export class Proposer {
    * Returns the state of this store's row afterwards. Its chosen flag is written at once, because replication waits for that.
    * @throws QUORUM_UNAVAILABLE
    */
-  async settle(key: RecordKey, noted: Ballot, requestId: string, deadline: Deadline): Promise<RegisterState> {
+  async settle(
+    key: RecordKey,
+    unfinishedBallot: Ballot,
+    requestId: string,
+    deadline: Deadline,
+  ): Promise<RegisterState> {
     // This brings the row to hand, so that the other replicas need not send a value that this store has.
     if (this.#context.store.shared) await this.#acceptor.held(key);
-    await this.#settle(key, noted, requestId, deadline);
+    await this.#settle(key, unfinishedBallot, requestId, deadline);
     const state = await this.#acceptor.held(key);
     if (state.committed) await this.#acceptor.flagAsChosen(new Map([[key, state.committed.ballot]]));
     return state;
   }
 
-  async #settle(key: RecordKey, noted: Ballot, requestId: string, deadline: Deadline): Promise<void> {
+  async #settle(key: RecordKey, unfinishedBallot: Ballot, requestId: string, deadline: Deadline): Promise<void> {
     const { chosen, result } = (await this.#read({ key, requestId, deadline })).done;
     const isGone = result.kind === 'read' && isAbsent(result.value) && !hasMarkers(result.value);
     const { accepted, committed } = await this.#acceptor.held(key);
     // Propose nothing for an absent key. Its rows may have been removed, and the replicas would create them again to store their
     // promises. A new tombstone would also begin the removal anew at all replicas.
-    if (isGone && !accepted) return this.#acceptor.forgetMissed(key, noted);
-    const ballot = chosen ?? noted;
+    if (isGone && !accepted) return this.#acceptor.forgetMissed(key, unfinishedBallot);
+    const ballot = chosen ?? unfinishedBallot;
     const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
     // Skip the new proposal if it is not needed. A value that this store proposed is replicated from here, but only while the local row's
     // latest proposal is marked as chosen. Another store's value is skipped only if the read had no chosen ballot to announce, and the

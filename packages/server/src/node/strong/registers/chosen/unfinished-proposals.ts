@@ -146,10 +146,10 @@ export class UnfinishedProposals {
   }
 
   note(key: RecordKey, ballot: Ballot, isMissed = false): void {
-    this.#note(key, ballot, isMissed, false);
+    this.#track(key, ballot, isMissed, false);
   }
 
-  #note(key: RecordKey, ballot: Ballot, isMissed: boolean, isNew: boolean): void {
+  #track(key: RecordKey, ballot: Ballot, isMissed: boolean, isNew: boolean): void {
     const before = this.#unsettled.get(key);
     if (sameBallot(before?.ballot, ballot) && before?.isMissed === isMissed) return;
     if (before) this.#unsettled.delete(key);
@@ -162,8 +162,8 @@ export class UnfinishedProposals {
    * value that this store may have missed. Returns whether it was tracked, which means that this store has accepted it.
    */
   forget(key: RecordKey, chosen: Ballot): boolean {
-    const noted = this.#unsettled.get(key);
-    return !noted?.isMissed && sameBallot(noted?.ballot, chosen) && this.#unsettled.delete(key);
+    const tracked = this.#unsettled.get(key);
+    return !tracked?.isMissed && sameBallot(tracked?.ballot, chosen) && this.#unsettled.delete(key);
   }
 
   /**
@@ -179,7 +179,7 @@ export class UnfinishedProposals {
       const { accepted, committed, missed } = decodeBallots(record);
       if (missed) this.note(key, missed, true);
       else if (accepted && accepted !== committed && !this.#flags.has(key, accepted))
-        this.#note(key, accepted, false, !this.#running.has(key));
+        this.#track(key, accepted, false, !this.#running.has(key));
       else if (!sameBallot(this.#unsettled.get(key)?.ballot, accepted)) this.#unsettled.delete(key);
       // A node that may have missed a definition asks for it by itself.
       if (committed && this.#isOthersAndTracked(key, committed) && !isInCatalog(key)) this.#unreplicated.add(key);
@@ -300,7 +300,7 @@ export class UnfinishedProposals {
     const strong = catalog.held().filter(({ mode }) => mode === 'strong');
     for (const id of [CATALOG_NAMESPACE, ...strong.map((namespace) => namespace.id)])
       for await (const rows of pagesOf(store, id, PAGE)) {
-        for (const { key, record } of rows) if (isRegisterBytes(record)) this.#noteUnsettled(key, record);
+        for (const { key, record } of rows) if (isRegisterBytes(record)) this.#trackUnsettled(key, record);
         this.#finishing.onScanned(rows);
         // Yield after each page, so that client requests can run.
         await yieldToOthers(clock);
@@ -308,7 +308,7 @@ export class UnfinishedProposals {
       }
   }
 
-  #noteUnsettled(key: RecordKey, record: Uint8Array): void {
+  #trackUnsettled(key: RecordKey, record: Uint8Array): void {
     const { accepted, committed, missed } = decodeBallots(record);
     if (missed) this.note(key, missed, true);
     else if (accepted && accepted !== committed) this.note(key, accepted);

@@ -5,7 +5,7 @@ import { scheduleComparisons } from '../../../store/notes/owed-comparisons.ts';
 
 type Dependencies = Pick<NodeContext, 'log' | 'placement' | 'self' | 'store'>;
 
-const NOTE = 'unreplicated-values';
+const ENTRY_PREFIX = 'unreplicated-values';
 const [SOME, NONE] = ['some', 'none'];
 
 /**
@@ -16,32 +16,32 @@ const [SOME, NONE] = ['some', 'none'];
 export class UnreplicatedValues {
   readonly #context: Dependencies;
   /** Nodes that share a store each have their own note. */
-  readonly #note: string;
+  readonly #entryName: string;
   readonly #keys = new Set<RecordKey>();
   #needsComparisons: boolean;
   #isWriting = false;
 
   constructor(context: Dependencies) {
     this.#context = context;
-    this.#note = `${NOTE} ${context.self.node}`;
-    this.#needsComparisons = context.store.note(this.#note) === SOME;
+    this.#entryName = `${ENTRY_PREFIX} ${context.self.node}`;
+    this.#needsComparisons = context.store.metadataEntry(this.#entryName) === SOME;
   }
 
   add(key: RecordKey): void {
     this.#keys.add(key);
-    this.#updateNote();
+    this.#updateEntry();
   }
 
   /** Call it regularly. It also repeats a write of the note that has failed. */
   keepOnly(isUnfinished: (key: RecordKey) => boolean): void {
     for (const key of this.#keys) if (!isUnfinished(key)) this.#keys.delete(key);
-    this.#updateNote();
+    this.#updateEntry();
   }
 
-  #updateNote(): void {
+  #updateEntry(): void {
     const { store, log } = this.#context;
     const text = this.#keys.size > 0 ? SOME : NONE;
-    if (this.#isWriting || (!this.#needsComparisons && text === (store.note(this.#note) ?? NONE))) return;
+    if (this.#isWriting || (!this.#needsComparisons && text === (store.metadataEntry(this.#entryName) ?? NONE))) return;
     this.#isWriting = true;
     const written = this.#write(text).finally(() => {
       this.#isWriting = false;
@@ -56,6 +56,6 @@ export class UnreplicatedValues {
       await scheduleComparisons(store, others);
       this.#needsComparisons = false;
     }
-    await store.setNote(this.#note, text);
+    await store.setMetadataEntry(this.#entryName, text);
   }
 }

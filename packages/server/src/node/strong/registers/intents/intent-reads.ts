@@ -154,7 +154,7 @@ export class IntentReads {
   async #removals(key: RecordKey): Promise<string | null> {
     const { store, localStore, catalog } = this.#context;
     const id = namespaceIdOf(key);
-    await store.shared?.refreshNotes(0);
+    await store.shared?.refreshMetadata(0);
     if (removalCountOf(store, id) === undefined)
       await localStore.update([key], (view) => ({
         writes: [],

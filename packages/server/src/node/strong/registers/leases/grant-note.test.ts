@@ -4,13 +4,13 @@ import { expect, it } from 'vitest';
 import { PING_MS } from '../../../runtime/limits.ts';
 import { manualClock, SILENT_LOG } from '../../../store/context.testing.ts';
 import { onStore } from '../../../store/store.testing.ts';
-import { GrantNote } from './grant-note.ts';
+import { DurableGrantList } from './grant-note.ts';
 
 it('allows a lease only while its reader is on disk, which lasts a minute beyond a request or a restart', () =>
   onStore(async ({ store, time }) => {
     const pair = [namespaceIdFor('shop', 1), 'eu-1.a' as StoreId] as const;
     const clock = manualClock();
-    const start = () => new GrantNote({ store, clock, log: SILENT_LOG });
+    const start = () => new DurableGrantList({ store, clock, log: SILENT_LOG });
     const first = start();
     first.keep(...pair);
     first.update();

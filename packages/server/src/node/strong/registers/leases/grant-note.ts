@@ -2,7 +2,7 @@ import type { NamespaceId, StoreId } from '@meridian/core/base/ids';
 import { inBackground } from '../../../runtime/timing.ts';
 import type { NodeContext } from '../../../store/context.ts';
 
-const NOTE = 'leases';
+const LEASES_ENTRY = 'leases';
 /**
  * How long a store stays in the on-disk list of possible lease holders after its last request for a read lease. This is much longer
  * than a lease lasts, so that the list is seldom rewritten.
@@ -15,7 +15,7 @@ const KEPT_MS = 60_000;
  * Invariant: a lease is granted only if its pair is on disk. So after a restart the store knows who may still hold a lease, even if the
  * namespace's settings have changed meanwhile.
  */
-export class GrantNote {
+export class DurableGrantList {
   readonly #context: Pick<NodeContext, 'store' | 'clock' | 'log'>;
   /** When a lease was last requested for each (namespace, reader) pair. */
   readonly #wanted = new Map<string, number>();
@@ -25,7 +25,7 @@ export class GrantNote {
 
   constructor(context: Pick<NodeContext, 'store' | 'clock' | 'log'>) {
     this.#context = context;
-    this.#durable = new Set(JSON.parse(context.store.note(NOTE) ?? '[]') as readonly string[]);
+    this.#durable = new Set(JSON.parse(context.store.metadataEntry(LEASES_ENTRY) ?? '[]') as readonly string[]);
     for (const pair of this.#durable) this.#wanted.set(pair, context.clock.monotonicMs());
   }
 
@@ -51,7 +51,7 @@ export class GrantNote {
     if (this.#isWriting || (staying.length === pairs.length && staying.length === this.#durable.size)) return;
     this.#durable = new Set(staying);
     this.#isWriting = true;
-    const written = store.setNote(NOTE, JSON.stringify(pairs)).then(() => {
+    const written = store.setMetadataEntry(LEASES_ENTRY, JSON.stringify(pairs)).then(() => {
       this.#durable = new Set(pairs);
     });
     inBackground(

@@ -12,7 +12,7 @@ const USUAL = {
   thirdId: 'ap-1.a',
   isChanging: false,
   isBootstrapped: true,
-  areAsNoted: true,
+  areIdsCurrent: true,
   isRetired: false,
   grade: WELL,
   unreachable: [] as string[],
@@ -25,7 +25,7 @@ function viewWith(changes: Partial<typeof USUAL> = {}): LeaseView {
   const facts = { ...USUAL, ...changes };
   const context = {
     hashes: xxh3Hashes,
-    store: { id: 'us-1.a', shared: {}, note: () => String(facts.epochOnDisk) },
+    store: { id: 'us-1.a', shared: {}, metadataEntry: () => String(facts.epochOnDisk) },
     catalog: { layout: facts },
     status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped })),
     peers: {
@@ -49,7 +49,7 @@ it.each([
   ['the layout is changing', { isChanging: true }],
   ['the store may lack data', { isBootstrapped: false }],
   ['another node of the store knows a later layout', { epochOnDisk: 2 }],
-  ['another node of the store knows of a new disk', { areAsNoted: false }],
+  ['another node of the store knows of a new disk', { areIdsCurrent: false }],
   ['the reader is retired', { isRetired: true }],
   ['the reader is slow', { grade: SLOW }],
   ['a third node cannot reach the reader', { unreachable: [READER] }],

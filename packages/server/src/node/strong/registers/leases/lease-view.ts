@@ -1,7 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { Peer } from '../../../cluster/peer.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { notedEpoch } from '../../../store/notes/layout-notes.ts';
+import { recordedEpoch } from '../../../store/notes/layout-notes.ts';
 import type { KnownStores } from '../known-stores.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'status' | 'store'>;
@@ -10,7 +10,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'status' 
  * The name of the metadata entry in which a shared store lists the leases that it has granted (`SharedGrants`). The entry exists from the
  * first time that the store grants or requests a lease.
  */
-export const SHARED_LEASES_NOTE = 'shared-leases';
+export const SHARED_LEASES_ENTRY = 'shared-leases';
 
 /**
  * Decides whether one store may grant a read lease to another. Both must know the same layout, and the same id (that is, the same disk)
@@ -34,7 +34,7 @@ export class LeaseView {
     const { store, catalog, status, peers, hashes } = this.#context;
     if (this.#suspensions > 0 || catalog.layout.isChanging || !status.mayVote) return undefined;
     // Another process of this shared store may already have recorded a later layout or a newer store id than this one knows.
-    if (store.shared && (notedEpoch(store) > catalog.layout.epoch || !this.#stores.areAsNoted)) return undefined;
+    if (store.shared && (recordedEpoch(store) > catalog.layout.epoch || !this.#stores.areIdsCurrent)) return undefined;
     const others = peers.otherStores().map(([name]) => this.#stores.idOf(name) ?? name);
     const ids = [store.id, ...others].sort((one, other) => (one < other ? -1 : 1));
     return hashes.text(`${catalog.layout.epoch} ${ids.join(' ')}`).toString(36);

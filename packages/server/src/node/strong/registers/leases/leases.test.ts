@@ -11,7 +11,7 @@ import { beginChange, untilPhase, untilStable } from '../../../layout/rebalance/
 import { LEASE_HELD_MS, LEASE_KEPT_MS, PING_MS } from '../../../runtime/limits.ts';
 import type { NamespaceChange } from '../../../service/namespaces.ts';
 import { EXACT, NODES, onStrongCluster, type StrongClients } from '../strong-cluster.testing.ts';
-import { SHARED_LEASES_NOTE } from './lease-view.ts';
+import { SHARED_LEASES_ENTRY } from './lease-view.ts';
 
 const ALL = { localReads: 'all' } as const;
 /** The longest round trip between the simulated regions, twice. */
@@ -212,7 +212,7 @@ describe('a strong namespace with local reads', () => {
     onStrongCluster({ us: { sharing: 2 }, ap: 1 }, {}, async (_clients, cluster) => {
       await change(cluster, { localReads: ['ap'] });
       const disk = cluster.member('us-1').disk as SimulatedServer;
-      while (!disk.durableNote(SHARED_LEASES_NOTE)?.includes('ap-1')) await cluster.time.sleep(10);
+      while (!disk.durableNote(SHARED_LEASES_ENTRY)?.includes('ap-1')) await cluster.time.sleep(10);
       const notedAtMs = cluster.time.nowMs;
       while (!cluster.node('ap-1').metrics().leases[0]?.held) await cluster.time.sleep(10);
       expect(cluster.time.nowMs - notedAtMs).toBeGreaterThan(LEASE_HELD_MS);
@@ -222,7 +222,7 @@ describe('a strong namespace with local reads', () => {
     onStrongCluster({ us: { sharing: 2 }, ap: 1 }, {}, async (clients, cluster) => {
       await cluster.time.sleep(90_000);
       const { store } = cluster.member('us-2').process as Process;
-      const restedMs = (): number => cluster.time.nowMs - (store.shared?.notesAsOfMs ?? 0);
+      const restedMs = (): number => cluster.time.nowMs - (store.shared?.metadataAsOfMs ?? 0);
       expect(restedMs()).toBeGreaterThan(LEASE_HELD_MS);
       await clients.read('us-2', 'key');
       expect(restedMs()).toBeLessThan(ROUNDS_MS);

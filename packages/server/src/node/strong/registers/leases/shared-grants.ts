@@ -7,11 +7,11 @@ import { inBackground, sleep } from '../../../runtime/timing.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { asMeridianError } from '../../../store/store-errors.ts';
 import { type Grantor, PAUSE_MS } from './grantor.ts';
-import { type LeaseView, SHARED_LEASES_NOTE } from './lease-view.ts';
+import { type LeaseView, SHARED_LEASES_ENTRY } from './lease-view.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'store'>;
 
-interface NotedLease {
+interface StoredLease {
   readonly namespace: NamespaceId;
   readonly reader: StoreId;
   /** Release 0.7.0 has noted none, and its leases cover all keys. */
@@ -22,7 +22,7 @@ interface NotedLease {
   readonly isEnding: boolean;
 }
 
-type Leases = readonly NotedLease[];
+type Leases = readonly StoredLease[];
 
 /**
  * The read leases that a shared store (one database behind several nodes) has granted. Any number of processes may answer for the store,
@@ -38,7 +38,7 @@ export class SharedGrants implements Grantor {
   readonly #context: Dependencies;
   readonly #view: LeaseView;
   readonly #random: Random;
-  #note: { readonly text: string | undefined; readonly leases: Leases } = { text: undefined, leases: [] };
+  #cachedEntry: { readonly text: string | undefined; readonly leases: Leases } = { text: undefined, leases: [] };
   /** When this process first saw each lease, and each renewal of a lease. */
   readonly #leasesSeenAtMs = new Map<string, number>();
   /** When this process first saw each id of another store, and each epoch of the layout. */
@@ -54,9 +54,9 @@ export class SharedGrants implements Grantor {
   }
 
   get #leases(): Leases {
-    const text = this.#context.store.note(SHARED_LEASES_NOTE);
-    if (text !== this.#note.text) this.#note = { text, leases: leasesIn(text) };
-    return this.#note.leases;
+    const text = this.#context.store.metadataEntry(SHARED_LEASES_ENTRY);
+    if (text !== this.#cachedEntry.text) this.#cachedEntry = { text, leases: leasesIn(text) };
+    return this.#cachedEntry.leases;
   }
 
   get hasReaders(): boolean {
@@ -85,16 +85,16 @@ export class SharedGrants implements Grantor {
       renewals: 0,
       isEnding: false,
     }));
-    const isRenewable = (lease: NotedLease): boolean => !lease.isEnding && isSameScope(lease.scope ?? 'all', scope);
+    const isRenewable = (lease: StoredLease): boolean => !lease.isEnding && isSameScope(lease.scope ?? 'all', scope);
     const wanted = new Set(open);
-    const isWanted = (lease: NotedLease): boolean => lease.reader === reader && wanted.has(lease.namespace);
+    const isWanted = (lease: StoredLease): boolean => lease.reader === reader && wanted.has(lease.namespace);
     const leases = await this.#change((before) => {
-      const noted = new Set(before.filter(isWanted).map(({ namespace }) => namespace));
+      const stored = new Set(before.filter(isWanted).map(({ namespace }) => namespace));
       return [
         ...before.map((lease) =>
           isWanted(lease) && isRenewable(lease) ? { ...lease, renewals: lease.renewals + 1 } : lease,
         ),
-        ...fresh.filter(({ namespace }) => !noted.has(namespace)),
+        ...fresh.filter(({ namespace }) => !stored.has(namespace)),
       ];
     });
     // Check again: the transaction may have revealed that another process has recorded a replaced disk or a new layout.
@@ -111,7 +111,7 @@ export class SharedGrants implements Grantor {
   }
 
   async onEnd([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
-    const isMeant = (lease: NotedLease): boolean => lease.namespace === namespace && lease.reader === reader;
+    const isMeant = (lease: StoredLease): boolean => lease.namespace === namespace && lease.reader === reader;
     const { id } = this.#context.store;
     const leases = await this.#change((before) =>
       before.map((one) => (isMeant(one) ? { ...one, isEnding: true } : one)),
@@ -160,7 +160,7 @@ export class SharedGrants implements Grantor {
    */
   #leftAfterMs(change: string): number {
     const leftMs = this.#leftMs(this.#changesSeenAtMs, change);
-    return this.#context.store.note(SHARED_LEASES_NOTE) === undefined ? 0 : leftMs;
+    return this.#context.store.metadataEntry(SHARED_LEASES_ENTRY) === undefined ? 0 : leftMs;
   }
 
   /**
@@ -180,8 +180,8 @@ export class SharedGrants implements Grantor {
   /** Updates the list of leases in one transaction, and returns the new list. */
   #change(change: (before: Leases) => Leases): Promise<Leases> {
     const changing = this.#context.store.update([], (view) => {
-      const result = change(leasesIn(view.note(SHARED_LEASES_NOTE)));
-      return { writes: [], notes: new Map([[SHARED_LEASES_NOTE, JSON.stringify(result)]]), result };
+      const result = change(leasesIn(view.metadataEntry(SHARED_LEASES_ENTRY)));
+      return { writes: [], notes: new Map([[SHARED_LEASES_ENTRY, JSON.stringify(result)]]), result };
     });
     return changing.catch(asMeridianError);
   }
@@ -191,10 +191,10 @@ function leasesIn(text: string | undefined): Leases {
   return JSON.parse(text ?? '[]') as Leases;
 }
 
-function pairOf({ reader, namespace }: Pick<NotedLease, 'namespace' | 'reader'>): string {
+function pairOf({ reader, namespace }: Pick<StoredLease, 'namespace' | 'reader'>): string {
   return `${reader} ${namespace}`;
 }
 
-function renewalOf({ number, renewals }: NotedLease): string {
+function renewalOf({ number, renewals }: StoredLease): string {
   return `${number} ${renewals}`;
 }
