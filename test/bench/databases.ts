@@ -23,7 +23,7 @@ export async function startPostgres(session: Session): Promise<Database> {
   const port = await freeBasePort(1);
   const password = randomBytes(12).toString('hex');
   const server = new PostgresServer({
-    folder: join(session.folder, `postgres-${port}`),
+    folder: join(session.directory, `postgres-${port}`),
     port,
     password,
     settings: { max_connections: `${CONNECTIONS}` },
@@ -42,10 +42,10 @@ export async function startPostgres(session: Session): Promise<Database> {
 export async function startRedis(session: Session): Promise<Database> {
   requireSystemPackage('redis-server');
   const port = await freeBasePort(1);
-  const log = openSync(join(session.folder, 'redis.log'), 'a');
+  const log = openSync(join(session.directory, 'redis.log'), 'a');
   const child = session.start(
     'redis-server',
-    ['--port', `${port}`, '--bind', '127.0.0.1', '--save', '', '--appendonly', 'no', '--dir', session.folder],
+    ['--port', `${port}`, '--bind', '127.0.0.1', '--save', '', '--appendonly', 'no', '--dir', session.directory],
     { stdio: ['ignore', 'pipe', log] },
   );
   let output = '';

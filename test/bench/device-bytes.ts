@@ -9,11 +9,11 @@ const WRITTEN_SECTORS_AT = 6;
  * The bytes that all processes have written to the device of a folder, or `undefined` if the system names no such device. The `write_bytes`
  * of a process would be too high: it counts each unit of the page cache that a write touches, which can be a megabyte for a few bytes.
  */
-export function deviceBytesWritten(folder: string): number | undefined {
-  const { dev } = statSync(folder);
+export function deviceBytesWritten(directory: string): number | undefined {
+  const { dev } = statSync(directory);
   const [major, minor] = [(dev >>> 8) & 0xfff, (dev & 0xff) | ((dev >>> 12) & 0xfff00)];
   try {
-    execFileSync('sync', ['-f', folder], { stdio: 'ignore' });
+    execFileSync('sync', ['-f', directory], { stdio: 'ignore' });
     const fields = readFileSync(`/sys/dev/block/${major}:${minor}/stat`, 'utf8').trim().split(/\s+/);
     return SECTOR_BYTES * Number(fields[WRITTEN_SECTORS_AT]);
   } catch {

@@ -40,7 +40,7 @@ export async function startEtcd(
     ? members.map((at) => delayingProxy(port + 1_000 + at, listenPort(at), (from) => oneWayMs(from - port - 1_000, at)))
     : [];
   const cluster = members.map((at) => `m${at}=${peerUrl(at)}`).join(',');
-  const log = openSync(join(session.folder, 'etcd.log'), 'a');
+  const log = openSync(join(session.directory, 'etcd.log'), 'a');
   const children = members.map((at) =>
     session.start(
       'etcd',
@@ -48,7 +48,7 @@ export async function startEtcd(
         '--name',
         `m${at}`,
         '--data-dir',
-        join(session.folder, `etcd-${port}-${at}`),
+        join(session.directory, `etcd-${port}-${at}`),
         '--listen-client-urls',
         clientUrl(at),
         '--advertise-client-urls',

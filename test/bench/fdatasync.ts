@@ -9,8 +9,8 @@ const SYNCS = 200;
 const PAGE_BYTES = 4_096;
 
 /** Returns the median time of an fdatasync after writing one page, on the disk of `folder`. */
-export function measureFdatasyncMs(folder: string): number {
-  const path = join(folder, 'fdatasync.probe');
+export function measureFdatasyncMs(directory: string): number {
+  const path = join(directory, 'fdatasync.probe');
   const file = openSync(path, 'w');
   const page = Buffer.alloc(PAGE_BYTES, 1);
   try {

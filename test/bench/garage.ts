@@ -28,7 +28,7 @@ export async function startGarage(session: Session): Promise<Garage> {
   const port = await freeBasePort(NODES);
   const secret = randomBytes(32).toString('hex');
   const files = Array.from({ length: NODES }, (_none, at) => settingsFile(session, port + at, secret));
-  const log = openSync(join(session.folder, 'garage.log'), 'a');
+  const log = openSync(join(session.directory, 'garage.log'), 'a');
   const env = { ...process.env, RUST_LOG: 'error' };
   const children = files.map((file) =>
     session.start(program, ['-c', file, 'server'], { env, stdio: ['ignore', log, log] }),
@@ -70,11 +70,11 @@ export async function startGarage(session: Session): Promise<Garage> {
 }
 
 function settingsFile(session: Session, port: number, secret: string): string {
-  const folder = join(session.folder, `garage-${port}`);
-  mkdirSync(folder);
+  const directory = join(session.directory, `garage-${port}`);
+  mkdirSync(directory);
   const lines = [
-    `metadata_dir = ${JSON.stringify(join(folder, 'meta'))}`,
-    `data_dir = ${JSON.stringify(join(folder, 'data'))}`,
+    `metadata_dir = ${JSON.stringify(join(directory, 'meta'))}`,
+    `data_dir = ${JSON.stringify(join(directory, 'data'))}`,
     'db_engine = "lmdb"',
     'metadata_fsync = true',
     `replication_factor = ${NODES}`,
@@ -86,8 +86,8 @@ function settingsFile(session: Session, port: number, secret: string): string {
     '[k2v_api]',
     `api_bind_addr = "127.0.0.1:${port}"`,
   ];
-  writeFileSync(join(folder, 'garage.toml'), `${lines.join('\n')}\n`, { mode: 0o600 });
-  return join(folder, 'garage.toml');
+  writeFileSync(join(directory, 'garage.toml'), `${lines.join('\n')}\n`, { mode: 0o600 });
+  return join(directory, 'garage.toml');
 }
 
 async function signed(url: string, request: LoadRequest): Promise<LoadRequest> {

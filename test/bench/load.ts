@@ -43,7 +43,7 @@ export function loadGenerator(session: Session): LoadGenerator {
   const version = /wrk \S+/.exec(String(spawnSync('wrk', ['--version'], { encoding: 'utf8' }).stdout ?? ''))?.[0];
   let files = 0;
   const fileWith = (text: string): string => {
-    const path = join(session.folder, `load-${++files}`);
+    const path = join(session.directory, `load-${++files}`);
     writeFileSync(path, text);
     return path;
   };

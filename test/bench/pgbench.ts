@@ -61,7 +61,7 @@ export async function runPgbench(
   { url }: Database,
   load: { readonly script: keyof typeof SCRIPTS; readonly clients: number; readonly seconds: number },
 ): Promise<LoadResult> {
-  const file = join(session.folder, `${load.script}.sql`);
+  const file = join(session.directory, `${load.script}.sql`);
   writeFileSync(file, SCRIPTS[load.script]);
   const seconds = load.seconds + CONNECT_SECONDS;
   const settings = ['-n', '-M', 'prepared', '-c', `${load.clients}`, '-j', '1', '-T', `${seconds}`, '-f', file];

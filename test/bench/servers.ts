@@ -65,10 +65,10 @@ export async function startRegion(
   args: readonly string[] = [],
   release?: Release,
 ): Promise<readonly Server[]> {
-  const { port, folder } = await regionFolder(session, storages.length);
+  const { port, folder: directory } = await regionDirectory(session, storages.length);
   const nodes = storages.map((storage, at) => ({ ...placeOf(port, at), ...storage }));
-  writeClusterFile(folder, 'cluster.yaml', nodes, access);
-  return Promise.all(nodes.map((node) => startIn(session, folder, 'cluster.yaml', node, args, release)));
+  writeClusterFile(directory, 'cluster.yaml', nodes, access);
+  return Promise.all(nodes.map((node) => startIn(session, directory, 'cluster.yaml', node, args, release)));
 }
 
 /** A node that can be started again after it was stopped. */
@@ -80,13 +80,13 @@ export interface Restartable {
 
 /** Prepares two regions of one embedded store each, without delays between them. */
 export async function twoRegions(session: Session): Promise<readonly [Restartable, Restartable]> {
-  const { port, folder } = await regionFolder(session, 2);
+  const { port, folder: directory } = await regionDirectory(session, 2);
   const near = { ...placeOf(port, 0), store: './us-1' };
   const far = { ...placeOf(port, 1), name: 'ap-1', store: './ap-1' };
-  writeClusterFile(folder, 'cluster.yaml', [near], undefined, [far]);
+  writeClusterFile(directory, 'cluster.yaml', [near], undefined, [far]);
   const restartable = (node: typeof near): Restartable => ({
-    storePath: join(folder, node.store),
-    start: (isEarly) => startIn(session, folder, 'cluster.yaml', node, [], undefined, isEarly),
+    storePath: join(directory, node.store),
+    start: (isEarly) => startIn(session, directory, 'cluster.yaml', node, [], undefined, isEarly),
   });
   return [restartable(near), restartable(far)];
 }
@@ -103,19 +103,19 @@ export interface GrowingRegion {
 
 /** Starts a region with this many embedded stores. With `hasFar`, a second region is as far away as the farthest of the demo. */
 export async function startGrowingRegion(session: Session, stores: number, hasFar = false): Promise<GrowingRegion> {
-  const { port, folder } = await regionFolder(session, stores + 2);
+  const { port, folder: directory } = await regionDirectory(session, stores + 2);
   const far = hasFar ? [{ ...placeOf(port, stores + 1), name: 'ap-1', store: './ap-1' }] : [];
   const args = hasFar ? ['--wan-lab'] : [];
   const nodes = Array.from({ length: stores }, (_none, at) => ({ ...placeOf(port, at), store: `./us-${at + 1}` }));
   const joining = { ...placeOf(port, stores), store: './joining', joined: 2 };
-  writeClusterFile(folder, 'before.yaml', nodes, undefined, far);
-  writeClusterFile(folder, 'after.yaml', [...nodes, joining], undefined, far);
+  writeClusterFile(directory, 'before.yaml', nodes, undefined, far);
+  writeClusterFile(directory, 'after.yaml', [...nodes, joining], undefined, far);
   const servers = await Promise.all(
-    [...nodes, ...far].map((node) => startIn(session, folder, 'before.yaml', node, args)),
+    [...nodes, ...far].map((node) => startIn(session, directory, 'before.yaml', node, args)),
   );
   const ask = async (more: object): Promise<LayoutPlan> => {
     const http = new HttpClient(1);
-    const layout = await layoutIn(join(folder, 'after.yaml'));
+    const layout = await layoutIn(join(directory, 'after.yaml'));
     const url = `${(servers[0] as Server).url}/admin/rebalance`;
     return http.json<LayoutPlan>('POST', url, { layout, ...more }).finally(() => http.close());
   };
@@ -125,7 +125,7 @@ export async function startGrowingRegion(session: Session, stores: number, hasFa
     await ask({ dryRun: false, version: planned.version });
     return planned;
   };
-  return { servers, startJoining: () => startIn(session, folder, 'after.yaml', joining, args), plan, grow };
+  return { servers, startJoining: () => startIn(session, directory, 'after.yaml', joining, args), plan, grow };
 }
 
 type PlacedNode = ReturnType<typeof placeOf>;
@@ -134,19 +134,19 @@ function placeOf(port: number, at: number): { readonly name: string; readonly ht
   return { name: `us-${at + 1}`, http: `127.0.0.1:${port + at}`, peer: `127.0.0.1:${port + 1_000 + at}` };
 }
 
-async function regionFolder(
+async function regionDirectory(
   session: Session,
   nodes: number,
 ): Promise<{ readonly port: number; readonly folder: string }> {
   const port = await freeBasePort(nodes);
-  const folder = join(session.folder, `region-${port}`);
-  mkdirSync(folder);
-  writeFileSync(join(folder, 'cluster.secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
-  return { port, folder };
+  const directory = join(session.directory, `region-${port}`);
+  mkdirSync(directory);
+  writeFileSync(join(directory, 'cluster.secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
+  return { port, folder: directory };
 }
 
 function writeClusterFile(
-  folder: string,
+  directory: string,
   name: string,
   nodes: readonly PlacedNode[],
   access?: object,
@@ -156,13 +156,13 @@ function writeClusterFile(
   if (far.length > 0) regions.push({ name: 'ap-northeast', latitude: 35.7, longitude: 139.7, nodes: far });
   // JSON is YAML.
   const text = JSON.stringify({ cluster: 'bench', secretFile: './cluster.secret', regions, access });
-  writeFileSync(join(folder, name), text, { mode: 0o600 });
+  writeFileSync(join(directory, name), text, { mode: 0o600 });
 }
 
 /** Starts a node of a cluster file, and waits until it is ready. */
 async function startIn(
   session: Session,
-  folder: string,
+  directory: string,
   file: string,
   { name, http, joined }: PlacedNode & { readonly joined?: number },
   args: readonly string[],
@@ -171,11 +171,11 @@ async function startIn(
 ): Promise<Server> {
   const serve = ['serve', '--cluster', file, '--node', name, ...args];
   const program = release === undefined ? MERIDIAN : await releasedProgram(release);
-  const child = startLogged(session, folder, [...serve, '--stop-delay-ms', '0'], program);
+  const child = startLogged(session, directory, [...serve, '--stop-delay-ms', '0'], program);
   const url = `http://${http}`;
   const client = new HttpClient(1);
   // A node that joins is not ready until the layout has it.
-  await until(child, folder, () => isReady(client, url, isEarly ? 'live' : 'ready'));
+  await until(child, directory, () => isReady(client, url, isEarly ? 'live' : 'ready'));
   client.close();
   return { url, pid: child.pid ?? 0, stop: () => session.stop(child) };
 }
@@ -183,18 +183,18 @@ async function startIn(
 /** Starts a demo with three regions. */
 export async function startDemo(session: Session, hasWan: boolean): Promise<Demo> {
   const port = await freeBasePort(REGIONS.length);
-  const folder = join(session.folder, `demo-${port}`);
-  mkdirSync(folder);
-  const settings = ['--regions', REGIONS.join(','), '--base-port', `${port}`, '--data-dir', folder];
-  const child = startLogged(session, folder, ['demo', ...settings, ...(hasWan ? [] : ['--no-wan'])]);
+  const directory = join(session.directory, `demo-${port}`);
+  mkdirSync(directory);
+  const settings = ['--regions', REGIONS.join(','), '--base-port', `${port}`, '--data-dir', directory];
+  const child = startLogged(session, directory, ['demo', ...settings, ...(hasWan ? [] : ['--no-wan'])]);
   const url = Object.fromEntries(REGIONS.map((region, at) => [region, `http://127.0.0.1:${port + at}`]));
   // A region answers before it is connected to the others, so wait until the demo prints `ready`.
-  await until(child, folder, async () => /^ready$/m.test(readFileSync(join(folder, 'bench.log'), 'utf8')));
+  await until(child, directory, async () => /^ready$/m.test(readFileSync(join(directory, 'bench.log'), 'utf8')));
   return {
     url: url as Record<Region, string>,
     redisPort: port + 3_000,
     supervisorPid: child.pid as number,
-    pid: (region) => Number(readFileSync(join(folder, `${region}-1.pid`), 'utf8')),
+    pid: (region) => Number(readFileSync(join(directory, `${region}-1.pid`), 'utf8')),
     stop: () => session.stop(child),
   };
 }
@@ -213,17 +213,17 @@ export async function startBareRoute(session: Session, node: Server): Promise<Se
   return { url: message.url, pid: child.pid ?? 0, stop: () => session.stop(child) };
 }
 
-function startLogged(session: Session, folder: string, args: readonly string[], program = MERIDIAN): ChildProcess {
-  const log = openSync(join(folder, 'bench.log'), 'a');
+function startLogged(session: Session, directory: string, args: readonly string[], program = MERIDIAN): ChildProcess {
+  const log = openSync(join(directory, 'bench.log'), 'a');
   // The IPC channel closes if this process is killed, and the node then stops.
-  return session.start(program, args, { cwd: folder, stdio: ['ignore', log, log, 'ipc'] });
+  return session.start(program, args, { cwd: directory, stdio: ['ignore', log, log, 'ipc'] });
 }
 
-async function until(child: ChildProcess, folder: string, isReady: () => Promise<boolean>): Promise<void> {
+async function until(child: ChildProcess, directory: string, isReady: () => Promise<boolean>): Promise<void> {
   const deadlineMs = performance.now() + READY_MS_MAX;
   while (!(await isReady())) {
     if (child.exitCode !== null || performance.now() > deadlineMs) {
-      throw new Error(`The server did not start: ${readFileSync(join(folder, 'bench.log'), 'utf8')}`);
+      throw new Error(`The server did not start: ${readFileSync(join(directory, 'bench.log'), 'utf8')}`);
     }
     await sleep(READY_POLL_MS);
   }

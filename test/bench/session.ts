@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
 export const ROOT = join(import.meta.dirname, '..', '..');
-const FOLDER = join(ROOT, '.meridian');
+const DIRECTORY = join(ROOT, '.meridian');
 /** Longer than the 10 s that a demo gives its nodes to stop. */
 const STOP_MS = 12_000;
 
@@ -13,13 +13,13 @@ const STOP_MS = 12_000;
  * nothing.
  */
 export class Session {
-  readonly folder: string;
+  readonly directory: string;
   readonly #running = new Set<ChildProcess>();
   #isClosed = false;
 
   constructor() {
-    mkdirSync(FOLDER, { recursive: true });
-    this.folder = mkdtempSync(join(FOLDER, 'bench-'));
+    mkdirSync(DIRECTORY, { recursive: true });
+    this.directory = mkdtempSync(join(DIRECTORY, 'bench-'));
   }
 
   /**
@@ -49,7 +49,7 @@ export class Session {
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all([...this.#running].map((child) => this.stop(child)));
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }
 

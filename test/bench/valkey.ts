@@ -8,8 +8,8 @@ import type { Session } from './session.ts';
 
 /** Starts a Valkey that syncs each write to disk before it replies, as Meridian does. */
 export async function startValkey(session: Session, port: number): Promise<Server> {
-  const folder = mkdtempSync(join(session.folder, 'valkey-'));
-  const settings = ['--port', `${port}`, '--bind', '127.0.0.1', '--dir', folder, '--save', ''];
+  const directory = mkdtempSync(join(session.directory, 'valkey-'));
+  const settings = ['--port', `${port}`, '--bind', '127.0.0.1', '--dir', directory, '--save', ''];
   const durability = ['--appendonly', 'yes', '--appendfsync', 'always'];
   const program = condaProgram('valkey-server', 'valkey-server');
   const child = session.start(program, [...settings, ...durability], { stdio: 'ignore' });

@@ -8,7 +8,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { openFolderTarget } from '@meridian/server/adapters/backup/folder-target';
+import { openDirectoryTarget } from '@meridian/server/adapters/backup/folder-target';
 import { copiesOf, listBackup } from '@meridian/server/node/backup/listing';
 import { inParallel } from '@meridian/server/node/runtime/timing';
 import { newCluster } from '../support/cluster.ts';
@@ -34,8 +34,8 @@ type Change = readonly [key: string, version: number | undefined];
 
 const [cluster, successor] = [await newCluster({ us: [NODE] }), await newCluster({ us: [NODE] })];
 const client = cluster.client(NODE);
-const folder = join(cluster.folder, 'backup');
-const target = await openFolderTarget(folder);
+const directory = join(cluster.directory, 'backup');
+const target = await openDirectoryTarget(directory);
 const acknowledged = new Map<string, number>();
 let writes = 0;
 let isLoading = true;
@@ -72,7 +72,7 @@ async function fill(): Promise<void> {
   );
   await cluster.process(NODE).stop();
   const file = JSON.parse(await readFile(cluster.file, 'utf8'));
-  await writeFile(cluster.file, JSON.stringify({ ...file, backup: { targets: [{ name: 'main', url: folder }] } }));
+  await writeFile(cluster.file, JSON.stringify({ ...file, backup: { targets: [{ name: 'main', url: directory }] } }));
   say(`the store has ${flags.megabytes} MB`);
 }
 
@@ -131,8 +131,8 @@ async function restoreAndCompare(): Promise<void> {
   await eventually(async () => ((await backedUp()).atMs ?? 0) > lastWriteMs, { what: 'the last restore point' });
   await cluster.process(NODE).kill();
   await successor.start(NODE);
-  const args = ['backup', 'restore', folder, '--all', '--yes', '--endpoint', successor.url(NODE)];
-  const { code, stderr } = await runMeridian(args, { folder: successor.folder });
+  const args = ['backup', 'restore', directory, '--all', '--yes', '--endpoint', successor.url(NODE)];
+  const { code, stderr } = await runMeridian(args, { folder: successor.directory });
   equal(code, 0, stderr.join('\n'));
   let keys = 0;
   for await (const { key, value } of successor.client(NODE).list({ values: true })) {

@@ -136,7 +136,7 @@ class Churn {
     return {
       atSeconds: Math.round((performance.now() - this.#startedMs) / 1_000),
       written: this.#written,
-      diskMb: Math.round((await sizeOf(this.#cluster.storeFolder(node))) / 1e6),
+      diskMb: Math.round((await sizeOf(this.#cluster.storeDirectory(node))) / 1e6),
       usedMb: Math.round(Number(store.bytesUsed) / 1e6),
       memoryMb: Math.round((await memoryOf(this.#cluster.process(node).pid)) / 1e6),
       listMs: Math.round(listMs),

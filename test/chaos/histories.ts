@@ -184,11 +184,11 @@ export class Histories {
     return { ok: count('ok'), fail: count('fail'), info: count('info') };
   }
 
-  async write(folder: string, comments: readonly string[]): Promise<void> {
-    await mkdir(folder, { recursive: true });
+  async write(directory: string, comments: readonly string[]): Promise<void> {
+    await mkdir(directory, { recursive: true });
     for (const [name, { events }] of this.all)
       await writeFile(
-        join(folder, `${name}.ndjson`),
+        join(directory, `${name}.ndjson`),
         historyText({ comments: [`${name}: ${comments[0]}`, ...comments.slice(1)], events }),
       );
   }

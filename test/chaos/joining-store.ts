@@ -33,7 +33,7 @@ export class JoiningStore {
     const file = JSON.parse(await readFile(cluster.file, 'utf8')) as ClusterFile;
     const withNodes = (change: (nodes: readonly FileNode[]) => readonly FileNode[]) =>
       JSON.stringify({ ...file, regions: file.regions.map((region) => ({ ...region, nodes: change(region.nodes) })) });
-    const fileWithout = join(cluster.folder, 'without.yaml');
+    const fileWithout = join(cluster.directory, 'without.yaml');
     await writeFile(
       fileWithout,
       withNodes((nodes) => nodes.filter(({ name }) => name !== node)),

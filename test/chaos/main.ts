@@ -14,16 +14,16 @@ const startedMs = performance.now();
 async function run(options: Options): Promise<number> {
   const results: MixResult[] = [];
   for (const mix of options.mixes) {
-    const folder = resolve(options.keep, mix.name);
+    const directory = resolve(options.keep, mix.name);
     const result = await runMix({
       ...options,
       mix,
-      keep: folder,
+      keep: directory,
       say: (text) => say(`${mix.name.padEnd(NAME_PAD)} ${text}`),
       progress: progressOf(mix.name),
     });
     results.push(result);
-    report(result, folder);
+    report(result, directory);
   }
   console.log(['', ...tableLines(results)].join('\n'));
   const violations = results.flatMap(violationsOf);
@@ -35,7 +35,7 @@ async function run(options: Options): Promise<number> {
   return violations.length === 0 ? EXIT.held : EXIT.violated;
 }
 
-function report(result: MixResult, folder: string): void {
+function report(result: MixResult, directory: string): void {
   if (result.notPossible !== undefined) {
     say(`${result.mix.padEnd(NAME_PAD)} not run: ${result.notPossible}`);
     return;
@@ -44,7 +44,7 @@ function report(result: MixResult, folder: string): void {
   const { ok, fail, info } = result.counts;
   say(`${result.mix.padEnd(NAME_PAD)} ${ok + fail + info} operations, ${violations.length} violations`);
   for (const { check, key, text } of violations.slice(0, FINDINGS_SHOWN)) console.log(`[${check}] ${key}\n${text}`);
-  if (violations.length > FINDINGS_SHOWN) console.log(`and ${violations.length - FINDINGS_SHOWN} more in ${folder}`);
+  if (violations.length > FINDINGS_SHOWN) console.log(`and ${violations.length - FINDINGS_SHOWN} more in ${directory}`);
 }
 
 function progressOf(name: string): (counts: Counts, leftMs: number) => void {

@@ -235,17 +235,17 @@ async function afterwards(world: World, histories: Histories, options: MixOption
 
 /** Saves the histories. If there are findings, also saves these and the logs of the nodes. */
 async function keepAll(
-  folder: string,
+  directory: string,
   { mix, seed, regions, seconds, shape = 'embedded' }: MixOptions,
   histories: Histories,
   found: readonly (readonly [string, readonly Finding[]])[],
   world: World,
 ): Promise<void> {
   const again = `node test/chaos/main.ts --shape ${shape} --mix ${mix.name} --seed ${seed} --regions ${regions} --seconds ${seconds}`;
-  await histories.write(folder, [mix.description, `seed ${seed}; ${again}`]);
+  await histories.write(directory, [mix.description, `seed ${seed}; ${again}`]);
   const findings = found.flatMap(([, list]) => list);
   if (findings.length === 0) return;
   const text = findings.map(({ check, key, text: what }) => `[${check}] ${key}: ${what}`).join('\n\n');
-  await writeFile(join(folder, 'findings.txt'), `${again}\n\n${text}\n`);
-  for (const [node, log] of world.logs()) await writeFile(join(folder, `${node}.log`), log);
+  await writeFile(join(directory, 'findings.txt'), `${again}\n\n${text}\n`);
+  for (const [node, log] of world.logs()) await writeFile(join(directory, `${node}.log`), log);
 }

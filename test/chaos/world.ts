@@ -90,7 +90,7 @@ export class World {
     this.sharedNodes = shapes.flatMap(({ nodes }) => (nodes.length > 1 ? nodes : []));
     this.databaseRegions = [...databases.keys()];
     for (const node of this.nodes) {
-      const clock = FakeClock.in(cluster.folder, node);
+      const clock = FakeClock.in(cluster.directory, node);
       if (clock) this.#clocks.set(node, clock);
     }
     this.hasFakeClocks = this.#clocks.size === this.nodes.length;
@@ -178,7 +178,7 @@ export class World {
     this.#fault(`wipe ${region}`);
     await this.#databases.get(region)?.wipe();
     for (const node of this.#nodesAt(region))
-      await rm(this.#cluster.storeFolder(node), { recursive: true, force: true });
+      await rm(this.#cluster.storeDirectory(node), { recursive: true, force: true });
   }
 
   /** Pauses nodes with SIGSTOP. */

@@ -21,7 +21,7 @@ export function describeBackupTarget(name: string, open: () => Promise<SharedTar
     let shared: SharedTarget;
     let target: BackupTarget;
     let other: BackupTarget;
-    let folder = 0;
+    let directory = 0;
 
     beforeAll(async () => {
       shared = await open();
@@ -29,10 +29,10 @@ export function describeBackupTarget(name: string, open: () => Promise<SharedTar
     });
     afterAll(() => shared.dispose());
     beforeEach(() => {
-      folder++;
+      directory++;
     });
 
-    const named = (object: string): string => `test-${folder}/${object}`;
+    const named = (object: string): string => `test-${directory}/${object}`;
     const read = async (object: string): Promise<Uint8Array> => Uint8Array.from(await other.read(object));
 
     it('returns the bytes that were written', async () => {

@@ -15,10 +15,10 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { openBackupTarget } from '../../packages/server/src/adapters/backup/open-target.ts';
 import { describeBackupTarget, listed } from './backup-target.ts';
 
-const newFolder = (): string => mkdtempSync(join(tmpdir(), 'meridian-backups-'));
+const newDirectory = (): string => mkdtempSync(join(tmpdir(), 'meridian-backups-'));
 
 describeBackupTarget('a folder', async () => {
-  const parent = newFolder();
+  const parent = newDirectory();
   return {
     connect: () => openBackupTarget(pathToFileURL(join(parent, 'back ups')).href),
     dispose: async () => rmSync(parent, { recursive: true }),
@@ -26,68 +26,68 @@ describeBackupTarget('a folder', async () => {
 });
 
 describe('a folder for backups', () => {
-  let folder: string;
+  let directory: string;
   beforeEach(() => {
-    folder = newFolder();
+    directory = newDirectory();
   });
   afterEach(() => {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   });
 
   const bytes = new Uint8Array(3);
 
   it('is created, but not without its parent', async () => {
-    await (await openBackupTarget(join(folder, 'new'))).write('a', bytes);
-    expect(existsSync(join(folder, 'new/a'))).toBe(true);
-    await expect(openBackupTarget(join(folder, 'disk/backups'))).rejects.toMatchObject({
+    await (await openBackupTarget(join(directory, 'new'))).write('a', bytes);
+    expect(existsSync(join(directory, 'new/a'))).toBe(true);
+    await expect(openBackupTarget(join(directory, 'disk/backups'))).rejects.toMatchObject({
       problem: 'UNREACHABLE',
-      message: `Cannot use the backup directory ${join(folder, 'disk/backups')}: it is missing, probably because its disk is not mounted.`,
+      message: `Cannot use the backup directory ${join(directory, 'disk/backups')}: it is missing, probably because its disk is not mounted.`,
     });
-    expect(existsSync(join(folder, 'disk'))).toBe(false);
+    expect(existsSync(join(directory, 'disk'))).toBe(false);
   });
 
   it('is not filled while its disk is not mounted', async () => {
-    const target = await openBackupTarget(folder);
+    const target = await openBackupTarget(directory);
     await target.write('a', bytes);
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
     await expect(target.write('b', bytes)).rejects.toMatchObject({ problem: 'UNREACHABLE' });
     await expect(target.read('a')).rejects.toMatchObject({ problem: 'UNREACHABLE' });
-    mkdirSync(folder);
+    mkdirSync(directory);
     await expect(target.write('b', bytes)).rejects.toMatchObject({ problem: 'UNREACHABLE' });
-    expect(readdirSync(folder)).toEqual([]);
+    expect(readdirSync(directory)).toEqual([]);
   });
 
   it('removes unfinished objects of crashed nodes after a day', async () => {
-    await (await openBackupTarget(folder)).write('a', bytes);
-    const [old, recent] = ['old', 'recent'].map((file) => join(folder, '.partial', file)) as [string, string];
+    await (await openBackupTarget(directory)).write('a', bytes);
+    const [old, recent] = ['old', 'recent'].map((file) => join(directory, '.partial', file)) as [string, string];
     for (const path of [old, recent]) writeFileSync(path, 'partial');
     const twoDaysAgo = Date.now() / 1_000 - 2 * 86_400;
     utimesSync(old, twoDaysAgo, twoDaysAgo);
-    const target = await openBackupTarget(folder);
+    const target = await openBackupTarget(directory);
     expect(await listed(target)).toEqual([{ name: 'a', bytes: 3 }]);
     await target.write('b', bytes);
-    expect(readdirSync(join(folder, '.partial'))).toEqual(['recent']);
+    expect(readdirSync(join(directory, '.partial'))).toEqual(['recent']);
   });
 
   it('does not list what is no object', async () => {
-    const target = await openBackupTarget(folder);
+    const target = await openBackupTarget(directory);
     await target.write('a', bytes);
-    for (const file of ['.hidden', 'my notes.txt', 'ä']) writeFileSync(join(folder, file), '');
-    mkdirSync(join(folder, 'lost+found'));
-    writeFileSync(join(folder, 'lost+found/b'), '');
-    symlinkSync(join(folder, 'missing'), join(folder, 'link'));
+    for (const file of ['.hidden', 'my notes.txt', 'ä']) writeFileSync(join(directory, file), '');
+    mkdirSync(join(directory, 'lost+found'));
+    writeFileSync(join(directory, 'lost+found/b'), '');
+    symlinkSync(join(directory, 'missing'), join(directory, 'link'));
     expect(await listed(target)).toEqual([{ name: 'a', bytes: 3 }]);
   });
 
   it('says that a file is in the way', async () => {
-    const file = join(folder, 'file');
+    const file = join(directory, 'file');
     writeFileSync(file, '');
     const message = `Cannot use the backup directory ${file}: there is a file where a directory should be.`;
     await expect(openBackupTarget(file)).rejects.toMatchObject({ problem: 'INVALID', message });
-    const target = await openBackupTarget(folder);
+    const target = await openBackupTarget(directory);
     await expect(target.write('file/a', bytes)).rejects.toMatchObject({ problem: 'INVALID' });
-    mkdirSync(join(folder, 'a'));
+    mkdirSync(join(directory, 'a'));
     await expect(target.write('a', bytes)).rejects.toMatchObject({ problem: 'INVALID' });
-    expect(readdirSync(join(folder, '.partial'))).toEqual([]);
+    expect(readdirSync(join(directory, '.partial'))).toEqual([]);
   });
 });

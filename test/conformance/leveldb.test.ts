@@ -14,12 +14,12 @@ import { describeStore, STORE_NAME } from './store.ts';
 /** Holds all that these tests write. Each new store fills its log with zeros, so a larger one takes longer. */
 const ROOMY_LOG = { rowsMax: 65_536, segmentBytes: 1024 * 1024 };
 
-const temporaryFolder = () => mkdtemp(join(tmpdir(), 'meridian-leveldb-'));
+const temporaryDirectory = () => mkdtemp(join(tmpdir(), 'meridian-leveldb-'));
 
 describeStore(
   'leveldb',
   async () => {
-    const path = await temporaryFolder();
+    const path = await temporaryDirectory();
     return {
       open: () => openEmbeddedStore({ path, storeName: STORE_NAME, random: systemRandom, limits: ROOMY_LOG }),
       dispose: () => rm(path, { recursive: true, force: true }),
@@ -32,7 +32,7 @@ describe('with a tiny log', () => {
   describeStore(
     'leveldb',
     async () => {
-      const path = await temporaryFolder();
+      const path = await temporaryDirectory();
       const limits = { rowsMax: 3, segmentBytes: 8 * 1024 };
       return {
         open: () => openEmbeddedStore({ path, storeName: STORE_NAME, random: systemRandom, limits }),
@@ -44,16 +44,16 @@ describe('with a tiny log', () => {
 });
 
 describe('opening an embedded store', () => {
-  let folder: string;
+  let directory: string;
   const open = (path: string, storeName = STORE_NAME) => openEmbeddedStore({ path, storeName, random: systemRandom });
 
   beforeEach(async () => {
-    folder = await temporaryFolder();
+    directory = await temporaryDirectory();
   });
-  afterEach(() => rm(folder, { recursive: true, force: true }));
+  afterEach(() => rm(directory, { recursive: true, force: true }));
 
   it('creates the folders it needs, also with a dot in the name', async () => {
-    const path = join(folder, 'a', 'us-1.data');
+    const path = join(directory, 'a', 'us-1.data');
     const store = await open(path);
     expect(store.isNew).toBe(true);
     await store.close();
@@ -69,7 +69,7 @@ describe('opening an embedded store', () => {
       await store.close();
       return store.birth;
     };
-    const [former, moved, copy] = ['former', 'moved', 'copy'].map((name) => join(folder, name)) as [
+    const [former, moved, copy] = ['former', 'moved', 'copy'].map((name) => join(directory, name)) as [
       string,
       string,
       string,
@@ -86,7 +86,7 @@ describe('opening an embedded store', () => {
   });
 
   it('refuses a path that is a file', async () => {
-    const path = join(folder, 'file');
+    const path = join(directory, 'file');
     await writeFile(path, 'text');
     await expect(open(path)).rejects.toMatchObject({
       problem: 'NOT_A_DIRECTORY',
@@ -101,30 +101,30 @@ describe('opening an embedded store', () => {
   });
 
   it('refuses the data of another store, and does not change it', async () => {
-    await (await open(folder)).close();
-    await expect(open(folder, 'eu-1' as StoreName)).rejects.toMatchObject({
+    await (await open(directory)).close();
+    await expect(open(directory, 'eu-1' as StoreName)).rejects.toMatchObject({
       problem: 'OTHER_STORE',
       message: expect.stringMatching(/belongs to the store us-1, not to eu-1$/),
     });
-    const store = await open(folder);
+    const store = await open(directory);
     expect(store.isNew).toBe(false);
     await store.close();
   });
 
   it.each([0, 'x'])('refuses a data file filled with %j', async (filling) => {
-    await writeFile(join(folder, 'data.mdb'), Buffer.alloc(64 * 1024, filling));
-    await expect(open(folder)).rejects.toMatchObject({ problem: 'UNREADABLE' });
+    await writeFile(join(directory, 'data.mdb'), Buffer.alloc(64 * 1024, filling));
+    await expect(open(directory)).rejects.toMatchObject({ problem: 'UNREADABLE' });
   });
 
   it('creates a new store if the data file is empty, as after a crash while it was created', async () => {
-    await writeFile(join(folder, 'data.mdb'), '');
-    const store = await open(folder);
+    await writeFile(join(directory, 'data.mdb'), '');
+    const store = await open(directory);
     expect(store.isNew).toBe(true);
     await store.close();
   });
 
   it('refuses only keys that are empty or too long', async () => {
-    const store = await open(folder);
+    const store = await open(directory);
     const write = (key: string) =>
       store.update([key as RecordKey], () => ({
         writes: [{ key: key as RecordKey, record: new Uint8Array(3) }],

@@ -23,11 +23,11 @@ describeTransport('tcp between regions', async () => {
   return { ...realTime, make: (node) => network.make(node, { regionOf: (node) => node as string as RegionName }) };
 });
 
-const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describeTransport('tcp with TLS', async () => {
-  const authority = new Authority(folder);
+  const authority = new Authority(directory);
   const paths = { ...authority.issue('nodes', 'IP:127.0.0.1'), ca: authority.rootCertificate };
   const network = await TcpNetwork.open();
   return {

@@ -50,11 +50,11 @@ export const BUILDKIT = { DOCKER_BUILDKIT: '1' };
 
 /** A new Docker engine on a network of its own, and a fresh clone in which commands run. */
 export class Engine {
-  #folder = '';
+  #directory = '';
   #daemon: Awaited<ReturnType<typeof isolated>> | undefined;
 
   get clone(): string {
-    return join(this.#folder, 'clone');
+    return join(this.#directory, 'clone');
   }
 
   /** @throws MissingError where no engine can run */
@@ -62,8 +62,8 @@ export class Engine {
     toolsEnvironment();
     requireSystemPackage('curl');
     const compose = condaProgram(COMPOSE, 'docker-compose');
-    this.#folder = mkdtempSync(join(tmpdir(), 'meridian-docker-'));
-    const at = (name: string) => join(this.#folder, name);
+    this.#directory = mkdtempSync(join(tmpdir(), 'meridian-docker-'));
+    const at = (name: string) => join(this.#directory, name);
     mkdirSync(at('cli-plugins'));
     symlinkSync(compose, at('cli-plugins/docker-compose'));
     writeFileSync(at('daemon.json'), '{}');
@@ -88,13 +88,13 @@ export class Engine {
   /** Ends all containers, and removes images and volumes. */
   async remove(): Promise<void> {
     await this.#daemon?.stop();
-    if (this.#folder) rmSync(this.#folder, { recursive: true });
+    if (this.#directory) rmSync(this.#directory, { recursive: true });
   }
 
   #environment() {
     const { PATH, LD_LIBRARY_PATH } = toolsEnvironment();
-    const socket = `unix://${this.#folder}/socket`;
-    return { PATH, LD_LIBRARY_PATH, HOME: this.#folder, DOCKER_CONFIG: this.#folder, DOCKER_HOST: socket };
+    const socket = `unix://${this.#directory}/socket`;
+    return { PATH, LD_LIBRARY_PATH, HOME: this.#directory, DOCKER_CONFIG: this.#directory, DOCKER_HOST: socket };
   }
 
   async #import({ tag, files, instructions }: BaseImage): Promise<void> {

@@ -93,8 +93,8 @@ describe('one node on an embedded store', () => {
 describe('the service `secrets` of compose.yaml', () => {
   const file = parseClusterFile('/etc/meridian/cluster.yaml', read('deploy/compose/cluster.yaml'));
   const install = new Section('operations/docker.md', 'Secrets').quoted('docker compose run');
-  const textsIn = (folder: string) =>
-    Object.fromEntries(readdirSync(folder).map((name) => [name, readFileSync(join(folder, name), 'utf8')]));
+  const textsIn = (directory: string) =>
+    Object.fromEntries(readdirSync(directory).map((name) => [name, readFileSync(join(directory, name), 'utf8')]));
 
   async function secretsOf(service: string) {
     const volume = mountsOf(service).find(({ target }) => target === '/run/secrets')?.source;

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { filledOnce } from '../support/cache-folder.ts';
-import { libraryFolders, unpackDebianPackages } from '../support/debian-packages.ts';
+import { libraryDirectories, unpackDebianPackages } from '../support/debian-packages.ts';
 import { MissingError } from '../support/missing-error.ts';
 import { requireLinux } from '../support/requirements.ts';
 
@@ -30,17 +30,17 @@ export function toolsEnvironment() {
   if (!existsSync('/sys/fs/cgroup/devices'))
     throw new MissingError('Containers need cgroups of version 1. Boot with systemd.unified_cgroup_hierarchy=0.');
 
-  const folder = filledOnce(`debian-${PACKAGES.join('+')}`, (empty) => {
+  const directory = filledOnce(`debian-${PACKAGES.join('+')}`, (empty) => {
     unpackDebianPackages(empty, PACKAGES);
     symlinkSync('xtables-nft-multi', join(empty, 'root/usr/sbin/iptables'));
   });
-  const libraries = libraryFolders(folder).map((path) => join(folder, path));
+  const libraries = libraryDirectories(directory).map((path) => join(directory, path));
   const below = (name: string) => libraries.map((path) => join(path, name));
-  const programs = ['usr/sbin', 'usr/bin', 'bin'].map((path) => join(folder, 'root', path));
+  const programs = ['usr/sbin', 'usr/bin', 'bin'].map((path) => join(directory, 'root', path));
   return {
     PATH: [...programs, process.env.PATH, '/usr/sbin'].join(delimiter),
     LD_LIBRARY_PATH: [...libraries, ...below('systemd')].join(delimiter),
     XTABLES_LIBDIR: below('xtables').join(delimiter),
-    DEBOOTSTRAP_DIR: join(folder, 'root/usr/share/debootstrap'),
+    DEBOOTSTRAP_DIR: join(directory, 'root/usr/share/debootstrap'),
   };
 }

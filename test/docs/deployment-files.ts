@@ -142,8 +142,8 @@ export const hostOf = (address: string): string => address.replace(/:\d+$/, '');
 export const nodesOf = (file: ClusterFile): readonly (ClusterNode & { readonly region: string })[] =>
   file.regions.flatMap((region) => region.nodes.map((node) => ({ ...node, region: region.name })));
 export const isDatabase = (node: ClusterNode): boolean => node.store.startsWith('postgres://');
-export const isUnder = (path: string, folders: readonly string[]): boolean =>
-  folders.some((folder) => path === folder || path.startsWith(`${folder}/`));
+export const isUnder = (path: string, directories: readonly string[]): boolean =>
+  directories.some((directory) => path === directory || path.startsWith(`${directory}/`));
 
 /** The files that a node opens by what the cluster file says: they have to be mounted. */
 export function filesOf(file: ClusterFile, node: ClusterNode): readonly string[] {

@@ -161,9 +161,9 @@ describe('compose.yaml', () => {
   });
 
   it('has make-secrets, which makes each secret once', () => {
-    const folder = mkdtempSync(join(tmpdir(), 'meridian-secrets-'));
+    const directory = mkdtempSync(join(tmpdir(), 'meridian-secrets-'));
     try {
-      const secrets = join(folder, 'secrets');
+      const secrets = join(directory, 'secrets');
       const make = () => spawnSync(join(root, 'deploy/compose/make-secrets'), [secrets], { encoding: 'utf8' });
       expect(make()).toMatchObject({ status: 0, stderr: '' });
       const named = ['cluster', 'admin-token', 'us-database', 'eu-database', 'ap-database'];
@@ -176,7 +176,7 @@ describe('compose.yaml', () => {
       expect(make()).toMatchObject({ status: 0, stdout: '' });
       for (const [name, text] of made) expect(readFileSync(join(secrets, name), 'utf8')).toBe(text);
     } finally {
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     }
   });
 });

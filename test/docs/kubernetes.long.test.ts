@@ -36,8 +36,8 @@ const fits = (selector: Labels, labels: Labels) =>
   Object.entries(selector).every(([name, value]) => labels[name] === value);
 
 /** What the real `kustomize` makes of a folder. */
-function build(folder: string) {
-  const text = execFileSync(condaProgram('kustomize', 'kustomize'), ['build', folder], { encoding: 'utf8' });
+function build(directory: string) {
+  const text = execFileSync(condaProgram('kustomize', 'kustomize'), ['build', directory], { encoding: 'utf8' });
   const manifests = parseAllDocuments(text).map((document) => document.toJS() as Manifest);
   const ofKind = (kind: string) => manifests.filter((manifest) => manifest.kind === kind);
   const file = parseClusterFile('/etc/meridian/cluster.yaml', ofKind('ConfigMap')[0]?.data?.['cluster.yaml'] ?? '');

@@ -35,7 +35,7 @@ function anchorsOf(prose: string): readonly string[] {
   );
 }
 
-const FOLDERS =
+const DIRECTORIES =
   /^(packages|test|docs|bin|examples|\.ci|ports|adapters|node|http|config|observability|cli|causality|changes|edits|objects|shown|released|resp|placement|coordination|replication|wire)\//;
 const SOURCE = /^[\w.-]+\.(ts|mjs|cjs|md)$/;
 
@@ -43,7 +43,7 @@ const SOURCE = /^[\w.-]+\.(ts|mjs|cjs|md)$/;
 function pathsIn(prose: string): readonly string[] {
   return [...prose.matchAll(/`([^`\n]+)`/g)]
     .map(([, text = '']) => text)
-    .filter((text) => /^[\w./-]+$/.test(text) && (FOLDERS.test(text) || SOURCE.test(text)));
+    .filter((text) => /^[\w./-]+$/.test(text) && (DIRECTORIES.test(text) || SOURCE.test(text)));
 }
 
 function fileAt(path: string, page: string): string | undefined {

@@ -23,12 +23,12 @@ function countedIn(node: Node): Node | undefined {
 }
 
 /** The places in a project that make their reader count the fields of a tuple. Only the compiler can tell a tuple from a list. */
-function countedReads(folder: string, files: RegExp): readonly string[] {
-  const api = new API({ cwd: folder });
+function countedReads(directory: string, files: RegExp): readonly string[] {
+  const api = new API({ cwd: directory });
   onTestFinished(() => api.close());
   const found: string[] = [];
   for (const { program, checker } of api
-    .createSnapshot({ openProjects: [join(folder, 'tsconfig.json')] })
+    .createSnapshot({ openProjects: [join(directory, 'tsconfig.json')] })
     .getProjects()) {
     const names = program.getSourceFileNames().filter((name) => files.test(name) && !name.includes('/node_modules/'));
     expect(names).not.toEqual([]);
@@ -50,17 +50,17 @@ it('the fields of messages are read by name', () => {
 });
 
 it('a field that is read by its number is found, and an item of a list is not', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'meridian-fields-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  writeFileSync(join(folder, 'tsconfig.json'), '{ "compilerOptions": { "strict": true, "types": [] } }');
+  const directory = mkdtempSync(join(tmpdir(), 'meridian-fields-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, 'tsconfig.json'), '{ "compilerOptions": { "strict": true, "types": [] } }');
   writeFileSync(
-    join(folder, 'sample.ts'),
+    join(directory, 'sample.ts'),
     `declare const sent: readonly [4, string, number], answer: typeof sent | undefined, keys: readonly string[];
      const KEY = 1;
      const [, key] = sent, [, , count] = sent, [, , third] = keys;
      export const read = [sent[KEY], sent[1], answer?.[2], keys[0]];`,
   );
-  expect(countedReads(folder, /sample/)).toEqual([
+  expect(countedReads(directory, /sample/)).toEqual([
     'sample.ts: [, , count]',
     'sample.ts: sent[1]',
     'sample.ts: answer?.[2]',

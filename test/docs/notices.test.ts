@@ -5,7 +5,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 
 interface Notices {
   readonly noticesOf: (files: readonly string[]) => string;
-  readonly writeNotices: (folder: string, modules: readonly string[]) => void;
+  readonly writeNotices: (directory: string, modules: readonly string[]) => void;
 }
 
 // The build is plain JavaScript, so TypeScript has no types for it.
@@ -17,11 +17,11 @@ describe('the licence notices of the build', () => {
 
   /** Makes a package, and returns the path of a module in it. */
   function installed(name: string, manifest: object, files: Readonly<Record<string, string>> = {}): string {
-    const folder = join(scratch, 'node_modules', name);
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, 'package.json'), JSON.stringify({ name, version: '1.2.3', ...manifest }));
-    for (const [file, text] of Object.entries(files)) writeFileSync(join(folder, file), text);
-    return join(folder, 'lib/index.js');
+    const directory = join(scratch, 'node_modules', name);
+    mkdirSync(directory, { recursive: true });
+    writeFileSync(join(directory, 'package.json'), JSON.stringify({ name, version: '1.2.3', ...manifest }));
+    for (const [file, text] of Object.entries(files)) writeFileSync(join(directory, file), text);
+    return join(directory, 'lib/index.js');
   }
 
   it('give each package once, with its texts, whatever the order of the modules', () => {

@@ -6,13 +6,13 @@ import { historyText, parseHistory } from './history.ts';
 import { MODELS } from './model.ts';
 import { operationsOf } from './operation.ts';
 
-const FOLDER = new URL('./known/', import.meta.url);
+const DIRECTORY = new URL('./known/', import.meta.url);
 const MARK = 'check: ';
 
 function known(kind: 'good' | 'bad') {
-  const folder = new URL(`${kind}/`, FOLDER);
-  return readdirSync(folder).map((file) => {
-    const text = readFileSync(new URL(file, folder), 'utf8');
+  const directory = new URL(`${kind}/`, DIRECTORY);
+  return readdirSync(directory).map((file) => {
+    const text = readFileSync(new URL(file, directory), 'utf8');
     const history = parseHistory(text);
     const check = history.comments.find((comment) => comment.startsWith(MARK))?.slice(MARK.length) ?? '';
     return { name: file.replace('.ndjson', ''), text, history, check, operations: operationsOf(history.events) };

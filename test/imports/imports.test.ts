@@ -23,7 +23,7 @@ const LAYERS = [
   ['record', 'packages/core/src/record', 'values causality entries legacy merge objects view codec edits write'],
   ['strong', `${NODE}/strong`, 'busy-keys registers transactions'],
   ['restore', 'packages/server/src/restore', 'contract points merge losses read compare plan write manage'],
-].map(([name, parent, folders]) => ({ name, parent, folders: folders!.split(' ') }));
+].map(([name, parent, directories]) => ({ name, parent, folders: directories!.split(' ') }));
 
 /** One violation of each rule, and the file that makes it. */
 const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>> = {
@@ -44,22 +44,22 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
     `import { setTimeout } from 'node:timers';\nexport const reaches = setTimeout;`,
   ],
   ...Object.fromEntries(
-    LAYERS.flatMap(({ name, parent, folders }) =>
-      folders.map((folder, at) => [
-        folders[at + 1] ? `${name}-${folder}-is-below` : `${name}-has-only-layers`,
+    LAYERS.flatMap(({ name, parent, folders: directories }) =>
+      directories.map((directory, at) => [
+        directories[at + 1] ? `${name}-${directory}-is-below` : `${name}-has-only-layers`,
         [
-          `${parent}/${folder}/reaches-up.ts`,
-          `import { above } from '../${folders[at + 1] ?? 'unlisted'}/above.ts';\nexport const reachesUp = above;`,
+          `${parent}/${directory}/reaches-up.ts`,
+          `import { above } from '../${directories[at + 1] ?? 'unlisted'}/above.ts';\nexport const reachesUp = above;`,
         ],
       ]),
     ),
   ),
   ...Object.fromEntries(
-    ['strong', 'backup', 'repair', 'gc', 'layout', 'watch', 'heartbeat'].map((folder) => [
-      `node-${folder}-has-one-entry`,
+    ['strong', 'backup', 'repair', 'gc', 'layout', 'watch', 'heartbeat'].map((directory) => [
+      `node-${directory}-has-one-entry`,
       [
-        `${NODE}/wiring/into-${folder}.ts`,
-        `import { above } from '../${folder}/above.ts';\nexport const inner = above;`,
+        `${NODE}/wiring/into-${directory}.ts`,
+        `import { above } from '../${directory}/above.ts';\nexport const inner = above;`,
       ],
     ]),
   ),
@@ -144,8 +144,11 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
 
 const BYSTANDERS: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
-    LAYERS.flatMap(({ parent, folders }) =>
-      [...folders, 'unlisted'].map((folder) => [`${parent}/${folder}/above.ts`, `export const above = 'above';`]),
+    LAYERS.flatMap(({ parent, folders: directories }) =>
+      [...directories, 'unlisted'].map((directory) => [
+        `${parent}/${directory}/above.ts`,
+        `export const above = 'above';`,
+      ]),
     ),
   ),
   'packages/server/src/node/made.ts': `export type Made = string;\nexport const made = 'made';`,
@@ -166,11 +169,11 @@ interface Cruise {
   };
 }
 
-function cruise(folder: string, ...paths: readonly string[]): Cruise {
+function cruise(directory: string, ...paths: readonly string[]): Cruise {
   const { stdout, stderr } = spawnSync(
     process.execPath,
     [depcruise, '--config', config, '--output-type', 'json', ...paths],
-    { cwd: folder, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 },
+    { cwd: directory, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 },
   );
   if (!stdout.startsWith('{')) throw new Error(stderr.slice(0, 1000));
   return JSON.parse(stdout) as Cruise;
@@ -178,20 +181,20 @@ function cruise(folder: string, ...paths: readonly string[]): Cruise {
 
 // `make lint` runs the checker on the repository itself.
 describe('the import checker', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'meridian-imports-'));
+  const directory = mkdtempSync(join(tmpdir(), 'meridian-imports-'));
   let found: Cruise;
 
   beforeAll(() => {
     for (const [file, source] of [...Object.values(PLANTED), ...Object.entries(BYSTANDERS)]) {
-      mkdirSync(dirname(join(folder, file)), { recursive: true });
-      writeFileSync(join(folder, file), source);
+      mkdirSync(dirname(join(directory, file)), { recursive: true });
+      writeFileSync(join(directory, file), source);
     }
-    execFileSync('ln', ['-s', join(root, 'node_modules'), join(folder, 'node_modules')]);
-    writeFileSync(join(folder, 'package.json'), '{"type":"module"}');
-    found = cruise(folder, 'packages');
+    execFileSync('ln', ['-s', join(root, 'node_modules'), join(directory, 'node_modules')]);
+    writeFileSync(join(directory, 'package.json'), '{"type":"module"}');
+    found = cruise(directory, 'packages');
   });
 
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   for (const [rule, [file]] of Object.entries(PLANTED)) {
     it(`sees the planted violation of ${rule}`, () => {

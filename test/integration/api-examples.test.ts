@@ -222,16 +222,16 @@ describe('the other examples work after their first step', () => {
   });
 
   it('on the demo with access control', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'meridian-examples-'));
+    const directory = mkdtempSync(join(tmpdir(), 'meridian-examples-'));
     const port = await freeBasePort(1, 1_000, REDIS_PORT_OFFSET);
-    const flags = ['--secure', '--regions', 'us-east', '--base-port', String(port), '--data-dir', folder];
-    const demo = new MeridianProcess(['demo', ...flags], { folder });
+    const flags = ['--secure', '--regions', 'us-east', '--base-port', String(port), '--data-dir', directory];
+    const demo = new MeridianProcess(['demo', ...flags], { folder: directory });
     onTestFinished(async () => {
       await demo.stop();
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     });
     await demo.waitFor('ready', () => demo.stdout.includes('ready'));
-    const read = (file: string) => readFileSync(join(folder, file), 'utf8').trim();
+    const read = (file: string) => readFileSync(join(directory, file), 'utf8').trim();
     const login = { ca: read('tls/ca.pem'), token: read('admin.token') };
     const examples = await new Examples(`https://127.0.0.1:${port}`, login).load();
     let response = '';

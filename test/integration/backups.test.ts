@@ -14,10 +14,10 @@ it('restores what was deleted after a backup', async () => {
   const cluster = await newCluster({ 'us-east': ['us-1'] });
   onTestFinished(() => cluster.remove());
   await cluster.startAll();
-  const target = pathToFileURL(join(cluster.folder, 'backups')).href;
+  const target = pathToFileURL(join(cluster.directory, 'backups')).href;
   const endpoint = ['--endpoint', cluster.url('us-1')];
   const backup = async (...args: readonly string[]) => {
-    const { code, err } = await runCommand(['backup', ...args], { folder: cluster.folder });
+    const { code, err } = await runCommand(['backup', ...args], { folder: cluster.directory });
     expect(code, err).toBe(0);
   };
   for (const mode of MODES) {

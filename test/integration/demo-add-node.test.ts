@@ -7,11 +7,11 @@ import { expect, it } from 'vitest';
 import { demoProject } from '../support/small-demo.ts';
 
 it("adds a node to a demo in a user's project, moves keys to it, and keeps both over a restart", async () => {
-  const { folder, basePort, start, run, untracked } = await demoProject();
+  const { folder: directory, basePort, start, run, untracked } = await demoProject();
   const clientAt = (port: number) => new MeridianClient({ endpoint: `http://127.0.0.1:${port}`, session: false });
   const [first, added] = [clientAt(basePort), clientAt(basePort + 1)];
   const keys = Array.from({ length: 100 }, (_none, at) => `key-${at}`);
-  writeFileSync(join(folder, 'notes.txt'), 'mine');
+  writeFileSync(join(directory, 'notes.txt'), 'mine');
   const demo = await start('--data-dir', '.');
   for (const key of keys) await first.put(key, key);
 
@@ -29,9 +29,9 @@ it("adds a node to a demo in a user's project, moves keys to it, and keeps both 
   expect(untracked()).toBe('?? notes.txt\n');
 
   await demo.stop();
-  appendFileSync(join(folder, 'cluster.yaml'), 'links:\n  bulkMbitMax: 50\n');
+  appendFileSync(join(directory, 'cluster.yaml'), 'links:\n  bulkMbitMax: 50\n');
   await start('--data-dir', '.');
-  expect(readFileSync(join(folder, 'cluster.yaml'), 'utf8')).toContain('bulkMbitMax: 50');
+  expect(readFileSync(join(directory, 'cluster.yaml'), 'utf8')).toContain('bulkMbitMax: 50');
   for (const key of keys) expect((await added.get(key))?.value).toBe(key);
   const plan = await added.planLayout();
   expect(plan.moves).toEqual([]);

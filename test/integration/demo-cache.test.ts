@@ -22,7 +22,7 @@ const isListening = (port: number) =>
 
 it("serves reads from Redis, lets the manual's query list the keys, and leaves no server after a kill", async () => {
   requireSystemPackage('redis-server');
-  const { folder, basePort, start, untracked } = await demoProject();
+  const { folder: directory, basePort, start, untracked } = await demoProject();
   const endpoint = `http://127.0.0.1:${basePort}`;
   const client = new MeridianClient({ endpoint, session: false });
   const demo = await start('--engine', 'postgres', '--cache', 'redis');
@@ -37,7 +37,7 @@ it("serves reads from Redis, lets the manual's query list the keys, and leaves n
   expect(untracked()).toBe('');
 
   const [, file = '', host, port, user, database] = PSQL.exec(demo.stdout.join('\n')) ?? [];
-  const password = readFileSync(join(folder, file), 'utf8').trim();
+  const password = readFileSync(join(directory, file), 'utf8').trim();
   const sql = new pg.Client({ host, port: Number(port), user, database, password });
   await sql.connect();
   const { rows } = await sql.query(QUERY).finally(() => sql.end());

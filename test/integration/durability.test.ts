@@ -18,7 +18,7 @@ const MEBIBYTE = 1024 * 1024;
 const KEYS = ['a', 'b', 'c', 'd', 'e'];
 
 describe('an embedded store in its own process', () => {
-  let folder: string;
+  let directory: string;
   let path: string;
   let processes: StoreProcess[];
 
@@ -30,8 +30,8 @@ describe('an embedded store in its own process', () => {
   const open = () => openEmbeddedStore({ path, storeName: 'us-1' as StoreName, random: systemRandom, reserveBytes: 0 });
 
   beforeEach(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'meridian-durability-'));
-    path = join(folder, 'store');
+    directory = await mkdtemp(join(tmpdir(), 'meridian-durability-'));
+    path = join(directory, 'store');
     processes = [];
     // Create the store first, so that a traced process only writes what its test asks for.
     await (await open()).close();
@@ -39,7 +39,7 @@ describe('an embedded store in its own process', () => {
 
   afterEach(async () => {
     for (const one of processes) await one.kill();
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
   });
 
   describe('with a tracer that delays or fails its writes', () => {
@@ -136,7 +136,7 @@ describe('an embedded store in its own process', () => {
     });
 
     it('opens after a power loss in the first start', async () => {
-      path = join(folder, 'new');
+      path = join(directory, 'new');
       // LevelDB syncs its folder before any file that lists the others.
       const store = start({
         under: ['strace', '-f', '-qq', '-o', '/dev/null', '-e', 'inject=fsync:signal=KILL:when=1'],
@@ -207,7 +207,7 @@ describe('an embedded store in its own process', () => {
     let disk: string;
 
     beforeEach(async () => {
-      disk = join(folder, 'disk');
+      disk = join(directory, 'disk');
       path = join(disk, 'store');
       await mkdir(disk);
     });

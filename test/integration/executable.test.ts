@@ -15,14 +15,14 @@ it('runs also if a package manager gives it to Node, as Yarn does', () => {
 });
 
 it('says in one line that its package was not built, as with Bun and a git URL', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'meridian-executable-'));
+  const directory = mkdtempSync(join(tmpdir(), 'meridian-executable-'));
   try {
-    const installed = join(folder, 'node_modules/meridian');
+    const installed = join(directory, 'node_modules/meridian');
     cpSync(BIN, join(installed, 'bin'), { recursive: true });
     mkdirSync(join(installed, 'packages/server/src'), { recursive: true });
     const { status, stderr } = spawnSync(join(installed, 'bin/meridian'), ['--version'], { encoding: 'utf8' });
     expect([status, stderr]).toEqual([1, expect.stringMatching(/^meridian: .* 'make package' .*\n$/)]);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });

@@ -13,10 +13,10 @@ import { requireSystemPackage } from '../support/system-packages.ts';
 const MODULE = pathToFileURL(join(import.meta.dirname, '../../packages/server/src/adapters/backup/open-target.ts'));
 
 let parent: string;
-let folder: string;
+let directory: string;
 beforeEach(() => {
   parent = mkdtempSync(join(tmpdir(), 'meridian-backups-'));
-  folder = join(parent, 'backups');
+  directory = join(parent, 'backups');
 });
 afterEach(() => {
   rmSync(parent, { recursive: true });
@@ -27,7 +27,7 @@ async function run(script: string, under: readonly string[]): Promise<readonly s
   const start = `
     import { readdirSync } from 'node:fs';
     import { openBackupTarget } from ${JSON.stringify(MODULE.href)};
-    const folder = ${JSON.stringify(folder)};
+    const folder = ${JSON.stringify(directory)};
     const target = await openBackupTarget(folder);
     const write = (name, bytes) => target.write(name, new Uint8Array(bytes)).then(() => 'written', String);`;
   const [program, ...args] = [...under, process.execPath, '--input-type=module', '--eval', start + script];
@@ -36,23 +36,23 @@ async function run(script: string, under: readonly string[]): Promise<readonly s
 }
 
 it('leaves nothing behind on a full disk, and works again with room', async () => {
-  folder = parent;
+  directory = parent;
   const script = `
     console.log(await write('a', 4 * 1024 * 1024));
     console.log(readdirSync(folder + '/.partial').length);
     console.log(await write('a', 1_000));`;
-  expect(await run(script, onSmallDisk(folder, SMALL_DISK_BYTES - 1024 * 1024))).toEqual([
-    `BackupTargetError: Cannot use the backup directory ${folder}: its disk is full.`,
+  expect(await run(script, onSmallDisk(directory, SMALL_DISK_BYTES - 1024 * 1024))).toEqual([
+    `BackupTargetError: Cannot use the backup directory ${directory}: its disk is full.`,
     '0',
     'written',
   ]);
 });
 
 it('says that rights are missing', async () => {
-  mkdirSync(folder, { mode: 0o555 });
+  mkdirSync(directory, { mode: 0o555 });
   // Rights do not bind root with these capabilities.
   const asUser = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search'] : ['env'];
-  const message = `BackupTargetError: Cannot use the backup directory ${folder}: this user lacks permission.`;
+  const message = `BackupTargetError: Cannot use the backup directory ${directory}: this user lacks permission.`;
   expect(await run(`console.log(await write('a', 1_000));`, asUser)).toEqual([message]);
 });
 
@@ -69,12 +69,12 @@ it('syncs an object before it gets its name, then all folders above it', async (
       .filter(([, , path]) => path?.startsWith(parent))
       .map(([, call, path, to]) => [call?.slice(0, 5), path, ...(to ? [to] : [])]),
   ).toEqual([
-    ['fsync', folder],
+    ['fsync', directory],
     ['fsync', parent],
-    ['fsync', join(folder, '.partial/x')],
-    ['renam', join(folder, '.partial/x'), join(folder, 'a/b/c')],
-    ['fsync', join(folder, 'a/b')],
-    ['fsync', join(folder, 'a')],
-    ['fsync', folder],
+    ['fsync', join(directory, '.partial/x')],
+    ['renam', join(directory, '.partial/x'), join(directory, 'a/b/c')],
+    ['fsync', join(directory, 'a/b')],
+    ['fsync', join(directory, 'a')],
+    ['fsync', directory],
   ]);
 });

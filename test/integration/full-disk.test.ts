@@ -15,11 +15,11 @@ describe('a region whose disk is full', () => {
 
   beforeAll(async () => {
     cluster = await newCluster({ 'us-east': ['us-1'], 'eu-central': ['eu-1'] });
-    const folder = cluster.storeFolder('us-1');
-    await mkdir(folder);
+    const directory = cluster.storeDirectory('us-1');
+    await mkdir(directory);
     const args = ['--disk-reserve-bytes', String(RESERVE_BYTES)];
-    await Promise.all([cluster.start('us-1', { args, under: onSmallDisk(folder) }), cluster.start('eu-1')]);
-    disk = new SmallDisk(cluster.process('us-1').pid, folder);
+    await Promise.all([cluster.start('us-1', { args, under: onSmallDisk(directory) }), cluster.start('eu-1')]);
+    disk = new SmallDisk(cluster.process('us-1').pid, directory);
     await cluster.waitUntilConnected();
   });
 

@@ -12,7 +12,7 @@ const nameServer = createSocket('udp4').bind(53, '127.0.0.1');
 const cluster = await newCluster(
   Object.fromEntries(['a', 'b', 'c', 'd', 'y', 'z'].map((region) => [region, [`${region}-1`]])),
 );
-const [hosts, resolvConf] = [join(cluster.folder, 'hosts'), join(cluster.folder, 'resolv.conf')];
+const [hosts, resolvConf] = [join(cluster.directory, 'hosts'), join(cluster.directory, 'resolv.conf')];
 
 async function replicate(key: string): Promise<void> {
   await cluster.client('y-1').put(key, 1);

@@ -23,7 +23,7 @@ it('gives all data to a region that joins the running cluster', async () => {
 
   await cluster.start('eu-1', { args: ['--cluster', files.with] });
   const apply = ['layout', 'apply', files.with, '--yes', '--endpoint', cluster.url('us-1')];
-  const { code, out, err } = await runCommand(apply, { folder: cluster.folder });
+  const { code, out, err } = await runCommand(apply, { folder: cluster.directory });
   expect([code, out], err).toEqual([0, expect.stringContaining('The cluster has the new layout')]);
 
   // Without the first region, the answers can only come from the store of the new one.

@@ -49,7 +49,7 @@ export function itRunsClientBehind(configurations: readonly Configuration[], nod
       await calls.callsOnStrongKeys(client);
       await calls.callsOnNamespaces(client);
       await calls.callsOnAccess(client);
-      await calls.callsOfOperators(client, nodes.cluster.folder);
+      await calls.callsOfOperators(client, nodes.cluster.directory);
       await calls.callsOnLifetime(client);
       expect(calls.callsOfClient().filter((name) => !called.has(name))).toEqual([]);
     });

@@ -15,7 +15,7 @@ const issuerKey = newKey('k1');
 
 beforeAll(async () => {
   cluster = await newCluster({ us: ['us-1'] });
-  authority = new Authority(cluster.folder);
+  authority = new Authority(cluster.directory);
   keyServer = new KeyServer(await issuerKey);
   const issuer = { issuer: 'https://login.example/shop', audience: 'meridian', jwksUrl: await keyServer.listen() };
   const access = {
@@ -34,7 +34,7 @@ afterAll(async () => {
 
 async function run(...args: readonly string[]) {
   const endpoint = ['--endpoint', `https://${cluster.place('us-1').http}`, '--ca-file', authority.rootCertificate];
-  const { code, stdout, stderr } = await runMeridian([...args, ...endpoint], { folder: cluster.folder });
+  const { code, stdout, stderr } = await runMeridian([...args, ...endpoint], { folder: cluster.directory });
   return { code, text: [...stdout, ...stderr].join('\n') };
 }
 const shown = ({ certificate, key }: Certificate) => ['--certificate-file', certificate, '--certificate-key-file', key];
@@ -42,7 +42,7 @@ const shown = ({ certificate, key }: Certificate) => ['--certificate-file', cert
 it('lets the command line log in with a client certificate', async () => {
   const cart = authority.issue('cart');
   expect(await run('put', 'a', '1', ...shown(cart))).toMatchObject({ code: 0 });
-  const both = join(cluster.folder, 'both.pem');
+  const both = join(cluster.directory, 'both.pem');
   writeFileSync(both, readFileSync(cart.certificate, 'utf8') + readFileSync(cart.key, 'utf8'));
   expect(await run('get', 'a', '--certificate-file', both)).toEqual({ code: 0, text: '1' });
   for (const rejected of [[], shown(authority.issue('stock')), shown(authority.issue('cart', undefined, { days: -1 }))])
@@ -58,7 +58,7 @@ it('lets the command line log in with a client certificate', async () => {
 });
 
 it('lets the command line log in with a JWT, also while the server of the keys is away', async () => {
-  const file = join(cluster.folder, 'jwt');
+  const file = join(cluster.directory, 'jwt');
   const token = async (claims: Parameters<typeof sign>[1]) =>
     writeFileSync(file, await sign(await issuerKey, claims), { mode: 0o600 });
   await token({ sub: 'alice' });

@@ -38,7 +38,7 @@ it.each(OLDER_RELEASES)('an embedded store of a killed node of %s opens with its
   const cluster = await embeddedStores(release, `${engine}-killed.tar.gz`);
   onTestFinished(() => cluster.remove());
   const [node = ''] = cluster.nodes;
-  expectKeys(await rowsIn(dirname(cluster.storeFolder(node)), node), releasedText(release, `${engine}.json`));
+  expectKeys(await rowsIn(dirname(cluster.storeDirectory(node)), node), releasedText(release, `${engine}.json`));
 });
 
 describe('on PostgreSQL', () => {

@@ -47,7 +47,7 @@ describe('a connection to the peer port', () => {
     // After all nodes have started once, two of them are a majority.
     await cluster.startAll();
     await cluster.process(ABSENT).stop();
-    secret = readSecret(join(cluster.folder, 'cluster.secret')).bytes;
+    secret = readSecret(join(cluster.directory, 'cluster.secret')).bytes;
     impostors = [];
     const isConnected = async () =>
       (await cluster.client(HOST).health()).peers.some(({ node, reachable }) => node === OTHER && reachable);

@@ -31,22 +31,22 @@ hostssl all all 127.0.0.1/32 scram-sha-256
 `;
 
 describe('a PostgreSQL behind TLS', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+  const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
   let authority: Authority;
   let client: Certificate;
   let server: PostgresServer;
   let name: string;
 
   beforeAll(async () => {
-    authority = new Authority(folder);
+    authority = new Authority(directory);
     const own = authority.issue('server', 'DNS:localhost');
     client = authority.issue('shown');
-    const access = join(folder, 'access.conf');
+    const access = join(directory, 'access.conf');
     writeFileSync(access, ACCESS);
-    mkdirSync(join(folder, 'sockets'));
-    chmodSync(folder, 0o755);
+    mkdirSync(join(directory, 'sockets'));
+    chmodSync(directory, 0o755);
     const user = serverUser();
-    if (user) for (const path of [own.key, join(folder, 'sockets')]) chownSync(path, user.uid, user.gid);
+    if (user) for (const path of [own.key, join(directory, 'sockets')]) chownSync(path, user.uid, user.gid);
     server = await PostgresServer.start({
       settings: {
         ssl: 'on',
@@ -54,7 +54,7 @@ describe('a PostgreSQL behind TLS', () => {
         ssl_key_file: own.key,
         ssl_ca_file: authority.rootCertificate,
         hba_file: access,
-        unix_socket_directories: join(folder, 'sockets'),
+        unix_socket_directories: join(directory, 'sockets'),
       },
     });
     await server.query('CREATE ROLE shown LOGIN SUPERUSER');
@@ -65,7 +65,7 @@ describe('a PostgreSQL behind TLS', () => {
   });
   afterAll(async () => {
     await server?.remove();
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   });
 
   const options = { storeName: 'us-1' as StoreName, random: systemRandom, clock: systemClock, openMs: 500 };
@@ -140,7 +140,7 @@ describe('a PostgreSQL behind TLS', () => {
   });
 
   it('is reached through the socket that the parameter host names', async () => {
-    expect(await outcome(withPassword, '', `host=${join(folder, 'sockets')}`)).toBe('open');
+    expect(await outcome(withPassword, '', `host=${join(directory, 'sockets')}`)).toBe('open');
   });
 
   it('gets the certificate of the node', async () => {
@@ -155,7 +155,7 @@ describe('a PostgreSQL behind TLS', () => {
   it.each(['', 'sslmode=require', 'sslmode=verify-full&sslrootcert=/none'])(
     'can be used through its Unix socket without encryption, with "%s"',
     async (parameters) => {
-      expect(await outcome(withPassword, encodeURIComponent(join(folder, 'sockets')), parameters)).toBe('open');
+      expect(await outcome(withPassword, encodeURIComponent(join(directory, 'sockets')), parameters)).toBe('open');
     },
   );
 });

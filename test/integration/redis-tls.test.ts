@@ -16,7 +16,7 @@ import { freeBasePort } from '../support/free-ports.ts';
 import { RedisServerProcess } from '../support/redis/redis.ts';
 import { systemRandom } from '../support/system-random.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
 let authority: Authority;
 let own: Certificate;
 let shown: Certificate;
@@ -25,7 +25,7 @@ let server: RedisServerProcess;
 let tlsPort: number;
 
 beforeAll(async () => {
-  authority = new Authority(folder);
+  authority = new Authority(directory);
   own = authority.issue('server', 'DNS:localhost,IP:127.0.0.1');
   shown = authority.issue('node');
   const port = await freeBasePort(2);
@@ -37,7 +37,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await server?.stop();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 /** Returns `ready`, or the first error message. */

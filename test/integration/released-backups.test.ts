@@ -14,11 +14,11 @@ async function restored(format: number) {
   const cluster = await newCluster({ 'sa-east': ['sa-1'] });
   onTestFinished(() => cluster.remove());
   const archive = join(import.meta.dirname, `../released/backups/format-${format}.tar.gz`);
-  expect(spawnSync('tar', ['-xzf', archive, '-C', cluster.folder]).status).toBe(0);
+  expect(spawnSync('tar', ['-xzf', archive, '-C', cluster.directory]).status).toBe(0);
   const ports = await cluster.startAllWithRedis();
   for (const args of [['verify'], ['restore', '--all', '--yes', '--endpoint', cluster.url('sa-1')]]) {
     const { code, err } = await runCommand(['backup', ...args, './backup', '--key-file', 'backup.key'], {
-      folder: cluster.folder,
+      folder: cluster.directory,
     });
     expect(code, err).toBe(0);
   }

@@ -12,10 +12,10 @@ export function itRestoresBackupsOf(releases: readonly Release[]): void {
     const cluster = await newCluster({ 'eu-central': ['eu-1'] });
     onTestFinished(() => cluster.remove());
     const archive = join(import.meta.dirname, `../released/${release}/backup.tar.gz`);
-    expect(spawnSync('tar', ['-xzf', archive, '-C', cluster.folder]).status).toBe(0);
+    expect(spawnSync('tar', ['-xzf', archive, '-C', cluster.directory]).status).toBe(0);
     const ports = await cluster.startAllWithRedis();
     const restore = ['backup', 'restore', './backup', '--all', '--yes', '--endpoint', cluster.url('eu-1')];
-    const { code, err } = await runCommand(restore, { folder: cluster.folder });
+    const { code, err } = await runCommand(restore, { folder: cluster.directory });
     expect(code, err).toBe(0);
     for (const file of ['redis-stored.txt', 'redis-changes.txt'])
       await playRedisSession(ports.get('eu-1') as number, releasedText(release, file));

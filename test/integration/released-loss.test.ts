@@ -9,14 +9,14 @@ const ORDERS = { namespace: 'orders' };
 it('a loss that was accepted under 0.9.0 stays accepted, and its disk stays fenced', async () => {
   const cluster = await embeddedStores('0.9.0', 'accepted-loss.tar.gz');
   onTestFinished(() => cluster.remove());
-  await rename(cluster.storeFolder('eu-1'), cluster.storeFolder('eu-1-replacement'));
-  await rename(cluster.storeFolder('eu-1-fenced'), cluster.storeFolder('eu-1'));
+  await rename(cluster.storeDirectory('eu-1'), cluster.storeDirectory('eu-1-replacement'));
+  await rename(cluster.storeDirectory('eu-1-fenced'), cluster.storeDirectory('eu-1'));
   await Promise.all(cluster.nodes.map((node) => cluster.start(node)));
   await expect.poll(async () => (await cluster.client('eu-1').health()).state).toBe('shut-out');
 
   await cluster.process('eu-1').stop();
-  await rename(cluster.storeFolder('eu-1'), cluster.storeFolder('eu-1-fenced'));
-  await rename(cluster.storeFolder('eu-1-replacement'), cluster.storeFolder('eu-1'));
+  await rename(cluster.storeDirectory('eu-1'), cluster.storeDirectory('eu-1-fenced'));
+  await rename(cluster.storeDirectory('eu-1-replacement'), cluster.storeDirectory('eu-1'));
   await cluster.start('eu-1');
   await cluster.waitUntilConnected();
   const client = cluster.client('eu-1', { timeoutMs: 30_000 });

@@ -49,11 +49,11 @@ let cluster: Cluster;
 let redisPorts: ReadonlyMap<string, number>;
 beforeAll(async () => {
   cluster = await newCluster({ 'us-east': ['us-1'], 'eu-central': ['eu-1'] });
-  const { folder, file } = cluster;
+  const { directory, file } = cluster;
   const access = parse(releasedText('0.2.0', 'closed-cluster.yaml')) as object;
   await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), ...access }));
-  await writeFile(join(folder, 'jwks.json'), releasedText('0.2.0', 'jwks.json'));
-  const authority = new Authority(folder);
+  await writeFile(join(directory, 'jwks.json'), releasedText('0.2.0', 'jwks.json'));
+  const authority = new Authority(directory);
   authority.issue('ada');
   const { certificate, key } = authority.issue('nodes', 'IP:127.0.0.1,DNS:us-1,DNS:eu-1');
   const tls = [
@@ -72,24 +72,26 @@ afterAll(() => cluster.remove());
 
 describe.each(PROGRAMS)('a program written against $release', ({ release, overHttp, withClient, files }) => {
   it.each(Object.entries(overHttp))('%s over HTTP', (_what, run) => run(cluster.url('us-1')));
-  it.each(Object.entries(withClient))('%s with the client', (_what, run) => run(cluster.url('us-1'), cluster.folder));
+  it.each(Object.entries(withClient))('%s with the client', (_what, run) =>
+    run(cluster.url('us-1'), cluster.directory),
+  );
 
   it('works as a script of commands', async () => {
     const client = cluster.client('us-1');
-    const { folder } = cluster;
+    const { directory } = cluster;
     const namespace = `shell-${release.replaceAll('.', '-')}`;
     await client.putNamespace(namespace, {});
     await client.putNamespace('shell-locks', { mode: 'strong', placement: { 'us-east': 1 } });
     for (const file of files)
-      await copyFile(fileURLToPath(new URL(`../released/${release}/${file}`, import.meta.url)), join(folder, file));
+      await copyFile(fileURLToPath(new URL(`../released/${release}/${file}`, import.meta.url)), join(directory, file));
     const session = releasedText(release, 'shell-session.txt')
       .replace('{free-port}', String(await freeBasePort(1)))
       .replace('{token-id}', (await client.createToken('old', { roles: [] })).id)
-      .replaceAll('{backup}', `file://${folder}/backup-${release}`)
+      .replaceAll('{backup}', `file://${directory}/backup-${release}`)
       .replaceAll('{https}', client.endpoint.replace('http:', 'https:'));
     const env = { MERIDIAN_ENDPOINT: client.endpoint, MERIDIAN_NAMESPACE: namespace };
     for (const { args, code, out } of sessionSteps(session)) {
-      const result = await runCommand(args, { folder, env });
+      const result = await runCommand(args, { folder: directory, env });
       const command = `meridian ${args.join(' ')}`;
       expect(result.code, `exit code of: ${command}\n${result.err}`).toBe(code);
       // An object may gain fields.

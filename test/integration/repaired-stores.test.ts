@@ -29,26 +29,26 @@ import { StoreProcess } from '../support/disks/store-process.ts';
 const [RETURNED, OUTDATED] = ['key:11', 'key:14'] as [RecordKey, RecordKey];
 
 describe('a store in which release 0.5.0 reads old values and removed rows', () => {
-  let folder: string;
+  let directory: string;
   let path: string;
   let acknowledged: Versions;
-  const rowsFolder = () => join(path, 'leveldb', 'rows');
+  const rowsDirectory = () => join(path, 'leveldb', 'rows');
   const report = () => join(path, 'leveldb', 'damage.json');
 
   async function copyAffected(): Promise<void> {
     await rm(path, { recursive: true, force: true });
-    await cp(join(folder, 'affected'), path, { recursive: true });
+    await cp(join(directory, 'affected'), path, { recursive: true });
   }
 
   const expectRight = (expected = acknowledged) => expectRepaired(path, expected);
 
   beforeAll(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'meridian-repair-'));
-    path = join(folder, 'store');
-    acknowledged = await writeAffectedStore(join(folder, 'affected'));
+    directory = await mkdtemp(join(tmpdir(), 'meridian-repair-'));
+    path = join(directory, 'store');
+    acknowledged = await writeAffectedStore(join(directory, 'affected'));
   });
   beforeEach(copyAffected);
-  afterAll(() => rm(folder, { recursive: true }));
+  afterAll(() => rm(directory, { recursive: true }));
 
   it('is repaired once, and inspected again after a rollback', async () => {
     let released = await openAsReleased(path);
@@ -89,8 +89,8 @@ describe('a store in which release 0.5.0 reads old values and removed rows', () 
   });
 
   it('stays closed if its files are really damaged', async () => {
-    const [number] = [...(await readFileList(rowsFolder())).tables].find(([, bytes]) => bytes > 100_000)!;
-    const table = join(rowsFolder(), tableName(number));
+    const [number] = [...(await readFileList(rowsDirectory())).tables].find(([, bytes]) => bytes > 100_000)!;
+    const table = join(rowsDirectory(), tableName(number));
     await writeFile(table, (await readFile(table)).fill(0, 50_000, 50_100));
     await writeFile(report(), '[]');
     await expect(openEmbeddedStore(optionsFor(path))).rejects.toThrow('restore a backup');
@@ -98,7 +98,7 @@ describe('a store in which release 0.5.0 reads old values and removed rows', () 
   });
 
   it('keeps the rows whose index entries were lost in another way', async () => {
-    const level = new ClassicLevel(rowsFolder());
+    const level = new ClassicLevel(rowsDirectory());
     await level.clear(rangeOf(KIND.index));
     await level.close();
     await expect(openEmbeddedStore(optionsFor(path))).rejects.toThrow('restore a backup');
@@ -111,7 +111,7 @@ describe('a store in which release 0.5.0 reads old values and removed rows', () 
     [3_000_000, 'opened'],
     [1_500_000, 'cannot be repaired now, and the next start tries again (the disk has too little room'],
   ])('needs room only for the wrong rows: with %i bytes free', async (freeBytes, outcome) => {
-    const disk = join(folder, 'disk');
+    const disk = join(directory, 'disk');
     await mkdir(disk, { recursive: true });
     const fill = `cat /dev/zero > "$1/filler"; truncate -s -${freeBytes} "$1/filler"`;
     const under = [...onSmallDisk(disk), 'sh', '-c', `cp -r "$0" "$1"; ${fill}; shift; exec "$@"`, path, disk];

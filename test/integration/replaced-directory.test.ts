@@ -19,8 +19,8 @@ let volume: string;
 
 beforeEach(async () => {
   cluster = await newCluster({ 'us-east': [NODE] });
-  store = cluster.storeFolder(NODE);
-  volume = join(cluster.folder, 'volume');
+  store = cluster.storeDirectory(NODE);
+  volume = join(cluster.directory, 'volume');
 });
 afterEach(() => cluster.remove());
 
@@ -64,7 +64,7 @@ describe('a running node exits', () => {
   });
 
   it('without a flush if SIGTERM follows a rename at once, and the last release opens both directories', async () => {
-    const hidden = join(cluster.folder, 'hidden');
+    const hidden = join(cluster.directory, 'hidden');
     await write('order', NEWEST);
     renameSync(store, volume);
     await write('first', NEWEST);

@@ -21,8 +21,8 @@ afterAll(() => cluster?.remove());
 
 async function restartWithNewSecret({ losesDisk = false } = {}): Promise<void> {
   await cluster.process(NODE).stop();
-  writeFileSync(join(cluster.folder, 'cluster.secret'), crypto.randomUUID());
-  if (losesDisk) rmSync(cluster.storeFolder(NODE), { recursive: true });
+  writeFileSync(join(cluster.directory, 'cluster.secret'), crypto.randomUUID());
+  if (losesDisk) rmSync(cluster.storeDirectory(NODE), { recursive: true });
   await cluster.startAll();
 }
 

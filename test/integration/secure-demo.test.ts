@@ -15,25 +15,25 @@ import { MeridianProcess } from '../support/meridian-process.ts';
 import { RespClient } from '../support/redis/resp-client.ts';
 import { requireSystemPackage } from '../support/system-packages.ts';
 
-let folder: string;
+let directory: string;
 let demo: MeridianProcess;
 let basePort: number;
 /** What the demo prints to try, without the comments. */
 let commands: readonly string[];
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-secure-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-secure-'));
   // The printed commands run `bin/meridian`, as in a checkout.
-  symlinkSync(resolve(import.meta.dirname, '../../bin'), join(folder, 'bin'));
+  symlinkSync(resolve(import.meta.dirname, '../../bin'), join(directory, 'bin'));
   basePort = await freeBasePort(2, 1_000, REDIS_PORT_OFFSET);
   const args = ['demo', '--secure', '--no-wan', '--regions', 'us-east,eu-central', '--base-port', String(basePort)];
-  demo = new MeridianProcess(args, { folder });
+  demo = new MeridianProcess(args, { folder: directory });
   await demo.waitFor('ready', () => demo.stdout.includes('ready'));
   commands = demo.stdout.filter((line) => /^(?:export|bin\/meridian|curl) /.test(line));
 });
 afterAll(async () => {
   await demo.stop();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 interface Ran {
@@ -47,7 +47,7 @@ function run(pattern: RegExp): Promise<Ran> {
   const command = commands.find((line) => pattern.test(line)) ?? expect.unreachable(`no command has ${pattern}`);
   const script = [...commands.filter((line) => line.startsWith('export ')), command].join('\n');
   return new Promise((done) => {
-    execFile('sh', ['-c', script], { cwd: folder }, (error, out, err) => {
+    execFile('sh', ['-c', script], { cwd: directory }, (error, out, err) => {
       done({ code: Number(error?.code ?? 0), out, err });
     });
   });
@@ -65,14 +65,14 @@ describe('demo --secure', () => {
 
   it('refuses requests without a token or TLS, and certificates that the client does not know', async () => {
     const endpoint = `https://127.0.0.1:${basePort}`;
-    const ca = readFileSync(join(folder, '.meridian/demo/tls/ca.pem'), 'utf8');
+    const ca = readFileSync(join(directory, '.meridian/demo/tls/ca.pem'), 'utf8');
     await expect(new MeridianClient({ endpoint, ca }).get('hello')).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
     await expect(new MeridianClient({ endpoint }).get('hello')).rejects.toThrow(endpoint);
     await expect(new MeridianClient({ endpoint: `http://127.0.0.1:${basePort}` }).get('hello')).rejects.toThrow();
   });
 
   it('uses TLS between its regions', async () => {
-    const read = (file: string) => readFileSync(join(folder, '.meridian/demo/tls', file));
+    const read = (file: string) => readFileSync(join(directory, '.meridian/demo/tls', file));
     const [ca, cert, key] = ['ca.pem', 'us-east-1.pem', 'us-east-1.key'].map(read);
     const socket = connect({ host: '127.0.0.1', port: basePort + 1_001, ca, cert, key });
     await once(socket, 'secureConnect');
@@ -83,7 +83,7 @@ describe('demo --secure', () => {
 
 it('takes clients of Redis only with TLS and a token', async () => {
   const port = basePort + REDIS_PORT_OFFSET;
-  const read = (file: string) => readFileSync(join(folder, '.meridian/demo', file), 'utf8');
+  const read = (file: string) => readFileSync(join(directory, '.meridian/demo', file), 'utf8');
   const client = new RespClient(connect({ host: '127.0.0.1', port, ca: read('tls/ca.pem') }));
   expect(await client.pipeline('GET a', `AUTH ${read('reader.token').trim()}`, 'GET a', 'SET a 1')).toEqual([
     expect.stringContaining('-NOAUTH'),

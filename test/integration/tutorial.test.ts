@@ -19,18 +19,18 @@ it('the commands of docs/tutorial.md print what the page shows', async () => {
   const dataDir = /^make run FLAGS="--data-dir (\S+)"\n$/.exec(start?.commands ?? '')?.[1];
   assert(dataDir && definitions && steps.length > 0, 'The page must start the demo, and then prepare a shell.');
 
-  const folder = await mkdtemp(join(tmpdir(), 'meridian-tutorial-'));
-  onTestFinished(() => rm(folder, { recursive: true, force: true }));
-  await symlink(join(ROOT, 'bin'), join(folder, 'bin'));
-  await mkdir(join(folder, dataDir), { recursive: true });
-  const demo = await startDemo({ wan: 'measured', dataDir: join(folder, dataDir) });
+  const directory = await mkdtemp(join(tmpdir(), 'meridian-tutorial-'));
+  onTestFinished(() => rm(directory, { recursive: true, force: true }));
+  await symlink(join(ROOT, 'bin'), join(directory, 'bin'));
+  await mkdir(join(directory, dataDir), { recursive: true });
+  const demo = await startDemo({ wan: 'measured', dataDir: join(directory, dataDir) });
   onTestFinished(() => demo.remove());
 
   let isSplit = false;
   for (const { commands, shown } of steps) {
     // On a busy machine, nodes can take each other for unreachable for a moment.
     if (!isSplit) await demo.waitUntilConnected();
-    const run = () => expectOutput(withPortsOf(demo, definitions.commands + commands), shown, folder);
+    const run = () => expectOutput(withPortsOf(demo, definitions.commands + commands), shown, directory);
     if (READ_THAT_MAY_LAG.test(commands)) await eventually(() => run().then(() => true), { what: commands });
     else await run();
     if (commands.includes(' wan ')) isSplit = commands.includes(' wan split ');

@@ -152,7 +152,7 @@ it('renews a lock beyond its TTL, and aborts the work once somebody has taken it
 it('prints changes on the command line', async () => {
   const env = { MERIDIAN_TOKEN: ADMIN, MERIDIAN_ENDPOINT: url };
   await client.put('cli/1', { on: true });
-  const watch = new MeridianProcess(['watch', 'cli/'], { folder: cluster.folder, env });
+  const watch = new MeridianProcess(['watch', 'cli/'], { folder: cluster.directory, env });
   await watch.waitFor('the state', () => watch.stdout.length === 1);
   await client.delete('cli/1');
   await watch.waitFor('the change', () => watch.stdout.length === 2);

@@ -236,8 +236,8 @@ const CASES: readonly Case[] = [
 /** Other mistakes are found before the code of the node is loaded, and need no process of their own. */
 const isFoundByNode = (code: number) => code === 1;
 
-async function inThisProcess(args: readonly string[], folder: string, env: Readonly<Record<string, string>>) {
-  const { code, out, err } = await runCommand(args, { folder, env });
+async function inThisProcess(args: readonly string[], directory: string, env: Readonly<Record<string, string>>) {
+  const { code, out, err } = await runCommand(args, { folder: directory, env });
   const lines = (text: string) => text.split('\n').filter((line) => line !== '');
   return { code, stdout: lines(out), stderr: lines(err) };
 }
@@ -262,16 +262,18 @@ describe('a wrong setting stops the start with one line', () => {
   it.concurrent.each(CASES.map((one) => [one.what, one] as const))(
     '%s',
     async (what, { args, cluster = (text) => text, env = {}, files = {}, line, code }) => {
-      const folder = join(root, what.replaceAll(' ', '-'));
+      const directory = join(root, what.replaceAll(' ', '-'));
       const basePort = await freeBasePort(4);
-      await mkdir(join(folder, 'us-1'), { recursive: true });
+      await mkdir(join(directory, 'us-1'), { recursive: true });
       const text = cluster(CLUSTER)
         .replaceAll(/P(\d)/g, (_, at: string) => String(basePort + Number(at)))
         .replaceAll('TAKEN', String(takenPort));
-      await writeFile(join(folder, 'cluster.yaml'), text);
-      await writeFile(join(folder, 'cluster.secret'), 'a secret of more than sixteen bytes', { mode: 0o600 });
-      for (const [name, content] of Object.entries(files)) await writeFile(join(folder, name), content);
-      const ended = await (isFoundByNode(code) ? runMeridian(args, { folder, env }) : inThisProcess(args, folder, env));
+      await writeFile(join(directory, 'cluster.yaml'), text);
+      await writeFile(join(directory, 'cluster.secret'), 'a secret of more than sixteen bytes', { mode: 0o600 });
+      for (const [name, content] of Object.entries(files)) await writeFile(join(directory, name), content);
+      const ended = await (isFoundByNode(code)
+        ? runMeridian(args, { folder: directory, env })
+        : inThisProcess(args, directory, env));
       expect(ended.stderr).toEqual([expect.stringMatching(new RegExp(`^meridian: .*${line.source}`))]);
       expect(ended.stdout.filter((line) => !line.startsWith('{'))).toEqual([]);
       expect(ended.code).toBe(code);

@@ -36,9 +36,9 @@ export class PatroniCluster {
   readonly #basePort: number;
   #isKilled = false;
 
-  constructor(folder: string, basePort: number, api: EtcdApi) {
+  constructor(directory: string, basePort: number, api: EtcdApi) {
     this.#basePort = basePort;
-    const programs = installPrograms(join(folder, 'programs'), api);
+    const programs = installPrograms(join(directory, 'programs'), api);
     const variables = {
       ...Object.fromEntries(PORTS.map((name) => [name, String(this.#port(name))])),
       ...Object.fromEntries(ADDRESSES.map((address, at) => [`MEMBER_${at + 1}`, address])),
@@ -50,9 +50,9 @@ export class PatroniCluster {
     };
     this.#members = ADDRESSES.map((address, at) => {
       const name = `member-${at + 1}`;
-      return { name, address, machine: new Machine(join(folder, name), programs, String(at + 1), variables) };
+      return { name, address, machine: new Machine(join(directory, name), programs, String(at + 1), variables) };
     });
-    this.#proxy = new Machine(join(folder, 'proxy'), programs, 'proxy', variables);
+    this.#proxy = new Machine(join(directory, 'proxy'), programs, 'proxy', variables);
     // Ctrl-C reaches neither the detached PostgreSQL nor a frozen process.
     for (const event of ['exit', 'SIGINT', 'SIGTERM']) process.prependOnceListener(event, () => this.kill());
   }

@@ -14,7 +14,7 @@ import { expectRecovery, FAULTS } from './faults.ts';
 import { PatroniCluster, PORTS, ROUTES } from './patroni-cluster.ts';
 import type { EtcdApi } from './programs.ts';
 
-let folder: string;
+let directory: string;
 let cluster: PatroniCluster;
 let hasFailed = false;
 
@@ -41,10 +41,10 @@ describe("with etcd's v3 API", () => {
 
 function useCluster(api: EtcdApi): void {
   beforeAll(async () => {
-    folder = await realpath(await mkdtemp(join(tmpdir(), 'meridian-patroni-')));
+    directory = await realpath(await mkdtemp(join(tmpdir(), 'meridian-patroni-')));
     // If the tests run as root, Patroni runs as another user.
-    await chmod(folder, 0o755);
-    cluster = new PatroniCluster(folder, await freeBasePort(PORTS.length), api);
+    await chmod(directory, 0o755);
+    cluster = new PatroniCluster(directory, await freeBasePort(PORTS.length), api);
     await cluster.start().catch((error: unknown) => {
       hasFailed = true;
       throw error;
@@ -58,8 +58,8 @@ function useCluster(api: EtcdApi): void {
   });
   afterAll(async () => {
     cluster?.kill();
-    if (hasFailed) process.stdout.write(`The logs and histories are in ${folder}\n`);
-    else await rm(folder, { recursive: true, force: true, maxRetries: 5 });
+    if (hasFailed) process.stdout.write(`The logs and histories are in ${directory}\n`);
+    else await rm(directory, { recursive: true, force: true, maxRetries: 5 });
   });
 }
 
@@ -76,7 +76,7 @@ function itSurvives(cases: typeof CASES): void {
       seed: 1,
       clients: 10,
       requestsPerSecond: 50,
-      keep: join(folder, name),
+      keep: join(directory, name),
     });
     expect(violationsOf(result)).toEqual([]);
     expect(result.counts.ok).toBeGreaterThan(100);

@@ -3,7 +3,7 @@ import { globSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { serverUser } from '@meridian/server/cli/postgres/postgres-programs';
 import { filledOnce } from '../support/cache-folder.ts';
-import { libraryFolders, unpackFromDebianSuite } from '../support/debian-packages.ts';
+import { libraryDirectories, unpackFromDebianSuite } from '../support/debian-packages.ts';
 import { MissingError } from '../support/missing-error.ts';
 import { patroniPackages, requireSystemPackage } from '../support/system-packages.ts';
 
@@ -23,20 +23,20 @@ export interface Programs {
  * on the PATH. For v3, Patroni and etcd come from Debian 13, because `configure` rejects the Patroni of Debian 12.
  * @throws MissingError if a program is unavailable, or if the faults would trigger a real watchdog
  */
-export function installPrograms(folder: string, api: EtcdApi): Programs {
+export function installPrograms(directory: string, api: EtcdApi): Programs {
   if (spawnSync('test', ['-w', '/dev/watchdog'], { ...serverUser() }).status === 0)
     throw new MissingError('Patroni can write to /dev/watchdog, so killing it would reset this machine.');
-  execFileSync('cp', ['-a', patroniPackages(), folder]);
-  if (api === 'v3') execFileSync('cp', ['-a', newerPackages(), join(folder, 'newer')]);
+  execFileSync('cp', ['-a', patroniPackages(), directory]);
+  if (api === 'v3') execFileSync('cp', ['-a', newerPackages(), join(directory, 'newer')]);
   else requireSystemPackage('etcd');
-  execFileSync('chmod', ['-R', 'a+rX', folder]);
+  execFileSync('chmod', ['-R', 'a+rX', directory]);
   requireSystemPackage('haproxy');
-  const unpacked = join(folder, 'root/usr');
+  const unpacked = join(directory, 'root/usr');
   // A dependency that is already installed is not unpacked.
   const [initdb] = [unpacked, '/usr'].flatMap((usr) => globSync(`${usr}/lib/postgresql/*/bin/initdb`));
   if (initdb === undefined) throw new MissingError('PostgreSQL is missing. Run "apt-get install postgresql".');
-  const libraries = libraryFolders(folder).map((path) => join(folder, path));
-  const preferred = api === 'v3' ? join(folder, 'newer/root/usr') : unpacked;
+  const libraries = libraryDirectories(directory).map((path) => join(directory, path));
+  const preferred = api === 'v3' ? join(directory, 'newer/root/usr') : unpacked;
   return {
     etcd: api === 'v3' ? join(preferred, 'bin/etcd') : 'etcd',
     patroniBin: join(preferred, 'bin'),
@@ -50,9 +50,9 @@ export function installPrograms(folder: string, api: EtcdApi): Programs {
 }
 
 function newerPackages(): string {
-  return filledOnce('debian-trixie-patroni', (folder) => {
+  return filledOnce('debian-trixie-patroni', (directory) => {
     try {
-      unpackFromDebianSuite(folder, 'trixie', ['patroni', 'etcd-server']);
+      unpackFromDebianSuite(directory, 'trixie', ['patroni', 'etcd-server']);
     } catch {
       throw new MissingError(
         'The Patroni of Debian 13 is missing. Its download needs deb.debian.org and the package debian-archive-keyring.',

@@ -109,7 +109,7 @@ export async function callsOnAccess(client: MeridianClient): Promise<void> {
   expect(await client.restoreAccess({ roles: [], tokens: [] })).toEqual({ roles: 0, tokens: 0 });
 }
 
-export async function callsOfOperators(client: MeridianClient, folder: string): Promise<void> {
+export async function callsOfOperators(client: MeridianClient, directory: string): Promise<void> {
   expect(await client.health()).toMatchObject({ access: 'enforce' });
   expect(await client.isReady(30_000)).toBe(true);
   expect(await client.regions()).toHaveLength(3);
@@ -136,7 +136,7 @@ export async function callsOfOperators(client: MeridianClient, folder: string): 
   expect((await client.acceptLoss()).stores).toEqual([]);
   expect((await client.startAlone()).wasWaiting).toBe(false);
   expect(await client.beginErasure('remove')).toHaveProperty('phase');
-  expect((await client.startBackup(`file://${join(folder, 'backups')}`)).stores).not.toEqual([]);
+  expect((await client.startBackup(`file://${join(directory, 'backups')}`)).stores).not.toEqual([]);
 }
 
 /** Closes the client. */

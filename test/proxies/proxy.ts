@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { cacheFolder } from '../support/cache-folder.ts';
+import { cacheDirectory } from '../support/cache-folder.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { ask } from '../support/http.ts';
@@ -23,21 +23,23 @@ interface Program {
 }
 
 const FILE = 'proxy.conf';
-const NGINX_FOLDERS = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path ${kind};`);
+const NGINX_DIRECTORIES = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
+  (kind) => `${kind}_temp_path ${kind};`,
+);
 const APACHE_MODULES = 'mpm_event authz_core slotmem_shm proxy proxy_http proxy_balancer lbmethod_byrequests';
 
 const PROGRAMS: Readonly<Record<Configuration['program'], Program>> = {
   nginx: {
     args: ['-p', '.', '-c', FILE, '-e', 'stderr', '-g', 'daemon off; master_process off; pid nginx.pid;'],
-    confined: (text) => text.replace('http {', `http { access_log off; ${NGINX_FOLDERS.join(' ')}`),
+    confined: (text) => text.replace('http {', `http { access_log off; ${NGINX_DIRECTORIES.join(' ')}`),
   },
   haproxy: { args: ['-db', '-n', '1000', '-f', FILE], confined: (text) => text },
   apache2: {
     args: ['-X', '-d', '.', '-f', FILE],
     confined(text) {
-      const modules = ['/', join(cacheFolder('debian-apache2'), 'root')]
+      const modules = ['/', join(cacheDirectory('debian-apache2'), 'root')]
         .map((root) => join(root, 'usr/lib/apache2/modules'))
-        .find((folder) => existsSync(join(folder, 'mod_proxy.so')));
+        .find((directory) => existsSync(join(directory, 'mod_proxy.so')));
       return [
         ...APACHE_MODULES.split(' ').map((name) => `LoadModule ${name}_module ${modules}/mod_${name}.so`),
         ...(process.getuid?.() === 0 ? ['User nobody', 'Group nogroup'] : []),
@@ -53,11 +55,11 @@ export async function startProxy(configuration: Configuration, nodes: readonly s
   const { program, name } = configuration;
   requireSystemPackage(program);
   const front = `127.0.0.1:${await freeBasePort(1)}`;
-  const folder = await mkdtemp(join(tmpdir(), 'meridian-proxy-'));
+  const directory = await mkdtemp(join(tmpdir(), 'meridian-proxy-'));
   // Apache gives up root.
-  await chmod(folder, 0o755);
-  await writeFile(join(folder, FILE), PROGRAMS[program].confined(configuration.text({ front, nodes })));
-  const child = spawn(program, PROGRAMS[program].args, { cwd: folder, stdio: ['ignore', 'ignore', 'pipe'] });
+  await chmod(directory, 0o755);
+  await writeFile(join(directory, FILE), PROGRAMS[program].confined(configuration.text({ front, nodes })));
+  const child = spawn(program, PROGRAMS[program].args, { cwd: directory, stdio: ['ignore', 'ignore', 'pipe'] });
   const ended = once(child, 'close');
   const kill = () => void child.kill(program === 'apache2' ? 'SIGTERM' : 'SIGKILL');
   process.once('exit', kill);
@@ -71,7 +73,7 @@ export async function startProxy(configuration: Configuration, nodes: readonly s
       process.off('exit', kill);
       kill();
       await ended;
-      await rm(folder, { recursive: true, force: true });
+      await rm(directory, { recursive: true, force: true });
     },
   };
   const isOver = async () => child.exitCode !== null || (await ask(`${proxy.url}/health/live`)).status === 200;

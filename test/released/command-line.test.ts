@@ -14,12 +14,12 @@ interface ReleasedSetting {
   readonly takes: readonly (readonly [text: string, value: unknown])[];
 }
 
-let folder: string;
+let directory: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-released-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-released-'));
 });
 afterAll(() => {
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 describe(`what the command line of ${NEWEST} took`, () => {
@@ -32,10 +32,10 @@ describe(`what the command line of ${NEWEST} took`, () => {
     const name = SETTING_NAMES.find((candidate) => dashed(candidate) === key);
     expect(name, `There is no setting ${key} any more. ${ADVICE}`).toBeDefined();
     const readFrom = (env: Record<string, string>) =>
-      readSettings([name as SettingName], { flags: {}, env, folder })[name as SettingName];
+      readSettings([name as SettingName], { flags: {}, env, folder: directory })[name as SettingName];
     const advice = `${key} is read otherwise. ${ADVICE}`;
     expect(readFrom({}), advice).toEqual(setting.default);
-    const config = join(folder, `${key}.yaml`);
+    const config = join(directory, `${key}.yaml`);
     for (const [text, value] of setting.takes) {
       expect(readFrom({ [variableOf(name as string)]: text }), advice).toEqual(value);
       writeFileSync(config, stringify({ [key]: value }));
@@ -45,6 +45,6 @@ describe(`what the command line of ${NEWEST} took`, () => {
 
   it('is taken: a cluster file with every field', () => {
     const text = releasedText(NEWEST, 'cluster.yaml');
-    expect(() => parseClusterFile(join(folder, 'cluster.yaml'), text), ADVICE).not.toThrow();
+    expect(() => parseClusterFile(join(directory, 'cluster.yaml'), text), ADVICE).not.toThrow();
   });
 });

@@ -15,16 +15,16 @@ const ENTRIES = ['src/main.ts', 'src/adapters/compression/compression-thread.ts'
 
 /** Packs the program of this checkout, ready to run: `dist/main.js`, the files that its threads run, and its version in `package.json`. */
 export async function packProgram(archive: URL): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'meridian-program-'));
+  const directory = mkdtempSync(join(tmpdir(), 'meridian-program-'));
   try {
     const input = ENTRIES.map((file) => join(SERVER, file));
     const bundle = await rolldown({ input, platform: 'node', external: (id) => !INCLUDED.test(id) });
-    await bundle.write({ dir: join(folder, 'dist'), format: 'esm', minify: true });
+    await bundle.write({ dir: join(directory, 'dist'), format: 'esm', minify: true });
     await bundle.close();
-    copyFileSync(join(SERVER, 'package.json'), join(folder, 'package.json'));
-    const files = ['--sort=name', '--owner=0', '--group=0', '--mtime=@0', '-C', folder, '.'];
+    copyFileSync(join(SERVER, 'package.json'), join(directory, 'package.json'));
+    const files = ['--sort=name', '--owner=0', '--group=0', '--mtime=@0', '-C', directory, '.'];
     execFileSync('tar', ['-I', 'gzip -9', '-cf', fileURLToPath(archive), ...files]);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }

@@ -20,18 +20,18 @@ exec "$here/../../../.bin/node" --max-semi-space-size=32 --no-allocation-site-pr
 export async function releasedProgram(release: string): Promise<string> {
   const archive = await readFile(new URL(`./${release}/program.tar.gz`, import.meta.url));
   const hash = createHash('sha256').update(archive).update(LAUNCHER).digest('hex').slice(0, 12);
-  const folder = join(CACHE, `${release}-${hash}`);
-  if (!existsSync(folder)) {
+  const directory = join(CACHE, `${release}-${hash}`);
+  if (!existsSync(directory)) {
     await mkdir(CACHE, { recursive: true });
-    const partial = await mkdtemp(`${folder}.`);
+    const partial = await mkdtemp(`${directory}.`);
     execFileSync('tar', ['-xz', '-C', partial], { input: archive });
     await writeFile(join(partial, 'meridian'), LAUNCHER, { mode: 0o755 });
     await symlink(LUA, join(partial, 'dist/lua'));
-    await rename(partial, folder).catch(async (error: unknown) => {
+    await rename(partial, directory).catch(async (error: unknown) => {
       await rm(partial, { recursive: true, force: true });
       // Another process may have unpacked the same program first.
-      if (!existsSync(folder)) throw error;
+      if (!existsSync(directory)) throw error;
     });
   }
-  return join(folder, 'meridian');
+  return join(directory, 'meridian');
 }

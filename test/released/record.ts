@@ -9,9 +9,9 @@ import { packProgram } from './pack-program.ts';
 const [release, endpoint] = process.argv.slice(2);
 if (release === undefined || endpoint === undefined) throw new Error('usage: record.ts VERSION URL-OF-A-NODE');
 
-const folder = new URL(`${release}/`, import.meta.url);
-mkdirSync(folder, { recursive: true });
-const write = (name: string, text: string): void => writeFileSync(new URL(name, folder), text);
+const directory = new URL(`${release}/`, import.meta.url);
+mkdirSync(directory, { recursive: true });
+const write = (name: string, text: string): void => writeFileSync(new URL(name, directory), text);
 const ask = (path: string): Promise<Response> => fetch(new URL(path, endpoint));
 
 write('openapi.json', JSON.stringify(await (await ask('/openapi.json')).json()));
@@ -25,4 +25,4 @@ const errors = Object.entries(ERRORS).map(
   ([code, { status, retry }]) => `${code}: { status: ${status}, retry: ${retry} }\n`,
 );
 write('errors.yaml', errors.join(''));
-await packProgram(new URL('program.tar.gz', folder));
+await packProgram(new URL('program.tar.gz', directory));

@@ -25,10 +25,12 @@ const PEER_PORT_OFFSET = 1_000;
 
 /** The cluster that a release left in an archive of its data folder. Nothing is started. */
 export async function embeddedStores(release: string, archive: string): Promise<Cluster> {
-  const folder = await newFolder();
-  const { status, stderr } = spawnSync('tar', ['-xzf', pathOf(release, archive), '-C', folder], { encoding: 'utf8' });
+  const directory = await newDirectory();
+  const { status, stderr } = spawnSync('tar', ['-xzf', pathOf(release, archive), '-C', directory], {
+    encoding: 'utf8',
+  });
   if (status !== 0) throw new Error(`tar cannot unpack ${archive}: ${stderr}`);
-  return onFreePorts(folder, () => ({}));
+  return onFreePorts(directory, () => ({}));
 }
 
 /**
@@ -36,13 +38,13 @@ export async function embeddedStores(release: string, archive: string): Promise<
  * that is away: a node serves without it, and has its metrics all the same. Nothing is started.
  */
 export async function postgresStores(release: string, server: PostgresServer): Promise<Cluster> {
-  const folder = await newFolder();
-  await copyFile(pathOf(release, 'postgres-cluster.yaml'), join(folder, 'cluster.yaml'));
-  await copyFile(pathOf(release, 'postgres-cluster.secret'), join(folder, 'cluster.secret'));
+  const directory = await newDirectory();
+  await copyFile(pathOf(release, 'postgres-cluster.yaml'), join(directory, 'cluster.yaml'));
+  await copyFile(pathOf(release, 'postgres-cluster.secret'), join(directory, 'cluster.secret'));
   const databases = new Map<string, string>();
   for (const name of ['us', 'eu', 'ap']) databases.set(name, await restoreDatabase(release, name, server));
   const cache = `redis://127.0.0.1:${await freeBasePort(1)}`;
-  return onFreePorts(folder, ({ store }) => ({
+  return onFreePorts(directory, ({ store }) => ({
     store: server.url(databases.get(new URL(store).pathname.slice(1)) as string),
     cache,
   }));
@@ -61,13 +63,16 @@ function pathOf(release: string, file: string): string {
   return fileURLToPath(new URL(`./${release}/${file}`, import.meta.url));
 }
 
-function newFolder(): Promise<string> {
+function newDirectory(): Promise<string> {
   return mkdtemp(join(tmpdir(), 'meridian-released-'));
 }
 
 /** Only addresses and places of databases are changed in the cluster file. */
-async function onFreePorts(folder: string, changesOf: (node: ReleasedNode) => Partial<ReleasedNode>): Promise<Cluster> {
-  const path = join(folder, 'cluster.yaml');
+async function onFreePorts(
+  directory: string,
+  changesOf: (node: ReleasedNode) => Partial<ReleasedNode>,
+): Promise<Cluster> {
+  const path = join(directory, 'cluster.yaml');
   const file = parse(await readFile(path, 'utf8')) as ReleasedCluster;
   const nodes = file.regions.flatMap((region) => region.nodes.map((node) => ({ region: region.name, node })));
   const basePort = await freeBasePort(nodes.length, PEER_PORT_OFFSET);
@@ -78,7 +83,7 @@ async function onFreePorts(folder: string, changesOf: (node: ReleasedNode) => Pa
   }
   await writeFile(path, stringify(file));
   return new Cluster(
-    folder,
+    directory,
     new Map(nodes.map(({ region, node: { name, http, peer } }) => [name, { region, http, peer }])),
   );
 }

@@ -19,9 +19,9 @@ const NOT_BUNDLED = [
  * times, because a start from the sources takes twice the processor time. `folder` must be inside the repository, where
  * the program finds its libraries.
  */
-export async function bundleInto(folder: string, main: string): Promise<string> {
+export async function bundleInto(directory: string, main: string): Promise<string> {
   const bundle = await rolldown({ input: { main }, platform: 'node', external: NOT_BUNDLED });
-  await bundle.write({ dir: folder, format: 'esm' });
+  await bundle.write({ dir: directory, format: 'esm' });
   await bundle.close();
-  return join(folder, 'main.js');
+  return join(directory, 'main.js');
 }

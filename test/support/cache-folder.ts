@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { requireDownload, requireLaterTier } from './requirements.ts';
 
 /** Where the tests keep what they download. It belongs to the user, and serves all checkouts. */
-export function cacheFolder(name: string): string {
+export function cacheDirectory(name: string): string {
   return join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'meridian-tests', name);
 }
 
@@ -13,21 +13,21 @@ export function cacheFolder(name: string): string {
  * at the same time, so only a complete folder gets the name.
  * @throws MissingError if the folder is missing, and the tests may download nothing
  */
-export function filledOnce(name: string, fill: (folder: string) => void): string {
+export function filledOnce(name: string, fill: (directory: string) => void): string {
   requireLaterTier(name);
-  const folder = cacheFolder(name);
-  if (existsSync(folder)) return folder;
+  const directory = cacheDirectory(name);
+  if (existsSync(directory)) return directory;
   requireDownload(name);
-  mkdirSync(cacheFolder(''), { recursive: true });
-  const parent = mkdtempSync(`${folder}.partial-`);
+  mkdirSync(cacheDirectory(''), { recursive: true });
+  const parent = mkdtempSync(`${directory}.partial-`);
   try {
     mkdirSync(join(parent, name));
     fill(join(parent, name));
-    renameSync(join(parent, name), folder);
+    renameSync(join(parent, name), directory);
   } catch (error) {
-    if (!existsSync(folder)) throw error;
+    if (!existsSync(directory)) throw error;
   } finally {
     rmSync(parent, { recursive: true, force: true });
   }
-  return folder;
+  return directory;
 }

@@ -22,15 +22,15 @@ const USUAL_DAYS = 2;
  * the library behind `meridian init` cannot sign synchronously.
  */
 export class Authority {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #commonName: string;
   readonly #own: Certificate;
   /** The extensions of each certificate that it has issued, by its name. */
   readonly #extensions = new Map<string, readonly Buffer[]>();
 
   /** Authorities in one folder need different names. With `above`, it is an authority below another one. */
-  constructor(folder: string, name = 'authority', above?: Authority) {
-    this.#folder = folder;
+  constructor(directory: string, name = 'authority', above?: Authority) {
+    this.#directory = directory;
     this.#commonName = above ? name : `${name} of a test`;
     this.#own = this.#paths(name);
     const isAuthority = sequence(oid('basicConstraints'), TRUE, der(TAG.octets, sequence(TRUE)));
@@ -39,7 +39,7 @@ export class Authority {
 
   /** An authority whose certificate this one has signed. */
   intermediate(name: string): Authority {
-    return new Authority(this.#folder, name, this);
+    return new Authority(this.#directory, name, this);
   }
 
   /** The certificate to trust, as a file. */
@@ -91,7 +91,7 @@ export class Authority {
   }
 
   #paths(name: string): Certificate {
-    return { certificate: join(this.#folder, `${name}.pem`), key: join(this.#folder, `${name}.key`) };
+    return { certificate: join(this.#directory, `${name}.pem`), key: join(this.#directory, `${name}.key`) };
   }
 }
 

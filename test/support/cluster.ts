@@ -39,7 +39,7 @@ const PEER_PORT_OFFSET = 1_000;
 
 /** Creates a cluster file in a temporary folder. The nodes are not started. */
 export async function newCluster(shape: Shape, rttMs = 0): Promise<Cluster> {
-  const folder = await mkdtemp(join(tmpdir(), 'meridian-cluster-'));
+  const directory = await mkdtemp(join(tmpdir(), 'meridian-cluster-'));
   const names = Object.entries(shape).flatMap(([region, nodes]) =>
     nodes.map((node) => ({ region, node: nodeStoreOf(node).name })),
   );
@@ -50,21 +50,21 @@ export async function newCluster(shape: Shape, rttMs = 0): Promise<Cluster> {
       { region, http: `127.0.0.1:${basePort + at}`, peer: `127.0.0.1:${basePort + PEER_PORT_OFFSET + at}` },
     ]),
   );
-  const cluster = new Cluster(folder, places);
-  makeSecret(join(folder, 'cluster.secret'));
+  const cluster = new Cluster(directory, places);
+  makeSecret(join(directory, 'cluster.secret'));
   await writeFile(cluster.file, clusterText(shape, places, rttMs));
   return cluster;
 }
 
 export class Cluster {
-  readonly folder: string;
+  readonly directory: string;
   readonly file: string;
   readonly #places: ReadonlyMap<string, Place>;
   readonly #processes = new Map<string, MeridianProcess>();
 
-  constructor(folder: string, places: ReadonlyMap<string, Place>) {
-    this.folder = folder;
-    this.file = join(folder, 'cluster.yaml');
+  constructor(directory: string, places: ReadonlyMap<string, Place>) {
+    this.directory = directory;
+    this.file = join(directory, 'cluster.yaml');
     this.#places = places;
   }
 
@@ -78,7 +78,7 @@ export class Cluster {
   /** Starts one node without waiting. */
   spawn(node: string, { args = [], env = {}, under = [], executable }: StartOptions = {}): MeridianProcess {
     const process = new MeridianProcess(['serve', '--cluster', this.file, '--node', node, ...args], {
-      folder: this.folder,
+      folder: this.directory,
       env,
       under,
       executable,
@@ -144,14 +144,14 @@ export class Cluster {
     return new MeridianClient({ session: false, ...options, endpoint: this.url(node) });
   }
 
-  storeFolder(node: string): string {
-    return join(this.folder, node);
+  storeDirectory(node: string): string {
+    return join(this.directory, node);
   }
 
   /** Kills the nodes that still run, and deletes the folder. */
   async remove(): Promise<void> {
     await Promise.all([...this.#processes.values()].map((process) => process.kill()));
-    await rm(this.folder, { recursive: true, force: true, maxRetries: 5 });
+    await rm(this.directory, { recursive: true, force: true, maxRetries: 5 });
   }
 }
 

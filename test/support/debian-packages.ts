@@ -10,8 +10,8 @@ const DEBIAN_KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
  * This needs no root, starts no service, and changes nothing outside the folder.
  * @throws Error if there is no apt, or it cannot download them
  */
-export function unpackDebianPackages(folder: string, packages: readonly string[]): void {
-  unpackDownloads(folder, (apt, downloads) => {
+export function unpackDebianPackages(directory: string, packages: readonly string[]): void {
+  unpackDownloads(directory, (apt, downloads) => {
     const download = ['install', '--download-only', '--reinstall', '--no-install-recommends', '--yes', ...packages];
     try {
       apt(...download);
@@ -32,8 +32,8 @@ export function unpackDebianPackages(folder: string, packages: readonly string[]
  * Like `unpackDebianPackages`, but from the Debian release `suite` and without dependencies.
  * @throws Error also if the machine lacks the package `debian-archive-keyring`
  */
-export function unpackFromDebianSuite(folder: string, suite: string, packages: readonly string[]): void {
-  unpackDownloads(folder, (apt, downloads) => {
+export function unpackFromDebianSuite(directory: string, suite: string, packages: readonly string[]): void {
+  unpackDownloads(directory, (apt, downloads) => {
     const sources = join(downloads, 'sources.list');
     writeFileSync(sources, `deb [signed-by=${DEBIAN_KEYRING}] http://deb.debian.org/debian ${suite} main\n`);
     const options = [
@@ -47,10 +47,10 @@ export function unpackFromDebianSuite(folder: string, suite: string, packages: r
 }
 
 function unpackDownloads(
-  folder: string,
+  directory: string,
   download: (apt: (...args: readonly string[]) => void, downloads: string) => void,
 ): void {
-  const downloads = join(folder, 'downloads');
+  const downloads = join(directory, 'downloads');
   for (const name of ['archives', 'lists']) mkdirSync(join(downloads, name, 'partial'), { recursive: true });
   const run = (command: string, ...args: readonly string[]) =>
     execFileSync(command, args, { cwd: join(downloads, 'archives'), stdio: 'ignore', timeout: DOWNLOAD_MS_MAX });
@@ -69,20 +69,20 @@ function unpackDownloads(
   writeFileSync(join(downloads, 'apt.conf'), '#clear APT::Update;\n#clear DPkg;\n');
   download(apt, downloads);
   for (const file of globSync('archives/*.deb', { cwd: downloads }))
-    run('dpkg', '--extract', join(downloads, file), join(folder, 'root'));
+    run('dpkg', '--extract', join(downloads, file), join(directory, 'root'));
   rmSync(downloads, { recursive: true });
 }
 
 /** The folders with the unpacked shared libraries, relative to `folder`. */
-export function libraryFolders(folder: string): readonly string[] {
-  return globSync('root/{usr/,}lib/*-linux-*', { cwd: folder });
+export function libraryDirectories(directory: string): readonly string[] {
+  return globSync('root/{usr/,}lib/*-linux-*', { cwd: directory });
 }
 
 /** Unpacks packages into a folder. `program` in this folder then starts the program of that name. */
-export function unpackDebianProgram(folder: string, program: string, packages: readonly string[]): void {
-  unpackDebianPackages(folder, packages);
-  const libraries = libraryFolders(folder).map((path) => `\${0%/*}/${path}`);
-  const [binary] = globSync(`root/usr/{s,}bin/${program}`, { cwd: folder });
+export function unpackDebianProgram(directory: string, program: string, packages: readonly string[]): void {
+  unpackDebianPackages(directory, packages);
+  const libraries = libraryDirectories(directory).map((path) => `\${0%/*}/${path}`);
+  const [binary] = globSync(`root/usr/{s,}bin/${program}`, { cwd: directory });
   const script = `#!/bin/sh\nLD_LIBRARY_PATH="${libraries.join(':')}" exec "\${0%/*}/${binary}" "$@"\n`;
-  writeFileSync(join(folder, program), script, { mode: 0o755 });
+  writeFileSync(join(directory, program), script, { mode: 0o755 });
 }

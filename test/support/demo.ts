@@ -27,10 +27,10 @@ export const REDIS_PORT_OFFSET = 3_000;
 
 /** Starts `bin/meridian demo` with three regions, and waits until it is ready. */
 export async function startDemo({ wan, dataDir, env = {} }: DemoOptions = {}): Promise<Demo> {
-  const folder = dataDir ?? (await mkdtemp(join(tmpdir(), 'meridian-demo-')));
+  const directory = dataDir ?? (await mkdtemp(join(tmpdir(), 'meridian-demo-')));
   const basePort = await freeBasePort(REGIONS.length, PEER_PORT_OFFSET, REDIS_PORT_OFFSET);
-  const args = ['demo', '--base-port', String(basePort), '--data-dir', folder, ...(wan ? [] : ['--no-wan'])];
-  const demo = new Demo(new MeridianProcess(args, { folder, env }), folder, basePort);
+  const args = ['demo', '--base-port', String(basePort), '--data-dir', directory, ...(wan ? [] : ['--no-wan'])];
+  const demo = new Demo(new MeridianProcess(args, { folder: directory, env }), directory, basePort);
   try {
     await demo.process.waitFor('ready', () => demo.process.stdout.includes('ready'));
     if (typeof wan === 'object') await demo.setRtt(wan.rttMs);
@@ -68,7 +68,7 @@ export class Demo {
     return new RespClient(Number(new URL(this.urls[region]).port) + REDIS_PORT_OFFSET);
   }
 
-  storeFolder(region: Region): string {
+  storeDirectory(region: Region): string {
     return join(this.dataDir, `${region}-1`);
   }
 

@@ -17,14 +17,14 @@ const NOW_MS = 1_000_000;
  * one whole or not at all, and that it takes more. `others`: rows that nobody has changed.
  */
 export async function expectUpdates(
-  folder: string,
+  directory: string,
   storeName: string,
   acknowledged: readonly string[],
   others: readonly StoredRow[] = [],
 ): Promise<void> {
   const reported = [...acknowledged];
   for (let start = 0; start < 2; start++) {
-    await withStore(folder, storeName, async (store) => {
+    await withStore(directory, storeName, async (store) => {
       expectAcknowledged(store, reported);
       await expectRows(store, others);
       if (start === 0) await makeUpdates(store, 1, (line) => reported.push(line));
@@ -33,17 +33,17 @@ export async function expectUpdates(
 }
 
 /** All rows of a store. */
-export function rowsIn(folder: string, storeName: string): Promise<readonly StoredRow[]> {
-  return withStore(folder, storeName, async (store) => (await store.scan(FIRST, LAST, ALL)).rows);
+export function rowsIn(directory: string, storeName: string): Promise<readonly StoredRow[]> {
+  return withStore(directory, storeName, async (store) => (await store.scan(FIRST, LAST, ALL)).rows);
 }
 
 async function withStore<Result>(
-  folder: string,
+  directory: string,
   storeName: string,
   use: (store: Store) => Promise<Result>,
 ): Promise<Result> {
   const store = await openEmbeddedStore({
-    path: join(folder, storeName),
+    path: join(directory, storeName),
     storeName: storeName as StoreName,
     random: systemRandom,
     reserveBytes: 0,

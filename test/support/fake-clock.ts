@@ -20,9 +20,9 @@ export class FakeClock {
   }
 
   /** `undefined` if the library is not installed. */
-  static in(folder: string, node: string): FakeClock | undefined {
+  static in(directory: string, node: string): FakeClock | undefined {
     const library = libraryPath();
-    return library === undefined ? undefined : new FakeClock(library, join(folder, `${node}.clock`));
+    return library === undefined ? undefined : new FakeClock(library, join(directory, `${node}.clock`));
   }
 
   /** Environment variables for the process. */
@@ -51,6 +51,6 @@ export function canSetClocks(): boolean {
 function libraryPath(): string | undefined {
   if (!existsSync(LIBRARIES)) return undefined;
   return readdirSync(LIBRARIES)
-    .map((folder) => join(LIBRARIES, folder, LIBRARY))
+    .map((directory) => join(LIBRARIES, directory, LIBRARY))
     .find((path) => existsSync(path));
 }

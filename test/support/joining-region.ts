@@ -9,13 +9,13 @@ interface Region {
 
 /** Writes cluster files with and without a region that joins later. */
 export async function writeLayoutFiles(
-  { file, folder }: Cluster,
+  { file, directory }: Cluster,
   joining: string,
 ): Promise<{ with: string; without: string }> {
   const { regions, ...rest } = JSON.parse(await readFile(file, 'utf8')) as { regions: readonly Region[] };
   const write = async (name: string, wanted: readonly Region[]) => {
-    await writeFile(join(folder, name), JSON.stringify({ ...rest, wan: undefined, regions: wanted }));
-    return join(folder, name);
+    await writeFile(join(directory, name), JSON.stringify({ ...rest, wan: undefined, regions: wanted }));
+    return join(directory, name);
   };
   const joined = ({ name, nodes }: Region) => ({ name, nodes: nodes.map((node) => ({ ...node, joined: 2 })) });
   return {

@@ -45,10 +45,13 @@ export class MeridianProcess {
   readonly stderr: string[] = [];
   end: Ended | undefined;
 
-  constructor(args: readonly string[], { folder, env = {}, under = [], executable = EXECUTABLE }: MeridianOptions) {
+  constructor(
+    args: readonly string[],
+    { folder: directory, env = {}, under = [], executable = EXECUTABLE }: MeridianOptions,
+  ) {
     const [program = executable, ...more] = [...under, executable, ...args];
     this.#child = spawn(program, more, {
-      cwd: folder,
+      cwd: directory,
       env: {
         ...withoutSettings(process.env),
         NO_COLOR: '1',

@@ -7,7 +7,7 @@ import { filledOnce } from './cache-folder.ts';
 export const OLDER_NODES = ['20.20.2', '22.15.0', '24.11.0'] as const;
 
 /** Returns a folder that has only the program `node` of this version. The first call downloads it with npm. */
-export function folderOfNode(version: string): string {
+export function directoryOfNode(version: string): string {
   const { platform, arch } = process;
   // The package `node` chooses the same names in its install script, which npm may refuse to run.
   const name = `${platform === 'darwin' && arch === 'arm64' ? 'node-bin' : 'node'}-${platform}-${arch}`;

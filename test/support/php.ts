@@ -1,7 +1,7 @@
 import { globSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { filledOnce } from './cache-folder.ts';
-import { libraryFolders, unpackDebianPackages } from './debian-packages.ts';
+import { libraryDirectories, unpackDebianPackages } from './debian-packages.ts';
 import { MissingError } from './missing-error.ts';
 import { requireDownload } from './requirements.ts';
 import type { Command } from './web-program.ts';
@@ -16,9 +16,9 @@ const EXTENSIONS = ['ctype', 'iconv', 'mbstring', 'tokenizer', 'igbinary', 'redi
  * @throws MissingError if that is not possible
  */
 export function php(): Command {
-  const folder = unpacked();
+  const directory = unpacked();
   // apt does not download a dependency that the machine has already.
-  const roots = [join(folder, 'root'), '/'];
+  const roots = [join(directory, 'root'), '/'];
   const all = (pattern: string) =>
     roots.flatMap((root) => globSync(pattern, { cwd: root }).map((path) => join(root, path)));
   const first = (pattern: string) => all(pattern)[0] ?? missing();
@@ -27,7 +27,7 @@ export function php(): Command {
     `zend_extension="${first('usr/lib/php/*/opcache.so')}"`,
     ...EXTENSIONS.map((name) => `extension="${first(`usr/lib/php/*/${name}.so`)}"`),
   ];
-  const libraries = libraryFolders(folder).map((path) => join(folder, path));
+  const libraries = libraryDirectories(directory).map((path) => join(directory, path));
   return {
     program: first('usr/bin/php[0-9]*'),
     args: ['-n', ...settings.flatMap((setting) => ['-d', setting])],
@@ -37,7 +37,7 @@ export function php(): Command {
 
 function unpacked(): string {
   try {
-    return filledOnce(`debian-${PACKAGES.join('+')}`, (folder) => unpackDebianPackages(folder, PACKAGES));
+    return filledOnce(`debian-${PACKAGES.join('+')}`, (directory) => unpackDebianPackages(directory, PACKAGES));
   } catch {
     requireDownload('PHP');
     return missing();

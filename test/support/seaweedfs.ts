@@ -19,35 +19,35 @@ export class SeaweedServer {
   /** With rights to read and list only. */
   readonly readerEnvironment = environmentOf(READER_KEYS);
   readonly #process: ChildProcess;
-  readonly #folder: string;
+  readonly #directory: string;
   /** SeaweedFS creates them outside its folder, and only an orderly end removes them. */
   readonly #sockets: readonly string[];
 
   private constructor(program: string, firstPort: number) {
-    this.#folder = mkdtempSync(join(tmpdir(), 'meridian-seaweedfs-'));
+    this.#directory = mkdtempSync(join(tmpdir(), 'meridian-seaweedfs-'));
     const identities = [
       { name: 'backup', credentials: [credential(KEYS)], actions: ['Admin', 'Read', 'Write', 'List'] },
       { name: 'reader', credentials: [credential(READER_KEYS)], actions: ['Read', 'List'] },
     ];
-    const config = join(this.#folder, 's3.json');
+    const config = join(this.#directory, 's3.json');
     writeFileSync(config, JSON.stringify({ identities }));
     const s3Port = firstPort + PORTS.length;
     this.endpoint = `http://127.0.0.1:${s3Port}`;
     const args = [
       'server',
-      `-dir=${this.#folder}`,
+      `-dir=${this.#directory}`,
       '-ip=127.0.0.1',
       '-ip.bind=127.0.0.1',
       '-master.telemetry=false',
       ...PORTS.map((option, at) => `-${option}=${firstPort + at}`),
       '-filer',
-      `-filer.localSocket=${join(this.#folder, 'filer.sock')}`,
+      `-filer.localSocket=${join(this.#directory, 'filer.sock')}`,
       '-s3',
       `-s3.port=${s3Port}`,
       `-s3.port.grpc=${s3Port + 1}`,
       '-s3.port.iceberg=0',
       `-s3.config=${config}`,
-      `-s3.localSocket=${join(this.#folder, 's3.sock')}`,
+      `-s3.localSocket=${join(this.#directory, 's3.sock')}`,
       '-master.volumeSizeLimitMB=64',
       '-volume.max=100',
     ];
@@ -81,7 +81,7 @@ export class SeaweedServer {
     const ended = this.#process.exitCode === null ? once(this.#process, 'exit') : undefined;
     this.#atExit();
     await ended;
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   #bucket(bucket: string, responseMsMax = 30_000): S3Bucket {

@@ -8,25 +8,25 @@ import { MeridianProcess } from './meridian-process.ts';
 
 /** A user's git repository, in which demos of one region start, until the current test ends. */
 export async function demoProject() {
-  const folder = mkdtempSync(join(tmpdir(), 'meridian-project-'));
+  const directory = mkdtempSync(join(tmpdir(), 'meridian-project-'));
   // As root, PostgreSQL runs as another user.
-  chmodSync(folder, 0o755);
+  chmodSync(directory, 0o755);
   const git = (...args: readonly string[]) =>
-    execFileSync('git', args, { cwd: folder, encoding: 'utf8', stdio: 'pipe' });
+    execFileSync('git', args, { cwd: directory, encoding: 'utf8', stdio: 'pipe' });
   git('init');
   const basePort = await freeBasePort(3, 1_000, 2_000, 2_099);
   const started: MeridianProcess[] = [];
   onTestFinished(async () => {
     for (const one of started) await one.stop();
-    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   });
   const spawn = (args: readonly string[], env: Record<string, string> = {}) => {
-    const one = new MeridianProcess(args, { folder, env });
+    const one = new MeridianProcess(args, { folder: directory, env });
     started.push(one);
     return one;
   };
   return {
-    folder,
+    folder: directory,
     basePort,
     untracked: () => git('status', '--porcelain', '--untracked-files=all'),
     /** Resolves when the demo is ready. */

@@ -77,12 +77,13 @@ export function requireSystemPackage(program: Program): void {
 
 function addToPath(program: string, { debian, conda, mustBeInstalled }: Source): boolean {
   if (mustBeInstalled) return false;
-  const fromDebian = () => filledOnce(`debian-${program}`, (folder) => unpackDebianProgram(folder, program, debian));
+  const fromDebian = () =>
+    filledOnce(`debian-${program}`, (directory) => unpackDebianProgram(directory, program, debian));
   for (const get of conda === undefined ? [fromDebian] : [fromDebian, () => condaPrograms(conda)]) {
     try {
-      const folder = get();
-      if (!canRun(join(folder, program))) continue;
-      process.env.PATH = [process.env.PATH, folder].join(delimiter);
+      const directory = get();
+      if (!canRun(join(directory, program))) continue;
+      process.env.PATH = [process.env.PATH, directory].join(delimiter);
       return true;
     } catch {
       // The machine has no such package manager, or does not reach its packages.
@@ -115,21 +116,30 @@ export function pythonWithRedisClients(): string {
  * @throws MissingError if they need a download, and there is no apt
  */
 export function patroniPackages(): string {
-  return filledOnce('debian-patroni', (folder) => {
+  return filledOnce('debian-patroni', (directory) => {
     if (!canRun('apt-get'))
       throw new MissingError('Patroni is missing. The tests get it with apt, on Debian or Ubuntu.');
-    unpackDebianPackages(folder, ['patroni', 'python3-etcd', 'postgresql']);
+    unpackDebianPackages(directory, ['patroni', 'python3-etcd', 'postgresql']);
   });
 }
 
 function condaPrograms(...packages: readonly string[]): string {
   const name = packages.join('+');
-  const prefix = filledOnce(name, (folder) => {
+  const prefix = filledOnce(name, (directory) => {
     if (!canRun('micromamba'))
       throw new MissingError(`${name} is missing. Install micromamba, with which the tests get it from conda-forge.`);
     // micromamba makes the folder itself.
-    rmdirSync(folder);
-    const args = ['create', '--yes', '--quiet', '--prefix', folder, '--override-channels', '--channel', 'conda-forge'];
+    rmdirSync(directory);
+    const args = [
+      'create',
+      '--yes',
+      '--quiet',
+      '--prefix',
+      directory,
+      '--override-channels',
+      '--channel',
+      'conda-forge',
+    ];
     execFileSync('micromamba', [...args, ...packages], { stdio: 'pipe', timeout: 300_000 });
   });
   return join(prefix, 'bin');

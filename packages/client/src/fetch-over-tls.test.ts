@@ -11,10 +11,10 @@ import { Authority } from '../../../test/support/certificates.ts';
 import { toStandardForm } from '../../server/src/http/request/proxy-safe-form.ts';
 import { MeridianClient } from './client.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
-const authority = new Authority(folder);
+const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+const authority = new Authority(directory);
 const ca = readFileSync(authority.rootCertificate, 'utf8');
-const foreign = readFileSync(new Authority(folder, 'foreign').rootCertificate, 'utf8');
+const foreign = readFileSync(new Authority(directory, 'foreign').rootCertificate, 'utf8');
 const ENTRY = { key: 'a', value: 1, context: 'c', conflict: false };
 const requests: string[] = [];
 const servers: Server[] = [];
@@ -48,7 +48,7 @@ beforeAll(async () => {
 });
 afterAll(() => {
   for (const server of servers) server.close().closeAllConnections();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 describe('a client with `clientCertificate`', () => {

@@ -35,7 +35,7 @@ export function clientOfRelease(session: Session, release: Release): PackagedCli
   const commit = COMMITS[release];
   if (spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status !== 0)
     throw new Error(`The client of ${release} needs git and commit ${commit}. Use a clone with the full history.`);
-  const checkout = mkdtempSync(join(session.folder, `client-${release}-`));
+  const checkout = mkdtempSync(join(session.directory, `client-${release}-`));
   execFileSync('git', ['archive', '--output', `${checkout}.tar`, commit, ...SOURCES], { cwd: ROOT });
   execFileSync('tar', ['-xf', `${checkout}.tar`, '-C', checkout]);
   const tsc = join(ROOT, 'node_modules/.bin/tsc');

@@ -15,7 +15,7 @@ export interface Security {
 }
 
 export function newSecurity(session: Session): Security {
-  const authority = new Authority(mkdtempSync(join(session.folder, 'certificates-')));
+  const authority = new Authority(mkdtempSync(join(session.directory, 'certificates-')));
   const { certificate, key } = authority.issue('node', 'IP:127.0.0.1');
   const token = `mrd_${randomBytes(32).toString('base64url')}`;
   const ca = readFileSync(authority.rootCertificate, 'utf8');

@@ -47,7 +47,7 @@ export async function startSide(
 ): Promise<Side> {
   const { regions: regionCount = 1, stores = 1, copies } = shape;
   const count = regionCount * stores;
-  const [port, folder] = [await freeBasePort(3 * count), mkdtempSync(join(session.folder, 'side-'))];
+  const [port, directory] = [await freeBasePort(3 * count), mkdtempSync(join(session.directory, 'side-'))];
   const addressOf = (offset: number) => `127.0.0.1:${port + offset}`;
   const urls = times(count, (at) => `http://${addressOf(at)}`);
   const nodeOf = (at: number) => ({
@@ -65,9 +65,9 @@ export async function startSide(
   const security = shape.isSecure ? newSecurity(session) : undefined;
   // The duel's own requests have no token.
   const access = security && { ...security.access, anonymous: ['admin'] };
-  writeFileSync(join(folder, 'secret'), randomUUID(), { mode: 0o600 });
+  writeFileSync(join(directory, 'secret'), randomUUID(), { mode: 0o600 });
   writeFileSync(
-    join(folder, 'cluster.yaml'),
+    join(directory, 'cluster.yaml'),
     JSON.stringify({ cluster: 'duel', secretFile: './secret', regions, access }),
   );
   const command = [
@@ -80,10 +80,10 @@ export async function startSide(
     'cluster.yaml',
     ...(security?.args ?? []),
   ];
-  const log = openSync(join(folder, 'log'), 'a');
+  const log = openSync(join(directory, 'log'), 'a');
   const nodes = times(count, (at) => {
     const args = [...command, '--node', `node-${at}`, '--redis-listen', addressOf(count + at), '--stop-delay-ms', '0'];
-    const child = session.start(process.execPath, args, { cwd: folder, stdio: ['ignore', log, log, 'pipe'] });
+    const child = session.start(process.execPath, args, { cwd: directory, stdio: ['ignore', log, log, 'pipe'] });
     const probe = child.stdio[3] as Duplex;
     return { child, probe, lines: createInterface(probe) };
   });
@@ -92,7 +92,7 @@ export async function startSide(
   for (const [at, { child }] of nodes.entries())
     for (; !(await isHealthy(addressOf(at))); await sleep(200))
       if (child.exitCode !== null || performance.now() > deadlineMs)
-        throw new Error(`${program} did not start: ${readFileSync(join(folder, 'log'), 'utf8')}`);
+        throw new Error(`${program} did not start: ${readFileSync(join(directory, 'log'), 'utf8')}`);
   await makeStrongNamespace(urls[0]!);
   if (copies !== undefined) {
     const http = new HttpClient(1);
@@ -128,7 +128,7 @@ export async function startSide(
       await application?.[Symbol.asyncDispose]();
       for (const { probe } of nodes) probe.destroy();
       await Promise.all(nodes.map(({ child }) => session.stop(child)));
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     },
   };
 }

@@ -27,7 +27,7 @@ export interface Carried {
  */
 export async function openLink(session: Session, shape: LinkShape): Promise<readonly string[]> {
   if (Object.keys(networkInterfaces()).length > 0) throw new Error('This must run under "unshare --net".');
-  const router = join(session.folder, 'router');
+  const router = join(session.directory, 'router');
   execFileSync('cc', ['-O2', '-o', router, join(import.meta.dirname, 'router.c')]);
   await started(session, router, [shape.rttMs / 2, shape.mbit, shape.loss].map(String));
   const { pid } = await started(session, 'unshare', ['--net', 'sh', '-c', 'echo; exec cat']);

@@ -54,9 +54,9 @@ function writeClusterFile(): void {
     longitude: 140 * at,
     nodes: [{ name, http: `${host}:${PORT.http}`, peer: `${host}:${PORT.peer}`, store: `./${name}` }],
   }));
-  writeFileSync(join(session.folder, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
+  writeFileSync(join(session.directory, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
   writeFileSync(
-    join(session.folder, 'cluster.yaml'),
+    join(session.directory, 'cluster.yaml'),
     JSON.stringify({ cluster: 'bench', secretFile: './secret', regions }),
   );
 }
@@ -66,7 +66,7 @@ function serve(node: string, program: string, args: readonly string[] = []) {
     program,
     [...args, 'serve', '--cluster', 'cluster.yaml', '--node', node, '--stop-delay-ms', '0'],
     {
-      cwd: session.folder,
+      cwd: session.directory,
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     },
   );

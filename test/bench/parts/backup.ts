@@ -20,7 +20,7 @@ const LIVE_LOAD = { connections: 50, perSecond: 200, seconds: 10 };
 /** Copies a node to a folder, idle and under load, and restores that from a bucket. Then reads an old backup. */
 export const backupPart: Part = async (context) => {
   const { session, options, say } = context;
-  const targetOf = (name: string) => pathToFileURL(join(session.folder, name)).href;
+  const targetOf = (name: string) => pathToFileURL(join(session.directory, name)).href;
   const keys = `${options.backupKeys.toLocaleString('en')} keys`;
   const figures: Figure[] = [];
   const node = await startNode(session);
@@ -67,16 +67,16 @@ export const backupPart: Part = async (context) => {
   }
   return [
     ...figures,
-    await restoreFigure(context, join(session.folder, 'alone'), keys),
+    await restoreFigure(context, join(session.directory, 'alone'), keys),
     ...(await agedFigures(context)),
   ];
 };
 
-async function restoreFigure(context: PartContext, folder: string, keys: string): Promise<Figure> {
+async function restoreFigure(context: PartContext, directory: string, keys: string): Promise<Figure> {
   context.say('a restore');
-  const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
   const paths = files.map(({ parentPath, name }) => join(parentPath, name));
-  const bucket = await serveBucket(new Map(paths.map((path) => [relative(folder, path), readFileSync(path)])));
+  const bucket = await serveBucket(new Map(paths.map((path) => [relative(directory, path), readFileSync(path)])));
   const empty = await startNode(context.session);
   try {
     const { seconds, peakMiB } = await command(
@@ -93,7 +93,7 @@ async function restoreFigure(context: PartContext, folder: string, keys: string)
 }
 
 async function agedFigures(context: PartContext): Promise<readonly Figure[]> {
-  const keyFile = join(context.session.folder, 'backup.key');
+  const keyFile = join(context.session.directory, 'backup.key');
   await command(context, ['key', keyFile]);
   const figures: Figure[] = [];
   for (const publicKey of [undefined, /age1\w+/.exec(readFileSync(keyFile, 'utf8'))?.[0]]) {

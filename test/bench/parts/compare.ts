@@ -170,7 +170,7 @@ export const comparePart: Part = async ({ session, options, say }) => {
   const { comparedKeys, rounds } = options;
   const sides: Side[] = [];
   for (const name of NAMES) {
-    const path = join(session.folder, `compared-${name}`);
+    const path = join(session.directory, `compared-${name}`);
     sides.push(
       new Side(await openEmbeddedStore({ path, storeName: name as string as StoreName, random: systemRandom }), name),
     );

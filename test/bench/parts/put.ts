@@ -53,7 +53,7 @@ async function latencyFigure({ session, options, load, say }: PartContext, node:
   );
   const { puts, syncs } = await interleave(options.rounds, {
     puts: async () => (await load.run({ ...side, seconds: options.loadSeconds })).medianMs,
-    syncs: async () => measureFdatasyncMs(session.folder),
+    syncs: async () => measureFdatasyncMs(session.directory),
   });
   return figure({
     part: 'put',

@@ -29,7 +29,7 @@ type Load = (typeof LOADS)[number];
 export const redisChannelsPart: Part = async ({ session, options, say }) => {
   const own = await freeBasePort(2);
   const other = own + 1;
-  const settings = ['--port', `${other}`, '--bind', '127.0.0.1', '--dir', session.folder, '--save', ''];
+  const settings = ['--port', `${other}`, '--bind', '127.0.0.1', '--dir', session.directory, '--save', ''];
   const valkey = session.start(condaProgram('valkey-server', 'valkey-server'), settings, { stdio: 'ignore' });
   const node = await startNode(session, undefined, ['--redis-listen', `127.0.0.1:${own}`]);
   try {

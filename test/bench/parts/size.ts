@@ -26,7 +26,7 @@ type Costs = Map<string, number>;
 /** Compares the upkeep of a large embedded store with that of a small one. */
 export const sizePart: Part = async (context) => {
   const [smallGiB, largeGiB] = context.options.sizesGiB;
-  const { bavail, bsize } = statfsSync(context.session.folder);
+  const { bavail, bsize } = statfsSync(context.session.directory);
   const neededGiB = Math.ceil(2.4 * largeGiB);
   if (bavail * bsize < neededGiB * GIBIBYTE) throw new Error(`It needs ${neededGiB} GiB of free disk.`);
   const small = await costsAt(context, smallGiB);

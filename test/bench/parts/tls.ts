@@ -10,9 +10,9 @@ const CONNECTIONS = 64;
 
 /** Requests over TLS, beside requests without it to the same port of the same node. Connections stay open. */
 export const tlsPart: Part = async (context) => {
-  const folder = join(context.session.folder, 'certificates');
-  mkdirSync(folder);
-  const { certificate, key } = new Authority(folder).issue('node', 'IP:127.0.0.1');
+  const directory = join(context.session.directory, 'certificates');
+  mkdirSync(directory);
+  const { certificate, key } = new Authority(directory).issue('node', 'IP:127.0.0.1');
   const files = ['--tls-certificate-file', certificate, '--tls-key-file', key];
   const plain = await startNode(context.session, undefined, [...files, '--http-tls', 'accept']);
   const secure = { ...plain, url: plain.url.replace('http:', 'https:') };

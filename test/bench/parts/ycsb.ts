@@ -38,7 +38,7 @@ async function measure(
 ): Promise<Figure[]> {
   const flags = { workload, rate, records: options.ycsbKeys, endpoint: node.url, duration: `${options.ycsbSeconds}s` };
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-  const writtenBefore = deviceBytesWritten(session.folder);
+  const writtenBefore = deviceBytesWritten(session.directory);
   const bench = session.start(MERIDIAN, ['bench', '--json', `--warm-up=${options.warmUpSeconds}s`, ...args], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
@@ -59,7 +59,7 @@ async function measure(
     figure({ part: 'ycsb', what: `${workload.toUpperCase()} at ${rate}/s: ${what}`, unit, measured, beside, target });
   const middle = { what: 'the median', value: latencyMs.p50! };
   const loaded = { what: 'the loaded records', value: (options.ycsbKeys * RECORD_BYTES) / 2 ** 20 };
-  const written = writtenBefore === undefined ? undefined : deviceBytesWritten(session.folder)! - writtenBefore;
+  const written = writtenBefore === undefined ? undefined : deviceBytesWritten(session.directory)! - writtenBefore;
   if (written === undefined)
     say('the written bytes are left out, because the system does not count them for this disk');
   return [

@@ -22,12 +22,12 @@ afterAll(async () => {
 
 /** Both take a minute, in real time. */
 it('a full disk raises an alert, and room ends it', async () => {
-  const folder = cluster.storeFolder('us-1');
-  await mkdir(folder);
+  const directory = cluster.storeDirectory('us-1');
+  await mkdir(directory);
   const args = ['--disk-reserve-bytes', String(RESERVE_BYTES)];
-  await Promise.all([cluster.start('us-1', { args, under: onSmallDisk(folder) }), cluster.start('eu-1')]);
+  await Promise.all([cluster.start('us-1', { args, under: onSmallDisk(directory) }), cluster.start('eu-1')]);
   await cluster.waitUntilConnected();
-  const disk = new SmallDisk(cluster.process('us-1').pid, folder);
+  const disk = new SmallDisk(cluster.process('us-1').pid, directory);
   disk.fill(RESERVE_BYTES / 2);
   await expect(cluster.client('us-1').put('key', 1)).rejects.toThrow();
   const text = 'us-1 rejects writes: its disk is full, failing or stalled, or its database does not respond';

@@ -16,26 +16,26 @@ const ENV = { ...process.env, NODE_ENV: 'production', NEXT_TELEMETRY_DISABLED: '
 /** A copy of test/frameworks with its libraries. Its servers run until the test that started them ends. */
 export class Application {
   readonly #installed: string;
-  readonly #folder: string;
+  readonly #directory: string;
 
   /** @param installed a project in which the package is installed */
   static async install(installed: string): Promise<Application> {
     const application = new Application(installed);
-    const folder = application.#folder;
-    await cp(join(ROOT, 'test/frameworks'), folder, { recursive: true });
-    await runProgram(folder, 'npm', ['ci', '--prefer-offline', '--loglevel=error', '--no-audit', '--no-fund']);
-    await symlink(join(installed, 'node_modules/meridian'), join(folder, 'node_modules/meridian'));
+    const directory = application.#directory;
+    await cp(join(ROOT, 'test/frameworks'), directory, { recursive: true });
+    await runProgram(directory, 'npm', ['ci', '--prefer-offline', '--loglevel=error', '--no-audit', '--no-fund']);
+    await symlink(join(installed, 'node_modules/meridian'), join(directory, 'node_modules/meridian'));
     return application;
   }
 
   private constructor(installed: string) {
     this.#installed = installed;
-    this.#folder = join(installed, 'application');
+    this.#directory = join(installed, 'application');
   }
 
   /** Runs a program until it exits by itself, and returns the JSON that it prints. */
   async run<Printed>(program: string, args: readonly string[], env: Env = {}): Promise<Printed> {
-    return JSON.parse(await runProgram(this.#folder, program, args, { ...ENV, ...env })) as Printed;
+    return JSON.parse(await runProgram(this.#directory, program, args, { ...ENV, ...env })) as Printed;
   }
 
   /** Returns Jest's report. */
@@ -47,8 +47,8 @@ export class Application {
   /** Builds and starts the Next.js project in `directory`, and returns its URL. */
   async startNext(directory: string, env: Env, settings: object = {}): Promise<string> {
     const config = JSON.stringify({ ...settings, turbopack: { root: this.#installed } });
-    await writeFile(join(this.#folder, directory, 'next.config.js'), `module.exports = ${config};`);
-    await runProgram(this.#folder, this.#program('next'), ['build', directory], { ...ENV, ...env });
+    await writeFile(join(this.#directory, directory, 'next.config.js'), `module.exports = ${config};`);
+    await runProgram(this.#directory, this.#program('next'), ['build', directory], { ...ENV, ...env });
     const port = await freeBasePort(1);
     return this.#serve('next', ['start', directory, '--hostname', '127.0.0.1', '--port', `${port}`], port, env);
   }
@@ -56,9 +56,9 @@ export class Application {
   /** Bundles a worker, starts it in workerd, and returns its URL. */
   async startWorker(file: string, endpoint: string, compatibilityDate: string): Promise<string> {
     await build({
-      input: join(this.#folder, file),
+      input: join(this.#directory, file),
       platform: 'browser',
-      output: { file: join(this.#folder, 'bundled.mjs'), codeSplitting: false },
+      output: { file: join(this.#directory, 'bundled.mjs'), codeSplitting: false },
     });
     const port = await freeBasePort(1);
     const settings = `using Workerd = import "/workerd/workerd.capnp";
@@ -73,12 +73,12 @@ export class Application {
         ],
         sockets = [(name = "http", address = "127.0.0.1:${port}", http = (), service = "main")]
       );`;
-    await writeFile(join(this.#folder, 'worker.capnp'), settings);
+    await writeFile(join(this.#directory, 'worker.capnp'), settings);
     return this.#serve('workerd', ['serve', 'worker.capnp'], port);
   }
 
   async #serve(name: string, args: readonly string[], port: number, env: Env = {}): Promise<string> {
-    const options = { cwd: this.#folder, env: { ...ENV, ...env }, detached: true };
+    const options = { cwd: this.#directory, env: { ...ENV, ...env }, detached: true };
     const server = spawn(this.#program(name), args, { ...options, stdio: 'ignore' });
     onTestFinished(() => void process.kill(-(server.pid as number), 'SIGKILL'));
     // A request would count as a visit.
@@ -91,6 +91,6 @@ export class Application {
   }
 
   #program(name: string): string {
-    return join(this.#folder, 'node_modules/.bin', name);
+    return join(this.#directory, 'node_modules/.bin', name);
   }
 }

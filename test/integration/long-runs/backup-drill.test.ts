@@ -8,7 +8,7 @@ import type { Sequence } from '@meridian/core/base/ids';
 import { BACKUP_MARKER } from '@meridian/core/protocol/backup-names';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { CodedBackup } from '@meridian/server/adapters/backup/coded-backup';
-import { openFolderTarget } from '@meridian/server/adapters/backup/folder-target';
+import { openDirectoryTarget } from '@meridian/server/adapters/backup/folder-target';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { writeSegment } from '@meridian/server/restore/segments.testing';
 import { startNode } from '@meridian/server/serve/assemble-node';
@@ -18,15 +18,15 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 const COPY_MS = Date.now() - 60_000;
 const KEYS = ['a', 'b', 'c'];
 
-let folder: string;
+let directory: string;
 let segments: number;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-drill-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-drill-'));
   segments = 0;
-  mkdirSync(join(folder, 'backups'));
-  writeFileSync(join(folder, 'backups', BACKUP_MARKER), JSON.stringify({ format: 1, cluster: 'test' }));
+  mkdirSync(join(directory, 'backups'));
+  writeFileSync(join(directory, 'backups', BACKUP_MARKER), JSON.stringify({ format: 1, cluster: 'test' }));
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 /** Copies new values to the backup, as the node of a store does. Each key has two concurrent ones. */
 async function copy(expiresAtMs: number | null = null): Promise<void> {
@@ -38,7 +38,7 @@ async function copy(expiresAtMs: number | null = null): Promise<void> {
         expiresAtMs: key === 'b' ? expiresAtMs : null,
       }),
     );
-  const target = new CodedBackup(await openFolderTarget(join(folder, 'backups')), {});
+  const target = new CodedBackup(await openDirectoryTarget(join(directory, 'backups')), {});
   await writeSegment(
     target,
     { copy: COPY_MS, after: at as Sequence, upTo: (at + 1) as Sequence, atMs: COPY_MS + at },
@@ -49,7 +49,7 @@ async function copy(expiresAtMs: number | null = null): Promise<void> {
 /** `afterListing` is called when the command has learned which objects there are. */
 const drill = (afterListing: () => Promise<unknown>) =>
   runCommand(['backup', 'drill', './backups', '--json'], {
-    folder,
+    folder: directory,
     serve: (options) => startNode({ ...options, version: 'test', onStoreLeftOpen: () => undefined }),
     openBackup: async (address, identity) => {
       const backup = await openBackup(address, identity);
@@ -82,7 +82,7 @@ it('shows its data to no other user of the machine', async () => {
   let url = '';
   const statuses: number[] = [];
   const { code } = await runCommand(['backup', 'drill', './backups'], {
-    folder,
+    folder: directory,
     serve: (options) => {
       url = `http://${options.clusterFile.regions[0]?.nodes[0]?.http}`;
       return startNode({ ...options, version: 'test', onStoreLeftOpen: () => undefined });

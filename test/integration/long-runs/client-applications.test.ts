@@ -28,7 +28,7 @@ let ca: string;
 
 beforeAll(async () => {
   cluster = await newCluster({ home: ['home'] });
-  const authority = new Authority(cluster.folder);
+  const authority = new Authority(cluster.directory);
   certificate = authority.issue('server', 'IP:127.0.0.1');
   caFile = authority.rootCertificate;
   ca = await readFile(caFile, 'utf8');
@@ -38,8 +38,8 @@ beforeAll(async () => {
   endpoint = cluster.url('home');
 });
 beforeAll(async () => {
-  const project = join(cluster.folder, 'project');
-  const { server } = await packagesOf(await copyOfRepository(join(cluster.folder, 'repository')));
+  const project = join(cluster.directory, 'project');
+  const { server } = await packagesOf(await copyOfRepository(join(cluster.directory, 'repository')));
   await installInto(project, server);
   application = await Application.install(project);
 });

@@ -41,7 +41,7 @@ describe.each(['node', 'deno@2.9.6', 'bun@1.3.11', 'bun@1.4.0', 'bun@1.5.0', 'ch
       { namespace = 'default', nodes = 3, ...setup }: Partial<Setup> & GatewayRules & { readonly nodes?: number },
       scenario: Parameters<Runtime['run']>[0] = 'faultyWrites',
     ) {
-      runtime ??= await startRuntime(name, cluster.folder);
+      runtime ??= await startRuntime(name, cluster.directory);
       const urls = cluster.nodes.slice(0, nodes).map((node) => cluster.url(node));
       using network = await Network.before(urls, setup);
       const { endpoints, control } = network;

@@ -33,7 +33,7 @@ describe('three regions, one of whose clocks is an hour ahead', () => {
   beforeAll(async () => {
     requireSystemPackage('faketime');
     cluster = await newCluster({ us: ['us-1'], eu: ['eu-1'], ap: ['ap-1'] });
-    clock = FakeClock.in(cluster.folder, AHEAD) as FakeClock;
+    clock = FakeClock.in(cluster.directory, AHEAD) as FakeClock;
     clock.set(HOUR_S);
     await Promise.all(NODES.map((node) => cluster.start(node, node === AHEAD ? { env: clock.env } : {})));
     await cluster.waitUntilConnected();

@@ -20,36 +20,36 @@ const update = (each: number): StoreCommand => ({ do: 'update', each });
 const erase: StoreCommand = { do: 'erase' };
 const leaveRelease: StoreCommand = { do: 'leave-release' };
 
-let folder: string;
+let directory: string;
 
 /** Stores are checked in memory, where syncs take no time. */
 const IN_MEMORY = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
-function inFolder(base: string): void {
+function inDirectory(base: string): void {
   beforeEach(async () => {
-    folder = join(await mkdtemp(join(base, 'meridian-crashes-')), 'disk');
-    await mkdir(folder);
+    directory = join(await mkdtemp(join(base, 'meridian-crashes-')), 'disk');
+    await mkdir(directory);
   });
-  afterEach(() => rm(join(folder, '..'), { recursive: true }));
+  afterEach(() => rm(join(directory, '..'), { recursive: true }));
 }
 
 /** Kills an embedded store under load. A copy is checked each time, so that the store itself goes on from where it was killed. */
 export function itSurvivesKills(kills: number): void {
   describe('an embedded store that is killed under load', () => {
-    inFolder(tmpdir());
+    inDirectory(tmpdir());
     it(`has all that was acknowledged, ${kills} times`, async () => {
       const random = new SeededRandom(1);
       const acknowledged: string[] = [];
       for (let kill = 0; kill < kills; kill++) {
         // With long turns, the next start has much to take from the log.
         const limits = random.chance(0.7) ? FREQUENT_FLUSHES : FLUSH_LIMITS;
-        const store = new StoreProcess({ path: join(folder, NAME), limits });
+        const store = new StoreProcess({ path: join(directory, NAME), limits });
         expect(await store.opened).toBe('opened');
         if (random.chance(0.3)) void store.ask(erase).catch(() => undefined);
         await store.killUnderLoad(random.below(UPDATES_MAX));
         acknowledged.push(...store.acknowledged);
-        const copy = `${folder}-copy`;
-        await cp(folder, copy, { recursive: true });
+        const copy = `${directory}-copy`;
+        await cp(directory, copy, { recursive: true });
         await expectUpdates(copy, NAME, acknowledged);
         await rm(copy, { recursive: true });
       }
@@ -61,10 +61,10 @@ export function itSurvivesKills(kills: number): void {
 export function itSurvivesPowerLosses(losses: number): void {
   describe('an embedded store after a power loss', () => {
     beforeAll(() => requireSystemPackage('strace'));
-    inFolder(IN_MEMORY);
+    inDirectory(IN_MEMORY);
 
     it('has all that was acknowledged', async () => {
-      const recording = await record(folder, NAME, [
+      const recording = await record(directory, NAME, [
         [update(8), erase, update(4)],
         [leaveRelease, update(4)],
         [update(4)],
@@ -78,7 +78,7 @@ export function itSurvivesPowerLosses(losses: number): void {
       const put = (value: string | null, key = ERASED): StoreCommand => ({ do: 'put', key, value });
       // LevelDB does not take these yet, so it syncs nothing either.
       const few = Array.from({ length: 10 }, () => put('value', 'key'));
-      const recording = await record(folder, NAME, [[put(ERASED), update(4), put(null), erase, update(1), ...few]]);
+      const recording = await record(directory, NAME, [[put(ERASED), update(4), put(null), erase, update(1), ...few]]);
       await losePower(recording, losses * 4, new SeededRandom(2), async (left, acknowledged) => {
         // The first update after it was acknowledged.
         if (!acknowledged.some((line) => line.startsWith('0 5 '))) return;
@@ -88,7 +88,7 @@ export function itSurvivesPowerLosses(losses: number): void {
 
     it('has it also if the power is lost again in the next start', async () => {
       const random = new SeededRandom(2);
-      const recording = await record(folder, NAME, [[update(8)]]);
+      const recording = await record(directory, NAME, [[update(8)]]);
       await losePower(recording, Math.ceil(losses / 33), random, async (left, acknowledged) => {
         const next = await record(left, NAME, [[update(1)]], acknowledged);
         await losePower(next, 10, random, (leftThen, then) => expectUpdates(leftThen, NAME, then));

@@ -40,7 +40,7 @@ it('a node fixes a sector that is lost while it runs, without a new process', as
   cluster = await newCluster({ us: ['us-1'], eu: ['eu-1'], ap: ['ap-1'] });
   await fill();
   const node = await cluster.start('us-1');
-  await zeroSector(cluster.storeFolder('us-1'));
+  await zeroSector(cluster.storeDirectory('us-1'));
   await node.waitFor('the end of the fill', () => node.events('the other replicas have mended this store').length > 0);
   expect(await health()).toMatchObject({ status: 'ok', problems: [expect.stringContaining('replace it soon')] });
   expect([await metric('store_damaged'), await metric('store_damaged_files')]).toEqual(['0', '1']);
@@ -53,7 +53,7 @@ it('a single node names the damaged file, and goes on only if the operator accep
   cluster = await newCluster({ us: ['us-1'] });
   await fill();
   const node = await cluster.start('us-1');
-  const name = await zeroSector(cluster.storeFolder('us-1'));
+  const name = await zeroSector(cluster.storeDirectory('us-1'));
   await expect.poll(health).toMatchObject({
     status: 'degraded',
     problems: expect.arrayContaining([expect.stringContaining(name)]),
@@ -64,7 +64,7 @@ it('a single node names the damaged file, and goes on only if the operator accep
   const rejected = cluster.spawn('us-1');
   expect(await rejected.ended).toMatchObject({ code: 1 });
   expect(rejected.tail()).toContain(name);
-  await writeFile(join(cluster.storeFolder('us-1'), 'accept-loss'), '');
+  await writeFile(join(cluster.storeDirectory('us-1'), 'accept-loss'), '');
   await cluster.start('us-1');
   const missing = await keysWithoutValue();
   expect(missing.length).toBeGreaterThan(0);

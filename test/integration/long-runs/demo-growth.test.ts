@@ -25,8 +25,8 @@ it('adds a node with its own database, which is still there after the demo was k
 });
 
 it('adds a node with TLS, and then a region, although the cluster file no longer defines the layout', async () => {
-  const { folder, basePort, start, run } = await demoProject();
-  const read = (name: string) => readFileSync(join(folder, '.meridian/demo', name), 'utf8');
+  const { folder: directory, basePort, start, run } = await demoProject();
+  const read = (name: string) => readFileSync(join(directory, '.meridian/demo', name), 'utf8');
   const clientAt = (port: number) =>
     new MeridianClient({
       endpoint: `https://127.0.0.1:${port}`,
@@ -43,9 +43,9 @@ it('adds a node with TLS, and then a region, although the cluster file no longer
 });
 
 it('adds a region to a demo whose layout never changed, and stays as it was if the layout cannot take a node', async () => {
-  const { folder, basePort, start, run } = await demoProject();
+  const { folder: directory, basePort, start, run } = await demoProject();
   const clientAt = (port: number) => new MeridianClient({ endpoint: `http://127.0.0.1:${port}`, session: false });
-  const read = (name: string) => readFileSync(join(folder, '.meridian/demo', name), 'utf8');
+  const read = (name: string) => readFileSync(join(directory, '.meridian/demo', name), 'utf8');
   const demo = await start();
   await clientAt(basePort).put('a', 1);
   await demo.stop();

@@ -10,13 +10,13 @@ import { requireSystemPackage } from '../../support/system-packages.ts';
 
 it('a store of release 0.5.0 is repaired, although a start was killed at any of its syncs', async () => {
   requireSystemPackage('strace');
-  const folder = await mkdtemp(join(tmpdir(), 'meridian-repair-'));
-  onTestFinished(() => rm(folder, { recursive: true }));
-  const acknowledged = await writeAffectedStore(join(folder, 'affected'));
+  const directory = await mkdtemp(join(tmpdir(), 'meridian-repair-'));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const acknowledged = await writeAffectedStore(join(directory, 'affected'));
   let syncs = 0;
   for (let isKilled = true; isKilled; ) {
-    const path = join(folder, String(++syncs));
-    await cp(join(folder, 'affected'), path, { recursive: true });
+    const path = join(directory, String(++syncs));
+    await cp(join(directory, 'affected'), path, { recursive: true });
     const inject = `inject=fdatasync:signal=KILL:when=${syncs}`;
     const started = new StoreProcess({ path, under: ['strace', '-f', '-qq', '-o', '/dev/null', '-e', inject] });
     isKilled = (await started.opened.catch(() => 'killed')) === 'killed';

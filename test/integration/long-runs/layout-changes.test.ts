@@ -30,7 +30,7 @@ it('takes a region into the running cluster and out again, without a failed requ
   await started.client('us-1').putNamespace('strong', { mode: 'strong' });
   const changeTo = async (file: string) => {
     const command = ['layout', 'apply', file, '--yes', '--endpoint', started.url('us-1')];
-    const { code, stdout, stderr } = await runMeridian(command, { folder: started.folder });
+    const { code, stdout, stderr } = await runMeridian(command, { folder: started.directory });
     expect([code, stderr.join('\n')]).toEqual([0, expect.anything()]);
     expect(stdout.at(-1)).toContain('The cluster has the new layout');
   };
@@ -38,22 +38,22 @@ it('takes a region into the running cluster and out again, without a failed requ
   const writers = STAYING.map((node) => new Writer(started, node));
   await started.start('af-1', { args: ['--cluster', files.with] });
   await changeTo(files.with);
-  expect(await marksOn(started.storeFolder('af-1'))).toEqual([KEY_MARK, VALUE_MARK]);
+  expect(await marksOn(started.storeDirectory('af-1'))).toEqual([KEY_MARK, VALUE_MARK]);
   expect((await started.client('us-1').ring(KEY_MARK)).preferenceList.map(({ store }) => store)).toContain('af-1');
   await changeTo(files.without);
-  expect(await marksOn(started.storeFolder('af-1'))).toEqual([]);
+  expect(await marksOn(started.storeDirectory('af-1'))).toEqual([]);
 
   const moved = started.client('us-1', { namespace: 'moved' });
   await started.client('us-1').putNamespace('moved', {});
   for (let at = 0; at < 100; at++) await moved.put(`${MOVED_MARK}-${at}`, 'value');
-  await expect.poll(() => marksOn(started.storeFolder('ap-1'), [MOVED_MARK])).toEqual([MOVED_MARK]);
+  await expect.poll(() => marksOn(started.storeDirectory('ap-1'), [MOVED_MARK])).toEqual([MOVED_MARK]);
   await started.client('us-1').putNamespace('moved', { placement: { us: 1, eu: 1 } });
   await vi.waitUntil(async () => (await started.client('us-1').layoutChange()).phase === 'stable', {
     timeout: 300_000,
     interval: 500,
   });
-  expect(await marksOn(started.storeFolder('ap-1'), [MOVED_MARK])).toEqual([]);
-  expect(await marksOn(started.storeFolder('eu-1'), [MOVED_MARK])).toEqual([MOVED_MARK]);
+  expect(await marksOn(started.storeDirectory('ap-1'), [MOVED_MARK])).toEqual([]);
+  expect(await marksOn(started.storeDirectory('eu-1'), [MOVED_MARK])).toEqual([MOVED_MARK]);
   await Promise.all(writers.map((writer) => writer.stop()));
 
   expect(writers.flatMap(({ failures }) => failures)).toEqual([]);
@@ -106,7 +106,7 @@ class Writer {
 }
 
 /** The marks that some file in the folder contains. */
-async function marksOn(folder: string, marks = [KEY_MARK, VALUE_MARK]): Promise<readonly string[]> {
-  const files = await filesBelow(folder);
+async function marksOn(directory: string, marks = [KEY_MARK, VALUE_MARK]): Promise<readonly string[]> {
+  const files = await filesBelow(directory);
   return marks.filter((mark) => files.some((file) => file.includes(mark)));
 }

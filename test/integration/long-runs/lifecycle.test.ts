@@ -47,14 +47,14 @@ describe('one node', () => {
 
   it('refuses a store that another process uses, with one line, and does not disturb that process', async () => {
     await runningNode();
-    const store = cluster.storeFolder('us-1');
+    const store = cluster.storeDirectory('us-1');
     const other = await newCluster({ 'us-east': ['us-1'] });
     try {
-      await symlink(store, other.storeFolder('us-1'));
+      await symlink(store, other.storeDirectory('us-1'));
       const second = other.spawn('us-1');
       expect((await second.ended).code).toBeGreaterThan(0);
       expect(second.stderr).toEqual([
-        `meridian: the store at ${other.storeFolder('us-1')} is in use by another process`,
+        `meridian: the store at ${other.storeDirectory('us-1')} is in use by another process`,
       ]);
       expect(second.stdout).toEqual([]);
     } finally {
@@ -147,7 +147,7 @@ describe('three regions', () => {
       ],
     });
     await running.process('eu-1').kill();
-    await rm(running.storeFolder('eu-1'), { recursive: true });
+    await rm(running.storeDirectory('eu-1'), { recursive: true });
     await running.start('eu-1', { args: ['--wan-lab'] });
     expect((await running.client('eu-1').health()).store).toMatchObject({ name: 'eu-1', isFilled: false });
     const meanwhile = await putMany(urlOf('eu-1'), 'while-empty', 10);
@@ -204,18 +204,18 @@ describe('three regions', () => {
    * last writes. All keys begin with `prefix`.
    */
   async function restoreOlderCopy(prefix: string, around: (isRestored: boolean) => Promise<unknown>) {
-    const [folder, copy] = [running.storeFolder('eu-1'), join(running.folder, 'older-copy')];
+    const [directory, copy] = [running.storeDirectory('eu-1'), join(running.directory, 'older-copy')];
     const before = await putMany(urlOf('eu-1'), `${prefix}-before-copy`, 20);
     await everywhere(NODES.map(urlOf), before);
     await running.process('eu-1').kill();
-    await cp(folder, copy, { recursive: true });
+    await cp(directory, copy, { recursive: true });
     await running.start('eu-1', { args: ['--wan-lab'] });
     const after = await putMany(urlOf('eu-1'), `${prefix}-after-copy`, 20);
     await everywhere(NODES.map(urlOf), [...before, ...after]);
     const { store: former } = await contentsOf(urlOf('eu-1'));
     await running.process('eu-1').kill();
-    await rm(folder, { recursive: true });
-    await rename(copy, folder);
+    await rm(directory, { recursive: true });
+    await rename(copy, directory);
     await around(false);
     await running.start('eu-1', { args: ['--wan-lab'] });
     const restored = await putMany(urlOf('eu-1'), `${prefix}-after-restore`, 20);

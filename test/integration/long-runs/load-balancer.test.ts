@@ -41,11 +41,11 @@ describe.each(CONFIGURATIONS)('behind $name', (configuration) => {
   it('every command works', async () => {
     await using proxy = await nodes.behind(configuration);
     const name = freshName();
-    const folder = join(nodes.cluster.folder, name);
-    await mkdir(folder);
-    await writeFile(join(folder, 'rows.json'), rows());
-    await writeFile(join(folder, 'operations.json'), '[{"op":"put","key":"booked","value":1}]');
-    const options = { folder, env: { MERIDIAN_ENDPOINT: proxy.url, MERIDIAN_TOKEN: TOKEN } };
+    const directory = join(nodes.cluster.directory, name);
+    await mkdir(directory);
+    await writeFile(join(directory, 'rows.json'), rows());
+    await writeFile(join(directory, 'operations.json'), '[{"op":"put","key":"booked","value":1}]');
+    const options = { folder: directory, env: { MERIDIAN_ENDPOINT: proxy.url, MERIDIAN_TOKEN: TOKEN } };
 
     // The previous test has cut a link, which the nodes may report as unsteady for a while.
     const isHealthy = async () => (await run('status --check', options)).code === 0;
@@ -58,7 +58,7 @@ describe.each(CONFIGURATIONS)('behind $name', (configuration) => {
     await watch.waitFor('the second key', () => watch.tail().includes('/second'));
     await watch.stop();
 
-    const steps = commandSteps(name, `file://${join(folder, 'backups')}`);
+    const steps = commandSteps(name, `file://${join(directory, 'backups')}`);
     for (const [line, code, output] of steps) {
       expect.soft(await run(line, options), line).toEqual({ code, printed: expect.stringMatching(output) });
     }

@@ -20,13 +20,13 @@ until [ -s pid ]; do sleep 0.1; done
 
 /** A folder that stands for a machine. A node's own `install.sh` runs there, with other paths and without the user `meridian`. */
 export class Machine {
-  readonly folder: string;
+  readonly directory: string;
 
-  constructor(folder: string, executable: string) {
-    this.folder = folder;
-    for (const name of ['bin', 'units']) mkdirSync(join(folder, name), { recursive: true });
+  constructor(directory: string, executable: string) {
+    this.directory = directory;
+    for (const name of ['bin', 'units']) mkdirSync(join(directory, name), { recursive: true });
     this.#program('systemctl', SYSTEMCTL);
-    this.#program('journalctl', `#!/bin/sh\ntail '${folder}/log'\n`);
+    this.#program('journalctl', `#!/bin/sh\ntail '${directory}/log'\n`);
     for (const name of ['id', 'chown']) this.#program(name, '#!/bin/sh\n');
     this.installMeridian(executable);
   }
@@ -36,23 +36,23 @@ export class Machine {
   }
 
   #program(name: string, text: string): void {
-    writeFileSync(join(this.folder, 'bin', name), text, { mode: 0o755 });
+    writeFileSync(join(this.directory, 'bin', name), text, { mode: 0o755 });
   }
 
   /** Copies the folder of a node here, and runs its script. */
-  async install(nodeFolder: string, unit: string, ...flags: string[]) {
-    const copy = join(this.folder, 'copy');
+  async install(nodeDirectory: string, unit: string, ...flags: string[]) {
+    const copy = join(this.directory, 'copy');
     rmSync(copy, { recursive: true, force: true });
-    cpSync(nodeFolder, copy, { recursive: true });
+    cpSync(nodeDirectory, copy, { recursive: true });
     for (const file of ['install.sh', unit].map((name) => join(copy, name))) {
       const text = readFileSync(file, 'utf8')
-        .replaceAll('/var/lib/meridian', join(this.folder, 'home'))
-        .replaceAll('/etc/systemd/system', join(this.folder, 'units'))
-        .replaceAll('/usr/local/bin', join(this.folder, 'bin'))
+        .replaceAll('/var/lib/meridian', join(this.directory, 'home'))
+        .replaceAll('/etc/systemd/system', join(this.directory, 'units'))
+        .replaceAll('/usr/local/bin', join(this.directory, 'bin'))
         .replaceAll('-o meridian ', '');
       writeFileSync(file, text);
     }
-    const env = { PATH: `${join(this.folder, 'bin')}:${process.env.PATH}` };
+    const env = { PATH: `${join(this.directory, 'bin')}:${process.env.PATH}` };
     const { code, stdout, stderr } = await runMeridian(flags, {
       folder: copy,
       executable: join(copy, 'install.sh'),
@@ -62,7 +62,7 @@ export class Machine {
   }
 
   kill(): void {
-    const [pid, ended] = [join(this.folder, 'pid'), join(this.folder, 'ended')];
+    const [pid, ended] = [join(this.directory, 'pid'), join(this.directory, 'ended')];
     if (existsSync(pid) && !existsSync(ended)) process.kill(Number(readFileSync(pid, 'utf8')), 'SIGKILL');
     rmSync(pid, { force: true });
   }

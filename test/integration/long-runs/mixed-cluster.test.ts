@@ -200,7 +200,7 @@ describe('a cluster with an embedded region, one with two nodes on PostgreSQL an
       await eventually(haveEqualCounts, { what: 'the same number of keys everywhere' });
     }
     const { code, stdout } = await runMeridian(['status', '--endpoint', cluster.url('eu-2')], {
-      folder: cluster.folder,
+      folder: cluster.directory,
     });
     expect(code).toBe(0);
     const output = stdout.join('\n');
@@ -221,7 +221,7 @@ describe('a cluster with an embedded region, one with two nodes on PostgreSQL an
     await eventually(hasHits, { what: 'a hit in the summary' });
     expect(await client.metricsSummary()).toMatchObject({ engine: 'postgres' });
     expect(await cluster.client('us-1').metricsSummary()).toMatchObject({ engine: 'leveldb', cache: null });
-    const { stdout } = await runMeridian(['status', '--endpoint', cluster.url('us-1')], { folder: cluster.folder });
+    const { stdout } = await runMeridian(['status', '--endpoint', cluster.url('us-1')], { folder: cluster.directory });
     expect(stdout.filter((line) => /^(engine|cache) /.test(line))).toEqual([
       'engine leveldb: us-1',
       expect.stringMatching(/^engine postgres: (eu, ap-1|ap-1, eu)$/),

@@ -14,7 +14,7 @@ import { MeridianProcess, runMeridian } from '../../support/meridian-process.ts'
 
 it('goes from init to three secure regions with backups, checks them, and adds a node', async () => {
   const parent = mkdtempSync(join(tmpdir(), 'meridian-init-'));
-  const [folder, backups] = [join(parent, 'shop'), join(parent, 'backups')];
+  const [directory, backups] = [join(parent, 'shop'), join(parent, 'backups')];
   const [nodes, alerts] = [new Map<string, MeridianProcess>(), [] as string[]];
   const webhook = createServer((request, response) => {
     void text(request).then((body) => response.end(void alerts.push(body)));
@@ -26,9 +26,9 @@ it('goes from init to three secure regions with backups, checks them, and adds a
   });
   await once(webhook, 'listening');
   mkdirSync(backups);
-  const meridian = (...args: string[]) => runMeridian(args, { folder });
+  const meridian = (...args: string[]) => runMeridian(args, { folder: directory });
   const start = (name: string) =>
-    nodes.set(name, new MeridianProcess(['serve'], { folder: join(folder, 'nodes', name) }));
+    nodes.set(name, new MeridianProcess(['serve'], { folder: join(directory, 'nodes', name) }));
   const findings = async (...args: string[]) =>
     (await meridian('doctor', '--json', ...args)).stdout.map((line) => JSON.parse(line));
   const ofCluster = ({ check }: { check: string }) => !['disks', 'open files'].includes(check);
@@ -49,18 +49,18 @@ it('goes from init to three secure regions with backups, checks them, and adds a
     ...['--alert-webhook', `http://127.0.0.1:${(webhook.address() as AddressInfo).port}/T0psecret`],
   ];
   expect((await runMeridian(init, { folder: parent })).code).toBe(0);
-  const token = readFileSync(join(folder, 'admin.token'), 'utf8').trim();
+  const token = readFileSync(join(directory, 'admin.token'), 'utf8').trim();
   expect((await runMeridian(init, { folder: parent })).stderr.join()).toContain('nothing was written');
-  const secrets = globSync('**/{*.key,*.token,*.secret,secret,cluster.yaml}', { cwd: folder });
+  const secrets = globSync('**/{*.key,*.token,*.secret,secret,cluster.yaml}', { cwd: directory });
   expect(secrets.length).toBeGreaterThan(12);
-  expect(secrets.filter((file) => statSync(join(folder, file)).mode & 0o077)).toEqual([]);
+  expect(secrets.filter((file) => statSync(join(directory, file)).mode & 0o077)).toEqual([]);
 
   for (const name of ['us-1', 'eu-1', 'ap-1']) start(name);
   await untilWell();
   expect((await meridian('put', 'private-key', 'private-value', '--consistency', 'quorum')).code).toBe(0);
   expect((await findings('--test-alert', '--report', 'report.json')).at(-1)).toMatchObject({ verdict: 'ok' });
   expect(alerts.join()).toContain('MeridianTest');
-  const report = readFileSync(join(folder, 'report.json'), 'utf8');
+  const report = readFileSync(join(directory, 'report.json'), 'utf8');
   for (const secret of [token, 'T0psecret', 'private-']) expect(report).not.toContain(secret);
 
   nodes.get('us-1')?.signal('SIGHUP');

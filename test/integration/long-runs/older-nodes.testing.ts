@@ -8,7 +8,7 @@ import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { Collector, SAMPLED } from '../../support/collector.ts';
 import { pathOfMachine, ROOT, runProgram } from '../../support/installed-packages.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
-import { folderOfNode, OLDER_NODES } from '../../support/older-nodes.ts';
+import { directoryOfNode, OLDER_NODES } from '../../support/older-nodes.ts';
 
 const nameOf = (version: string) => `node-${Number.parseInt(version, 10)}`;
 const NODES = OLDER_NODES.map(nameOf);
@@ -45,12 +45,12 @@ const FULL_BUFFERS = `
 
 /** Returns what a script prints on each version of Node. Its argument is a bundle of this adapter. */
 async function printedOn(versions: readonly string[], script: string, adapter: string): Promise<string[]> {
-  const folder = await mkdtemp(join(ROOT, 'node_modules/.cache/older-nodes-'));
-  onTestFinished(() => rm(folder, { recursive: true }));
-  const module = await bundleInto(folder, join(ROOT, 'packages/server/src/adapters', adapter));
-  await writeFile(join(folder, 'package.json'), '{"type":"module"}');
+  const directory = await mkdtemp(join(ROOT, 'node_modules/.cache/older-nodes-'));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const module = await bundleInto(directory, join(ROOT, 'packages/server/src/adapters', adapter));
+  await writeFile(join(directory, 'package.json'), '{"type":"module"}');
   const args = ['--expose-gc', '--input-type=module', '--eval', script, module];
-  return Promise.all(versions.map((version) => runProgram(folder, join(folderOfNode(version), 'node'), args)));
+  return Promise.all(versions.map((version) => runProgram(directory, join(directoryOfNode(version), 'node'), args)));
 }
 
 /** Runs an installed package as one cluster, with another version of Node in each region. */
@@ -61,7 +61,7 @@ export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
     const on = (version: string) => ({
       executable: executableOfPackage(),
       env: {
-        PATH: [folderOfNode(version), pathOfMachine()].join(delimiter),
+        PATH: [directoryOfNode(version), pathOfMachine()].join(delimiter),
         OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,
       },
     });
@@ -103,9 +103,9 @@ export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
       const written = await contentsAt(first);
 
       const backup = async (version: string, ...args: readonly string[]) => {
-        const target = [`file://${join(cluster.folder, 'backup')}`, '--endpoint', cluster.url(nameOf(version))];
+        const target = [`file://${join(cluster.directory, 'backup')}`, '--endpoint', cluster.url(nameOf(version))];
         const { code, stderr } = await runMeridian(['backup', ...args, ...target], {
-          folder: cluster.folder,
+          folder: cluster.directory,
           ...on(version),
         });
         expect(code, stderr.join('\n')).toBe(0);
@@ -140,9 +140,9 @@ export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
         const node = nameOf(version);
         const frames = ['a', 'b'].map((key) => zstdCompressSync(`{"key":"${node}/${key}","value":1}\n`));
         const imported = async (bytes: Uint8Array) => {
-          await writeFile(join(cluster.folder, 'rows.zst'), bytes);
+          await writeFile(join(cluster.directory, 'rows.zst'), bytes);
           return runMeridian(['import', 'rows.zst', '--endpoint', cluster.url(node)], {
-            folder: cluster.folder,
+            folder: cluster.directory,
             ...on(version),
           });
         };
@@ -157,11 +157,11 @@ export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
         { a: 1, '\\': 1 },
         { a: 1, '\n': 1 },
       ];
-      const file = join(cluster.folder, 'escapes.ndjson');
+      const file = join(cluster.directory, 'escapes.ndjson');
       await writeFile(file, values.map((value, at) => JSON.stringify({ id: `${version}/${at}`, ...value })).join('\n'));
       const node = nameOf(version);
       const args = ['import', file, '--key', 'id', '--value', 'all', '--endpoint', cluster.url(node)];
-      expect((await runMeridian(args, { folder: cluster.folder, ...on(version) })).code).toBe(0);
+      expect((await runMeridian(args, { folder: cluster.directory, ...on(version) })).code).toBe(0);
       for (const [at, value] of values.entries())
         expect((await client(node).get(`${version}/${at}`))?.value).toEqual(value);
     });

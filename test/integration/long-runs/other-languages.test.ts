@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, request, type Server, type ServerRe
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { cacheFolder } from '../../support/cache-folder.ts';
+import { cacheDirectory } from '../../support/cache-folder.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
 import { ROOT, runProgram } from '../../support/installed-packages.ts';
@@ -50,17 +50,17 @@ type Program = (...args: string[]) => Promise<string>;
 
 async function pythonProgram(name: string, helper: string, source: string): Promise<Program> {
   requireSystemPackage('python3');
-  await writeFile(join(cluster.folder, `${name}.py`), helper + source);
-  return (...args) => runProgram(cluster.folder, 'python3', [`${name}.py`, ...args]);
+  await writeFile(join(cluster.directory, `${name}.py`), helper + source);
+  return (...args) => runProgram(cluster.directory, 'python3', [`${name}.py`, ...args]);
 }
 
 async function goProgram(name: string, helper: string, source: string): Promise<Program> {
   requireSystemPackage('go');
-  await writeFile(join(cluster.folder, 'meridian.go'), helper);
-  await writeFile(join(cluster.folder, `${name}.go`), source);
-  const env = { ...process.env, GOCACHE: cacheFolder('go-build') };
-  await runProgram(cluster.folder, 'go', ['build', `${name}.go`, 'meridian.go'], env);
-  return (...args) => runProgram(cluster.folder, join(cluster.folder, name), args);
+  await writeFile(join(cluster.directory, 'meridian.go'), helper);
+  await writeFile(join(cluster.directory, `${name}.go`), source);
+  const env = { ...process.env, GOCACHE: cacheDirectory('go-build') };
+  await runProgram(cluster.directory, 'go', ['build', `${name}.go`, 'meridian.go'], env);
+  return (...args) => runProgram(cluster.directory, join(cluster.directory, name), args);
 }
 
 const guide = await readFile(join(ROOT, 'docs/guide/python-and-go.md'), 'utf8');
@@ -165,14 +165,17 @@ describe.each([
 it('serves a client that was generated from its description', async () => {
   const alone = await newCluster({ us: ['us-1'] });
   try {
-    const folder = join(alone.folder, 'generated');
-    await cp(join(ROOT, 'test/generated-client'), folder, { recursive: true });
-    await Promise.all([alone.startAll(), runProgram(folder, 'npm', ['ci', '--ignore-scripts', '--no-audit'])]);
-    await writeFile(join(folder, 'openapi.json'), await (await fetch(`${alone.url('us-1')}/openapi.json`)).text());
+    const directory = join(alone.directory, 'generated');
+    await cp(join(ROOT, 'test/generated-client'), directory, { recursive: true });
+    await Promise.all([alone.startAll(), runProgram(directory, 'npm', ['ci', '--ignore-scripts', '--no-audit'])]);
+    await writeFile(join(directory, 'openapi.json'), await (await fetch(`${alone.url('us-1')}/openapi.json`)).text());
     const generator = 'node_modules/.bin/openapi-ts';
-    await runProgram(folder, process.execPath, [generator, '--input', './openapi.json', '--output', 'client']);
-    await runProgram(folder, join(ROOT, 'node_modules/.bin/tsc'), ['--typeRoots', join(ROOT, 'node_modules/@types')]);
-    const printed = await runProgram(folder, process.execPath, ['compiled/program.mjs', alone.url('us-1')]);
+    await runProgram(directory, process.execPath, [generator, '--input', './openapi.json', '--output', 'client']);
+    await runProgram(directory, join(ROOT, 'node_modules/.bin/tsc'), [
+      '--typeRoots',
+      join(ROOT, 'node_modules/@types'),
+    ]);
+    const printed = await runProgram(directory, process.execPath, ['compiled/program.mjs', alone.url('us-1')]);
     expect(printed).toBe('The generated client works.\n');
   } finally {
     await alone.remove();

@@ -32,18 +32,18 @@ const PROJECTS = [
   ['--module', 'nodenext', '--lib', 'es2022', '--types', 'node', '--typeRoots', join(ROOT, 'node_modules/@types')],
 ];
 
-let folder: string;
+let directory: string;
 /** Projects in which the two tarballs are installed. */
 let server: string;
 let client: string;
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'meridian-package-'));
-  const repository = await copyOfRepository(join(folder, 'repository'));
+  directory = await mkdtemp(join(tmpdir(), 'meridian-package-'));
+  const repository = await copyOfRepository(join(directory, 'repository'));
   const made = await packagesOf(repository);
-  [server, client] = [join(folder, 'server'), join(folder, 'client')];
+  [server, client] = [join(directory, 'server'), join(directory, 'client')];
   await Promise.all([installInto(server, made.server), installInto(client, made.client)]);
 });
-afterAll(() => rm(folder, { recursive: true, force: true, maxRetries: 5 }));
+afterAll(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
 
 /** The client that comes with the server. */
 const withServer = (source: string) => source.replaceAll('@meridian/client', 'meridian/client');

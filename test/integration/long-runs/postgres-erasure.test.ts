@@ -21,7 +21,7 @@ it('leaves no erased key or value in any file of PostgreSQL, once its advice is 
   const sql = new pg.Client({ connectionString: store });
   await sql.connect();
   onTestFinished(() => sql.end());
-  const folder: string = (await sql.query('SHOW data_directory')).rows[0].data_directory;
+  const directory: string = (await sql.query('SHOW data_directory')).rows[0].data_directory;
   const filesWithSecret = (top: string) =>
     readdirSync(top, { recursive: true, withFileTypes: true })
       .flatMap((entry) => (entry.isFile() ? join(entry.parentPath, entry.name) : []))
@@ -54,9 +54,9 @@ it('leaves no erased key or value in any file of PostgreSQL, once its advice is 
   const { code, out, err } = await erase();
   expect([code, out], err).toEqual([0, expect.not.stringContaining('may stay')]);
   expect(await sampled()).toEqual(['dead_rows.key', 'records.key', 'records.record']);
-  expect(filesWithSecret(folder).sort().join()).toMatch(/base.*pg_wal/);
+  expect(filesWithSecret(directory).sort().join()).toMatch(/base.*pg_wal/);
   for (const [statement] of err.matchAll(/^ .*;$/gm)) await sql.query(statement);
-  expect([await sampled(), filesWithSecret(folder), filesWithSecret(cluster.folder)]).toEqual([[], [], []]);
+  expect([await sampled(), filesWithSecret(directory), filesWithSecret(cluster.directory)]).toEqual([[], [], []]);
   for (const client of clients) {
     await client.merge('merged', { later: 1 });
     expect((await client.get('merged'))?.value).toEqual({ mail: 'new', later: 1 });

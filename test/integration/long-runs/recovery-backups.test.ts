@@ -158,7 +158,7 @@ it.for<Setup>([{ replicas: 1, regions: { ...THREE_REGIONS, 'eu-central': ['eu-1'
     writeFileSync(play.path('backup.yaml'), withPorts(page.blocks('yaml').join('')));
     const [makeSecret = '', serve = '', ...transfer] = page.commands().map(withPorts);
     await play.run(makeSecret);
-    const copy = new MeridianProcess(serve.split(' ').slice(1), { folder: play.cluster.folder });
+    const copy = new MeridianProcess(serve.split(' ').slice(1), { folder: play.cluster.directory });
     test.onTestFinished(async () => void (await copy.kill()));
     await copy.waitFor('the copy is ready', () => copy.events('ready').length > 0);
     await play.run(...forEachNamespace(transfer));

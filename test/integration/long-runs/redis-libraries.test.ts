@@ -19,14 +19,14 @@ beforeAll(async () => {
   await cluster.start('us-1', { args: ['--redis-listen', address, '--request-timeout-ms', '30000'] });
   await cluster.client('us-1').putNamespace('exact', { mode: 'strong' });
   urls = ['default', 'exact'].map((namespace) => `redis://${namespace}:any@${address}`);
-  cpSync(join(import.meta.dirname, '../../redis-clients'), join(cluster.folder, 'clients'), { recursive: true });
+  cpSync(join(import.meta.dirname, '../../redis-clients'), join(cluster.directory, 'clients'), { recursive: true });
   run('npm', 'ci', '--loglevel=error', '--no-audit');
 });
 afterAll(() => cluster?.remove());
 
 function run(program: string, ...args: readonly string[]): string {
   const { status, stdout, stderr } = spawnSync(program, args, {
-    cwd: join(cluster.folder, 'clients'),
+    cwd: join(cluster.directory, 'clients'),
     encoding: 'utf8',
     timeout: 500_000,
   });

@@ -78,7 +78,7 @@ export class Rehearsal {
   }
 
   path(name: string): string {
-    return join(this.cluster.folder, name);
+    return join(this.cluster.directory, name);
   }
 
   client(node = this.node, namespace = 'default'): MeridianClient {
@@ -117,7 +117,7 @@ export class Rehearsal {
   attempt(line: string): Promise<Outcome> {
     const words = line.split(' ').map((word) => word.replace(/^'(.*)'$/, '$1'));
     return runCommand(words.slice(1), {
-      folder: this.cluster.folder,
+      folder: this.cluster.directory,
       env: { MERIDIAN_ENDPOINT: this.cluster.url(this.node), MERIDIAN_TOKEN_FILE: 'admin.token' },
       stdin: 'y\n',
       serve: (options) => startNode({ ...options, version: 'test', onStoreLeftOpen: () => undefined }),
@@ -132,7 +132,7 @@ export class Rehearsal {
         const { code, out, err } = await this.attempt(line);
         expect(code, [line, out, err].join('\n')).toBe(0);
         printed += out;
-      } else printed += (await promisify(execFile)('sh', ['-c', line], { cwd: this.cluster.folder })).stdout;
+      } else printed += (await promisify(execFile)('sh', ['-c', line], { cwd: this.cluster.directory })).stdout;
     }
     return printed;
   }

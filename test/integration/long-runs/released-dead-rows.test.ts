@@ -16,7 +16,7 @@ const LATER_MS = Date.now() + 3_600_000;
 
 /** Opens a store, waits until it has found all of its dead rows, and returns how many there are. */
 async function countDead(cluster: Cluster, node: string): Promise<number> {
-  const path = cluster.storeFolder(node);
+  const path = cluster.storeDirectory(node);
   const store = await openEmbeddedStore({ path, storeName: node as StoreName, random: systemRandom });
   try {
     const { rows } = await store.scan(FIRST, LAST, ALL);
@@ -50,7 +50,9 @@ describe.each(RELEASES)('dead rows of stores that %s wrote', (release) => {
       expect(await countDead(cluster, node)).toBe(found + 3);
       // The store is copied again, and what this version had written before stays beside it.
       if (engine === 'lmdb')
-        expect(await readdir(cluster.storeFolder(node))).toContainEqual(expect.stringMatching(/^leveldb-until-\d+$/));
+        expect(await readdir(cluster.storeDirectory(node))).toContainEqual(
+          expect.stringMatching(/^leveldb-until-\d+$/),
+        );
     } finally {
       await cluster.remove();
     }

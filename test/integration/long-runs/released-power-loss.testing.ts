@@ -21,9 +21,9 @@ export function itLosesPowerOnStoresOf(releases: readonly Release[]): void {
       const cluster = await embeddedStores(release, `${embeddedEngineOf(release)}-killed.tar.gz`);
       onTestFinished(() => cluster.remove());
       const [name = ''] = cluster.nodes;
-      const disk = join(cluster.folder, 'disk');
+      const disk = join(cluster.directory, 'disk');
       await mkdir(disk);
-      await rename(cluster.storeFolder(name), join(disk, name));
+      await rename(cluster.storeDirectory(name), join(disk, name));
       const copy = `${disk}-copy`;
       await cp(disk, copy, { recursive: true });
       const rows = await rowsIn(copy, name);

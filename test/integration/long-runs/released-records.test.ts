@@ -114,12 +114,12 @@ describe(`counters, TTLs, hashes and sets that ${RELEASE} wrote`, () => {
   let changed: ShownInAll;
   let replies: readonly string[];
   let records: readonly unknown[];
-  const place = (name: string) => join(frontEnds.cluster.folder, name);
+  const place = (name: string) => join(frontEnds.cluster.directory, name);
 
   /** Runs the command line of this checkout, or `program`, against a node. */
   function meridian(args: readonly string[], url: string, program?: string) {
     return runMeridian([...args, '--endpoint', url], {
-      folder: frontEnds.cluster.folder,
+      folder: frontEnds.cluster.directory,
       ...(program && { executable: program }),
     });
   }

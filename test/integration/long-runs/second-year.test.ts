@@ -20,7 +20,7 @@ const SECRET = 'Qz7-only-in-the-deleted-value-3Xk';
 
 it('takes a released cluster through an upgrade, a renewal, a leak, a dead machine, an erasure and a total loss', async () => {
   const top = mkdtempSync(join(tmpdir(), 'meridian-years-'));
-  const [folder, released] = [join(top, 'shop'), await releasedProgram(NEWEST)];
+  const [directory, released] = [join(top, 'shop'), await releasedProgram(NEWEST)];
   const machines = new Map<string, Machine>();
   onTestFinished(() => {
     for (const machine of machines.values()) machine.kill();
@@ -31,9 +31,9 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
     machines.get(node)?.kill();
     machines.set(node, new Machine(join(top, `machine-${++bought}`), executable));
   };
-  const read = (name: string) => readFileSync(join(folder, name), 'utf8');
+  const read = (name: string) => readFileSync(join(directory, name), 'utf8');
   const meridian = async (...args: string[]) => {
-    const { code, stdout, stderr } = await runMeridian(args, { folder });
+    const { code, stdout, stderr } = await runMeridian(args, { folder: directory });
     return { code, text: [...stdout, ...stderr].join('\n') };
   };
   const done = async (work: Promise<{ code: number | null; text: string } | undefined> | undefined) => {
@@ -42,7 +42,7 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
     return text;
   };
   const install = (node: string, ...flags: string[]) =>
-    machines.get(node)?.install(join(folder, 'nodes', node), `meridian-shop-${node}.service`, ...flags);
+    machines.get(node)?.install(join(directory, 'nodes', node), `meridian-shop-${node}.service`, ...flags);
   const installAll = (...flags: string[]) => Promise.all(NODES.map((node) => done(install(node, ...flags))));
   const untilWell = () =>
     eventually(() => done(meridian('doctor')), { what: 'a cluster that is well', withinMs: 90_000 });
@@ -70,14 +70,14 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
 
   // A slip in the cluster file.
   const sound = read('cluster.yaml');
-  writeFileSync(join(folder, 'cluster.yaml'), `${sound}alert: {}\n`);
+  writeFileSync(join(directory, 'cluster.yaml'), `${sound}alert: {}\n`);
   expect(await meridian('doctor')).toMatchObject({ code: 1, text: expect.stringMatching(/files .*cluster\.yaml/) });
-  writeFileSync(join(folder, 'cluster.yaml'), sound);
+  writeFileSync(join(directory, 'cluster.yaml'), sound);
 
   // A certificate that ends soon.
   const authority = { certificate: read('ca.pem'), key: read('ca.key') };
   const old = await newNodeCertificate(authority, 'eu-1', ['127.0.0.1', 'localhost'], 5, read('nodes/eu-1/node.key'));
-  writeFileSync(join(folder, 'nodes/eu-1/node.pem'), old.certificate);
+  writeFileSync(join(directory, 'nodes/eu-1/node.pem'), old.certificate);
   await done(install('eu-1'));
   await eventually(async () => (await meridian('doctor')).text.includes('eu-1 expires in 4 days'), {
     what: 'a warning',
@@ -87,7 +87,7 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
   await untilWell();
 
   // The secret has leaked.
-  rmSync(join(folder, 'cluster.secret'));
+  rmSync(join(directory, 'cluster.secret'));
   await done(meridian('secret', 'cluster.secret'));
   expect(await meridian('doctor')).toMatchObject({ code: 1, text: expect.stringContaining('the secret in use at') });
   await done(meridian('render'));
@@ -101,7 +101,7 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
   const moved = read('cluster.yaml')
     .replace(`:${port},`, `:${port + 3},`)
     .replace(`:${port + 1_000},`, `:${port + 1_003},`);
-  writeFileSync(join(folder, 'cluster.yaml'), moved);
+  writeFileSync(join(directory, 'cluster.yaml'), moved);
   await done(meridian('render'));
   const squatter = createServer().listen(port + 1_003, '127.0.0.1');
   await once(squatter, 'listening');
@@ -115,7 +115,7 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
   // A customer wants to be forgotten.
   const filesWithSecret = () =>
     [...machines.values()]
-      .flatMap((machine) => globSync(join(machine.folder, 'home/**')))
+      .flatMap((machine) => globSync(join(machine.directory, 'home/**')))
       .filter((file) => statSync(file).isFile() && readFileSync(file).includes(SECRET));
   await done(meridian('put', 'customer', SECRET, '--consistency', 'quorum'));
   await done(meridian('delete', 'customer'));
@@ -127,7 +127,7 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
   await done(meridian('backup', 'create', 'main'));
   for (const node of NODES) newMachine(node);
   expect(await meridian('doctor')).toMatchObject({ code: 5, text: expect.stringMatching(/us-1.*eu-1.*ap-1/) });
-  rmSync(join(folder, 'cluster.secret'));
+  rmSync(join(directory, 'cluster.secret'));
   await done(meridian('secret', 'cluster.secret'));
   await done(meridian('render'));
   await installAll();

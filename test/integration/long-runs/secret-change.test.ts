@@ -93,7 +93,7 @@ class Clients {
 }
 
 it('changes the secret of a running cluster at one node after the other, while clients work', async () => {
-  const file = join(cluster.folder, 'cluster.secret');
+  const file = join(cluster.directory, 'cluster.secret');
   const old = Buffer.from(readSecret(file).bytes).toString();
   const clients = new Clients();
   const restartAll = async (secret: string) => {

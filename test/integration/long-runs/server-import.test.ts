@@ -31,7 +31,7 @@ const argsOf = (url: string, namespace: string, ...more: string[]) => [
   namespace,
   ...more,
 ];
-const importFrom = (...args: Parameters<typeof argsOf>) => runMeridian(argsOf(...args), { folder: cluster.folder });
+const importFrom = (...args: Parameters<typeof argsOf>) => runMeridian(argsOf(...args), { folder: cluster.directory });
 
 async function newNamespace(name: string) {
   await cluster.client('home').putNamespace(name, {});
@@ -105,7 +105,7 @@ describe('an import from a running Redis', () => {
     await two.startAll({ args: ['--wan-lab'] });
     const run = async (...flags: string[]) => {
       const { code, stderr } = await runMeridian(['import', source.url, '--endpoint', two.url('us-1'), ...flags], {
-        folder: two.folder,
+        folder: two.directory,
       });
       return [code, stderr.join('\n')] as const;
     };
@@ -116,13 +116,13 @@ describe('an import from a running Redis', () => {
     expect(await inEurope()).toEqual([...ended, 'stays']);
     await source.command('DEL', ...ended);
     const [, planned] = await run('--prune', '--dry-run');
-    const named = readFileSync(join(two.folder, /All are in (\S+)\./.exec(planned)?.[1] ?? ''), 'utf8');
+    const named = readFileSync(join(two.directory, /All are in (\S+)\./.exec(planned)?.[1] ?? ''), 'utf8');
     expect([named, (await inEurope()).length]).toEqual([ended.map((key) => `"${key}"\n`).join(''), 6]);
     expect((await run('--replace', '--prune'))[0]).toBe(0);
     expect(await inEurope()).toEqual(['stays']);
     const mistyped = await runMeridian(
       ['import', `redis://127.0.0.1:${source.port}/5`, '--endpoint', two.url('us-1'), '--prune'],
-      { folder: two.folder },
+      { folder: two.directory },
     );
     expect([mistyped.code, await inEurope()]).toEqual([1, ['stays']]);
     await two.process('eu-1').kill();
@@ -141,8 +141,8 @@ describe('an import from a running Redis', () => {
     const source = await newRedis({ settings: ['--enable-debug-command', 'yes'] });
     await source.command('DEBUG', 'POPULATE', '60000');
     await newNamespace('resumed');
-    const bookmarks = () => readdirSync(cluster.folder).filter((name) => /import.*\.json$/.test(name));
-    const first = new MeridianProcess(argsOf(source.url, 'resumed'), { folder: cluster.folder });
+    const bookmarks = () => readdirSync(cluster.directory).filter((name) => /import.*\.json$/.test(name));
+    const first = new MeridianProcess(argsOf(source.url, 'resumed'), { folder: cluster.directory });
     await eventually(async () => bookmarks().length > 0, { what: 'a first page', everyMs: 5 });
     await first.kill();
     const { code, stdout } = await importFrom(source.url, 'resumed', '--json');
@@ -166,9 +166,9 @@ describe('an import from a running etcd', () => {
     requireSystemPackage('etcd');
     const port = await freeBasePort(2);
     const [url, peers] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`];
-    const folder = join(cluster.folder, 'etcd');
+    const directory = join(cluster.directory, 'etcd');
     const flags = {
-      'data-dir': folder,
+      'data-dir': directory,
       'listen-client-urls': url,
       'advertise-client-urls': url,
       'listen-peer-urls': peers,

@@ -98,7 +98,7 @@ describe('a cluster whose upgrade to 0.6.0 is not finished', () => {
     await restart(cluster, US, OLDEST_PEER);
     await cluster.waitUntilConnected();
     const finish = ['upgrade', 'finish', '--endpoint', cluster.url(US)];
-    await expect.poll(async () => (await runMeridian(finish, { folder: cluster.folder })).code).toBe(0);
+    await expect.poll(async () => (await runMeridian(finish, { folder: cluster.directory })).code).toBe(0);
     await restart(cluster, US);
     await cluster.client(US).put('n', 2);
     await expectAtAll(cluster, 2);

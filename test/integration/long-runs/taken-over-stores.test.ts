@@ -23,9 +23,9 @@ import { systemRandom } from '../../support/system-random.ts';
 const removal = { isCutOff: false };
 
 const { rm: removeAll } = files;
-files.rm = async (folder, options) => {
-  const file = join(String(folder), 'CURRENT');
-  if (!removal.isCutOff || !existsSync(file)) return removeAll(folder, options);
+files.rm = async (directory, options) => {
+  const file = join(String(directory), 'CURRENT');
+  if (!removal.isCutOff || !existsSync(file)) return removeAll(directory, options);
   await files.unlink(file);
   throw new Error('killed');
 };
@@ -44,11 +44,11 @@ describe('an embedded store in LMDB', () => {
     // It was killed, so its log has what its trees lack.
     cluster = await embeddedStores(LAST_WITH_LMDB, 'lmdb-killed.tar.gz');
     storeName = cluster.nodes[0] as StoreName;
-    original = cluster.storeFolder(storeName);
+    original = cluster.storeDirectory(storeName);
   });
   afterAll(() => cluster.remove());
   beforeEach(async () => {
-    path = join(cluster.folder, 'copy');
+    path = join(cluster.directory, 'copy');
     await cp(original, path, { recursive: true });
   });
   afterEach(async () => {
@@ -104,7 +104,7 @@ describe('an embedded store in LMDB', () => {
   });
 
   it('is taken over although a start was killed while it removed what the one before had left', async () => {
-    const copied = join(cluster.folder, 'killed');
+    const copied = join(cluster.directory, 'killed');
     const write = Reflect.get(Batch.prototype, 'write') as (this: Batch) => Promise<void>;
     vi.spyOn(Batch.prototype, 'write').mockImplementation(async function (this: Batch) {
       await write.call(this);
@@ -170,18 +170,18 @@ describe('an embedded store in LMDB', () => {
   });
 
   it('keeps what was written to LevelDB each time before the previous release went on', async () => {
-    const folders: string[] = [];
+    const directories: string[] = [];
     const openReleased = LegacyLmdbStore.open.bind(LegacyLmdbStore);
     for (let turn = 0; turn < 3; turn++) {
       vi.spyOn(LegacyLmdbStore, 'open').mockImplementation(async (at) => {
         const released = await openReleased(at);
         return released && Object.assign(released, { lastCommit: `commit ${turn}` });
       });
-      const onMovedAside = (folder: string) => folders.push(folder);
+      const onMovedAside = (directory: string) => directories.push(directory);
       await (await openEmbeddedStore({ path, storeName, random: systemRandom, onMovedAside })).close();
     }
-    expect(new Set(folders).size).toBe(2);
-    for (const folder of folders) expect(await readdir(folder)).toContain('rows');
+    expect(new Set(directories).size).toBe(2);
+    for (const directory of directories) expect(await readdir(directory)).toContain('rows');
   });
 
   it('may be damaged once it was taken over, unless the previous release has written to it since', async () => {
@@ -221,7 +221,7 @@ describe('an embedded store in LMDB', () => {
     const again = await open();
     expect(again.birth).toBe(birth);
     await again.close();
-    const other = join(cluster.folder, 'other');
+    const other = join(cluster.directory, 'other');
     await cp(path, other, { recursive: true });
     await rm(path, { recursive: true });
     path = other;

@@ -19,11 +19,11 @@ let authority: Authority;
 
 beforeAll(async () => {
   cluster = await newCluster({ us: ['us-1'], eu: ['eu-1'], ap: ['ap-1'] });
-  authority = new Authority(cluster.folder);
+  authority = new Authority(cluster.directory);
 });
 afterAll(() => cluster?.remove());
 
-const path = (node: string, kind: 'pem' | 'key' | 'ca') => join(cluster.folder, `${node}.tls.${kind}`);
+const path = (node: string, kind: 'pem' | 'key' | 'ca') => join(cluster.directory, `${node}.tls.${kind}`);
 const caText = (...roots: readonly Authority[]) => roots.map((root) => readFileSync(root.rootCertificate)).join('');
 
 function install(node: string, { certificate, key }: Certificate): void {
@@ -106,7 +106,7 @@ it('is turned on in a running cluster, and gets a new root, while clients write'
   }
   await expect(cluster.client('us-1').health()).rejects.toThrow('This port only accepts HTTPS');
 
-  const next = new Authority(cluster.folder, 'next');
+  const next = new Authority(cluster.directory, 'next');
   const everywhere = async (change: (node: string) => void) => {
     const loads = (node: string) =>
       cluster.process(node).events('reloaded the TLS certificate files; new connections use them').length;
@@ -130,15 +130,17 @@ it('is turned on in a running cluster, and gets a new root, while clients write'
   const last = writer.count - 1;
   expect((await client('https', caText(next)).get(`k${last}`))?.value).toBe(last);
   const status = ['status', '--endpoint', `https://${cluster.place('us-1').http}`];
-  const { folder } = cluster;
-  expect(await runMeridian([...status, '--ca-file', path('us-1', 'ca')], { folder })).toMatchObject({ code: 0 });
-  const untrusted = await runMeridian(status, { folder });
+  const { directory } = cluster;
+  expect(await runMeridian([...status, '--ca-file', path('us-1', 'ca')], { folder: directory })).toMatchObject({
+    code: 0,
+  });
+  const untrusted = await runMeridian(status, { folder: directory });
   expect(untrusted).toMatchObject({ code: 5, stderr: [expect.stringContaining('--ca-file')] });
 });
 
 it('stops a node with wrong files before it opens a port, with one line', async () => {
   const one = await newCluster({ us: ['us-1'] });
-  const other = new Authority(one.folder);
+  const other = new Authority(one.directory);
   const [certificate, key] = [other.issue('a').certificate, other.issue('b').key];
   const node = one.spawn('us-1', { args: ['--tls-certificate-file', certificate, '--tls-key-file', key] });
   expect(await node.ended).toMatchObject({ code: 2 });

@@ -16,7 +16,7 @@ async function started(shape: Shape) {
   await cluster.startAll();
   const meridian = async (line: string, node = 'eu-1') => {
     const env = { MERIDIAN_ENDPOINT: cluster.url(node) };
-    const { code, stdout, stderr } = await runMeridian(line.split(' '), { folder: cluster.folder, env });
+    const { code, stdout, stderr } = await runMeridian(line.split(' '), { folder: cluster.directory, env });
     return { code, text: [...stdout, ...stderr].join('\n') };
   };
   const until = (line: string, node?: string) =>

@@ -94,10 +94,14 @@ function itTriesLateRollback(release: Release): void {
       await (await cluster.start('us-1')).stop();
       await (await cluster.start('us-1', { executable })).stop();
       const upgraded = await cluster.start('us-1');
-      const { folder } = cluster;
+      const { directory } = cluster;
       const status = ['status', '--endpoint', cluster.url('us-1')];
-      expect((await runMeridian(status, { folder })).stdout.join('\n')).toContain('"meridian upgrade finish"');
-      const finished = await runMeridian(['upgrade', 'finish', '--endpoint', cluster.url('us-1')], { folder });
+      expect((await runMeridian(status, { folder: directory })).stdout.join('\n')).toContain(
+        '"meridian upgrade finish"',
+      );
+      const finished = await runMeridian(['upgrade', 'finish', '--endpoint', cluster.url('us-1')], {
+        folder: directory,
+      });
       expect([finished.code, finished.stderr]).toEqual([0, []]);
       await upgraded.stop();
       await expectRejection(cluster, line);

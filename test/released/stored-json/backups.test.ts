@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url';
 import type { StoreId } from '@meridian/core/base/ids';
 import { folderOf } from '@meridian/core/protocol/backup-names';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
-import { temporaryFolder } from '@meridian/server/adapters/temporary-folder.testing';
+import { temporaryDirectory } from '@meridian/server/adapters/temporary-folder.testing';
 import { type CopySettings, settingsOf, writeSettings } from '@meridian/server/node/backup/copy-notes';
 import { decodeSummary, encodeSummary, type StoreSummary } from '@meridian/server/node/backup/segment-summary';
 import { stub } from '@meridian/server/node/store/context.testing';
@@ -23,13 +23,13 @@ function open(directory: string, cluster: string, store: string, publicKey: stri
 }
 
 it("a backup's marker is written", async () => {
-  const directory = temporaryFolder();
+  const directory = temporaryDirectory();
   await open(directory, 'shop', DISK, PUBLIC_KEY);
   expectText(readFileSync(join(directory, 'meridian-backup.json')), 'backup-marker');
 });
 
 it("a backup's marker keeps out other clusters and unencrypted copies", async () => {
-  const directory = temporaryFolder();
+  const directory = temporaryDirectory();
   writeFileSync(join(directory, 'meridian-backup.json'), textOf('backup-marker'));
   await open(directory, 'shop', DISK, PUBLIC_KEY);
   const invalid = { problem: 'INVALID' };

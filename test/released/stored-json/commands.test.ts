@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RegionName } from '@meridian/core/base/ids';
-import { temporaryFolder } from '@meridian/server/adapters/temporary-folder.testing';
+import { temporaryDirectory } from '@meridian/server/adapters/temporary-folder.testing';
 import { WanNetwork } from '@meridian/server/adapters/wan/wan-network';
 import { type Control, readControl } from '@meridian/server/cli/demo/control';
 import { parseRow, rowText } from '@meridian/server/cli/transfer/row';
@@ -20,7 +20,7 @@ it('an import keeps every field of an exported row', () => {
 
 it('the bookmark of an import is read and written', () => {
   const reached = complete<ImportCheckpoint>({ place: '17', written: 40 });
-  const directory = temporaryFolder();
+  const directory = temporaryDirectory();
   const bookmark = new Bookmark(directory, ['source']);
   writeFileSync(join(directory, bookmark.name), textOf('import-bookmark'));
   expect(bookmark.read()).toEqual(reached);
@@ -30,7 +30,7 @@ it('the bookmark of an import is read and written', () => {
 });
 
 it('the control file of a demo is read', () => {
-  const directory = temporaryFolder();
+  const directory = temporaryDirectory();
   writeFileSync(join(directory, 'demo.control'), textOf('demo-control'));
   expect(readControl(directory)).toEqual(complete<Control>({ port: 7099, token: 't1', basePort: 7000 }));
 });

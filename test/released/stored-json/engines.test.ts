@@ -7,7 +7,7 @@ import { type DamagedFile, readReport, writeReport } from '@meridian/server/adap
 import { decodeEntry, LogEntryWriter, stateAfter } from '@meridian/server/adapters/leveldb/log/log-entry';
 import { jsonBytes, type Origin, parse, type StoredHead } from '@meridian/server/adapters/leveldb/stored-form';
 import { Presence } from '@meridian/server/adapters/postgres/presence';
-import { temporaryFolder } from '@meridian/server/adapters/temporary-folder.testing';
+import { temporaryDirectory } from '@meridian/server/adapters/temporary-folder.testing';
 import { stub } from '@meridian/server/node/store/context.testing';
 import { describe, expect, it } from 'vitest';
 import { complete, expectText, textOf } from './fixtures.ts';
@@ -43,7 +43,7 @@ describe('the embedded engine reads and writes', () => {
 
   it('its report of corrupt files', async () => {
     const files = [complete<DamagedFile>({ name: '000007.ldb', blocks: [{ first: 'ra', last: 'rm' }] })];
-    const [read, written] = [temporaryFolder(), temporaryFolder()];
+    const [read, written] = [temporaryDirectory(), temporaryDirectory()];
     writeFileSync(join(read, 'damage.json'), textOf('corruption-report'));
     expect(await readReport(read)).toEqual(files);
     await writeReport(written, files);

@@ -24,7 +24,7 @@ export function wallMsOf({ members, time }: SimulatedCluster): number {
 }
 
 export function sourceOf(cluster: SimulatedCluster, atMs?: number): BackupSource {
-  return { backup: cluster.backups, nowMs: wallMsOf(cluster), atMs, scratchFolder: tmpdir() };
+  return { backup: cluster.backups, nowMs: wallMsOf(cluster), atMs, scratchDirectory: tmpdir() };
 }
 
 export function readSimulated(cluster: SimulatedCluster, atMs: number): ReturnType<typeof readBackup> {

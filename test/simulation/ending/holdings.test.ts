@@ -47,10 +47,12 @@ it('finds the work that private fields hold, and follows it until it has gone', 
 
 it('the list of what may stay names only classes and fields that exist', () => {
   const sources = ['core', 'server'].flatMap((name) => {
-    const folder = `${import.meta.dirname}/../../../packages/${name}/src`;
-    const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((file) => /^[^.]+\.ts$/.test(file));
+    const directory = `${import.meta.dirname}/../../../packages/${name}/src`;
+    const files = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((file) =>
+      /^[^.]+\.ts$/.test(file),
+    );
     return files.flatMap((file) =>
-      readFileSync(`${folder}/${file}`, 'utf8')
+      readFileSync(`${directory}/${file}`, 'utf8')
         .split(/^(?:export )?class /m)
         .slice(1),
     );

@@ -13,7 +13,7 @@ export async function restoreReadsPastDamagedObject(): Promise<void> {
     const name = await writeSegment(backup, segment, { [key]: textRecord(key) });
     if (key === 'damaged') backup.damaged.add(name);
   }
-  const source = { backup, nowMs: EPOCH_MS + 1_000, scratchFolder: tmpdir() };
+  const source = { backup, nowMs: EPOCH_MS + 1_000, scratchDirectory: tmpdir() };
   const { rows } = await readBackup(source, () => true, observerOf());
   try {
     const keys: string[] = [];

@@ -23,17 +23,17 @@ export interface Recording {
  * it is killed; only the last one ends in order.
  */
 export async function record(
-  folder: string,
+  directory: string,
   storeName: string,
   processes: readonly (readonly StoreCommand[])[],
   acknowledged: readonly string[] = [],
 ): Promise<Recording> {
-  const disk = new RecordedDisk(folder);
-  const traceFile = `${folder}.trace`;
+  const disk = new RecordedDisk(directory);
+  const traceFile = `${directory}.trace`;
   const calls: (readonly SystemCall[])[] = [];
   for (const commands of processes) {
     const under = recordingTo(traceFile);
-    const store = new StoreProcess({ path: join(folder, storeName), storeName, limits: FREQUENT_FLUSHES, under });
+    const store = new StoreProcess({ path: join(directory, storeName), storeName, limits: FREQUENT_FLUSHES, under });
     const opened = await store.opened;
     if (opened !== 'opened') throw new Error(opened);
     for (const command of commands) {
@@ -59,19 +59,19 @@ export async function losePower(
   { disk, calls, acknowledged }: Recording,
   times: number,
   random: SeededRandom,
-  check: (folder: string, acknowledged: readonly string[]) => Promise<void>,
+  check: (directory: string, acknowledged: readonly string[]) => Promise<void>,
 ): Promise<void> {
   const reported = [...acknowledged];
   const moments = calls.flat().filter(({ name }) => MOMENTS.test(name));
   const losses = Array.from({ length: times }, () => random.pick(moments));
-  const folder = `${disk.path}-left`;
+  const directory = `${disk.path}-left`;
   for (const ofProcess of calls) {
     disk.beginProcess();
     for (const call of ofProcess) {
       for (const { name } of losses.filter((loss) => loss === call)) {
         const kept = random.pick(Object.keys(KEPT) as (keyof typeof KEPT)[]);
-        disk.afterLoss(folder, KEPT[kept](disk.calls, random));
-        await check(folder, reported).catch((cause: unknown) => {
+        disk.afterLoss(directory, KEPT[kept](disk.calls, random));
+        await check(directory, reported).catch((cause: unknown) => {
           throw new Error(
             `after a power loss before call ${disk.calls} (${name}), with ${kept} of what was not synced`,
             {
@@ -79,7 +79,7 @@ export async function losePower(
             },
           );
         });
-        rmSync(folder, { recursive: true });
+        rmSync(directory, { recursive: true });
       }
       disk.take(call);
       if (call.name === 'write' && call.args[0] === '1') reported.push(...reportedIn(String(call.args[1])));
@@ -96,10 +96,10 @@ const KEPT = {
     writes: (count) => random.below(count + 1),
   }),
   'any sectors, and not all names of one folder,': (calls, random) => {
-    let folders = random.below(5);
+    let directories = random.below(5);
     const behind = random.pick([0, calls - random.below(50)]);
     return {
-      journaledUpTo: () => (folders-- === 0 ? behind : Number.POSITIVE_INFINITY),
+      journaledUpTo: () => (directories-- === 0 ? behind : Number.POSITIVE_INFINITY),
       writes: (count) => random.below(count + 1),
     };
   },

@@ -10,13 +10,13 @@ import {
   writeSync,
 } from 'node:fs';
 import { basename, dirname, join, relative, sep } from 'node:path';
-import { type Entry, RecordedFile, RecordedFolder, type Survivors } from './recorded-files.ts';
+import { type Entry, RecordedDirectory, RecordedFile, type Survivors } from './recorded-files.ts';
 import type { SystemCall } from './system-calls.ts';
 
 /** Where a path leads to. */
 interface Place {
   /** `undefined` if it is not recorded. */
-  readonly folder: RecordedFolder | undefined;
+  readonly folder: RecordedDirectory | undefined;
   readonly name: string;
   readonly entry: Entry | undefined;
 }
@@ -32,7 +32,7 @@ interface OpenFile {
 export class RecordedDisk {
   readonly path: string;
   /** Its only entry is the folder. */
-  readonly #top = new RecordedFolder();
+  readonly #top = new RecordedDirectory();
   readonly #open = new Map<number, OpenFile>();
   #calls = 0;
   #callsBefore = 0;
@@ -60,7 +60,7 @@ export class RecordedDisk {
     const [path = '', target = ''] = args.filter((arg) => Buffer.isBuffer(arg)).map(String);
     const open = this.#open.get(Number(args[0]));
     if (/^open/.test(name)) this.#openFile(at, path, args.join(), result);
-    else if (/^mkdir/.test(name)) this.#name(at, path, new RecordedFolder());
+    else if (/^mkdir/.test(name)) this.#name(at, path, new RecordedDirectory());
     else if (/^(unlink|rmdir)/.test(name)) this.#name(at, path, undefined);
     else if (/^rename/.test(name)) {
       this.#name(at, target, this.#find(path).entry);
@@ -82,19 +82,20 @@ export class RecordedDisk {
   }
 
   #name(at: number, path: string, entry: Entry | undefined): void {
-    const { folder, name } = this.#find(path);
-    folder?.change(at, name, entry);
+    const { folder: directory, name } = this.#find(path);
+    directory?.change(at, name, entry);
   }
 
   #find(path: string): Place {
     const [, descriptor, below] = /^\/proc\/self\/fd\/(\d+)\/?(.*)$/.exec(path) ?? [];
-    let folder = descriptor === undefined ? this.#top : this.#open.get(Number(descriptor))?.entry;
-    if (below === '') return { folder: undefined, name: '', entry: folder };
+    let directory = descriptor === undefined ? this.#top : this.#open.get(Number(descriptor))?.entry;
+    if (below === '') return { folder: undefined, name: '', entry: directory };
     const names = (below ?? relative(dirname(this.path), path)).split(sep);
     const name = names.pop() as string;
-    for (const each of names) folder = folder instanceof RecordedFolder ? folder.names.get(each) : undefined;
-    return folder instanceof RecordedFolder
-      ? { folder, name, entry: folder.names.get(name) }
+    for (const each of names)
+      directory = directory instanceof RecordedDirectory ? directory.names.get(each) : undefined;
+    return directory instanceof RecordedDirectory
+      ? { folder: directory, name, entry: directory.names.get(name) }
       : { folder: undefined, name, entry: undefined };
   }
 
@@ -116,16 +117,16 @@ function change(at: number, open: OpenFile, file: RecordedFile, { name, args, re
   if (!hasOffset) open.position += result;
 }
 
-function loaded(path: string): RecordedFolder {
-  const folder = new RecordedFolder();
+function loaded(path: string): RecordedDirectory {
+  const directory = new RecordedDirectory();
   for (const entry of readdirSync(path, { withFileTypes: true })) {
     const below = join(path, entry.name);
-    folder.load(
+    directory.load(
       entry.name,
       entry.isDirectory() ? loaded(below) : new RecordedFile(readFileSync(below), statSync(below).mtime),
     );
   }
-  return folder;
+  return directory;
 }
 
 /** `journaledUpTo`: that of the folder in which the entry is. */

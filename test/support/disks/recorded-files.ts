@@ -12,10 +12,10 @@ export interface Survivors {
 const ALL: Survivors = { journaledUpTo: () => Number.POSITIVE_INFINITY, writes: (count) => count };
 const SECTOR_BYTES = 512;
 
-export type Entry = RecordedFile | RecordedFolder;
+export type Entry = RecordedFile | RecordedDirectory;
 
 /** A folder as its last sync left it, and what was changed since. Changes have the number of their call. */
-export class RecordedFolder {
+export class RecordedDirectory {
   /** As programs see them. */
   readonly names = new Map<string, Entry>();
   #synced: ReadonlyMap<string, Entry> = new Map();

@@ -11,27 +11,27 @@ const FILLER = 'filler';
  * `fillBytes` in use. The disk is in a mount namespace of that process, so no other program sees it, and nothing stays
  * mounted.
  */
-export function onSmallDisk(folder: string, fillBytes = 0): readonly string[] {
+export function onSmallDisk(directory: string, fillBytes = 0): readonly string[] {
   const mount = `mount -t tmpfs -o size=${SMALL_DISK_BYTES} tmpfs "$0"`;
   const script = `${mount} && head -c ${fillBytes} /dev/zero > "$0/${FILLER}" && exec "$@"`;
-  return [...inNamespaces('mount'), 'sh', '-c', script, folder];
+  return [...inNamespaces('mount'), 'sh', '-c', script, directory];
 }
 
 /** Accesses the small disk of a running process from outside. */
 export class SmallDisk {
-  readonly #folder: string;
+  readonly #directory: string;
 
-  constructor(pid: number, folder: string) {
-    this.#folder = join('/proc', String(pid), 'root', folder);
+  constructor(pid: number, directory: string) {
+    this.#directory = join('/proc', String(pid), 'root', directory);
   }
 
   /** Fills the disk, except for `leaveBytes`. */
   fill(leaveBytes: number): void {
-    const { bavail, bsize } = statfsSync(this.#folder);
-    writeFileSync(join(this.#folder, FILLER), Buffer.alloc(bavail * bsize - leaveBytes));
+    const { bavail, bsize } = statfsSync(this.#directory);
+    writeFileSync(join(this.#directory, FILLER), Buffer.alloc(bavail * bsize - leaveBytes));
   }
 
   empty(): void {
-    rmSync(join(this.#folder, FILLER));
+    rmSync(join(this.#directory, FILLER));
   }
 }

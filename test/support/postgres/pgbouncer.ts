@@ -13,15 +13,15 @@ import type { PostgresServer } from './postgres.ts';
 export class PgBouncer {
   readonly port: number;
   readonly #child: ChildProcess;
-  readonly #folder: string;
+  readonly #directory: string;
 
-  private constructor(port: number, child: ChildProcess, folder: string) {
-    [this.port, this.#child, this.#folder] = [port, child, folder];
+  private constructor(port: number, child: ChildProcess, directory: string) {
+    [this.port, this.#child, this.#directory] = [port, child, directory];
   }
 
   static async start(server: PostgresServer, sessions: number): Promise<PgBouncer> {
     requireSystemPackage('pgbouncer');
-    const [port, folder] = [await freeBasePort(1), await mkdtemp(join(tmpdir(), 'meridian-pgbouncer-'))];
+    const [port, directory] = [await freeBasePort(1), await mkdtemp(join(tmpdir(), 'meridian-pgbouncer-'))];
     const { user, password } = server.settings('postgres');
     const settings = [
       '[databases]',
@@ -31,20 +31,20 @@ export class PgBouncer {
       `listen_port = ${port}`,
       'unix_socket_dir =',
       'auth_type = plain',
-      `auth_file = ${join(folder, 'users')}`,
+      `auth_file = ${join(directory, 'users')}`,
       'pool_mode = transaction',
       `default_pool_size = ${sessions}`,
       'server_round_robin = 1',
       // It refuses to run as root.
       ...(process.getuid?.() === 0 ? ['user = nobody'] : []),
     ];
-    await chmod(folder, 0o755);
-    await writeFile(join(folder, 'users'), `"${user}" "${password}"\n`, { mode: 0o644 });
-    await writeFile(join(folder, 'pgbouncer.ini'), `${settings.join('\n')}\n`, { mode: 0o644 });
+    await chmod(directory, 0o755);
+    await writeFile(join(directory, 'users'), `"${user}" "${password}"\n`, { mode: 0o644 });
+    await writeFile(join(directory, 'pgbouncer.ini'), `${settings.join('\n')}\n`, { mode: 0o644 });
     const pooler = new PgBouncer(
       port,
-      spawn('pgbouncer', [join(folder, 'pgbouncer.ini')], { stdio: 'ignore' }),
-      folder,
+      spawn('pgbouncer', [join(directory, 'pgbouncer.ini')], { stdio: 'ignore' }),
+      directory,
     );
     const connects = async (): Promise<boolean> => {
       const client = new pg.Client({ connectionString: server.url('postgres', port) });
@@ -59,6 +59,6 @@ export class PgBouncer {
   async stop(): Promise<void> {
     const ended = once(this.#child, 'exit');
     if (this.#child.kill('SIGKILL')) await ended;
-    await rm(this.#folder, { recursive: true, force: true });
+    await rm(this.#directory, { recursive: true, force: true });
   }
 }

@@ -12,13 +12,13 @@ const execute = promisify(execFile);
  * Fills the data folder of a new server with a copy of an earlier one, because `initdb` takes several times the processor
  * time of a copy. `make` creates the data if there is none, and must have stopped the server.
  */
-export async function copyTemplate(name: string, folder: string, make: () => Promise<void>): Promise<void> {
+export async function copyTemplate(name: string, directory: string, make: () => Promise<void>): Promise<void> {
   const template = join(CACHE, name);
-  if (existsSync(template)) return copy(template, folder);
+  if (existsSync(template)) return copy(template, directory);
   await make();
   const partial = `${template}.${process.pid}-${Date.now()}`;
   await mkdir(CACHE, { recursive: true });
-  await copy(folder, partial);
+  await copy(directory, partial);
   // Another process may have made the same template first.
   await rename(partial, template).catch(() => rm(partial, { recursive: true, force: true }));
 }

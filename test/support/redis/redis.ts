@@ -21,13 +21,13 @@ export interface RedisOptions {
 export class RedisServerProcess {
   readonly port: number;
   readonly #options: RedisOptions;
-  readonly #folder: string;
+  readonly #directory: string;
   #process: ChildProcess | undefined;
 
   private constructor(port: number, options: RedisOptions) {
     this.port = port;
     this.#options = options;
-    this.#folder = mkdtempSync(join(tmpdir(), 'meridian-redis-'));
+    this.#directory = mkdtempSync(join(tmpdir(), 'meridian-redis-'));
   }
 
   static async start(options: RedisOptions = {}, port?: number): Promise<RedisServerProcess> {
@@ -54,7 +54,7 @@ export class RedisServerProcess {
       '--bind',
       '127.0.0.1',
       '--dir',
-      this.#folder,
+      this.#directory,
       '--save',
       '',
       '--appendonly',
@@ -107,7 +107,7 @@ export class RedisServerProcess {
 
   async stop(): Promise<void> {
     await this.kill();
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   readonly #atExit = (): void => {

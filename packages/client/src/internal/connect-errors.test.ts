@@ -8,8 +8,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { Authority } from '../../../../test/support/certificates.ts';
 import { MeridianClient } from '../client.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
-const authority = new Authority(folder);
+const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+const authority = new Authority(directory);
 const ca = readFileSync(authority.rootCertificate, 'utf8');
 const issued = authority.issue('server', 'IP:127.0.0.1');
 const credentials = { cert: readFileSync(issued.certificate), key: readFileSync(issued.key) };
@@ -33,7 +33,7 @@ const FAULTS: Record<string, Fault> = {
 beforeAll(() => tls.setDefaultCACertificates([ca]));
 afterAll(() => {
   tls.setDefaultCACertificates(defaultRoots);
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 async function portOf(server: Server) {

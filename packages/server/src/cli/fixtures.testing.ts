@@ -9,11 +9,11 @@ import type { Style } from './output/style.ts';
 export const PLAIN: Style = (_look, text) => text;
 
 /** A new folder with these private files, until the test ends. */
-export function folderWith(files: Readonly<Record<string, string>> = {}): string {
-  const folder = mkdtempSync(join(tmpdir(), 'meridian-cli-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text, { mode: 0o600 });
-  return folder;
+export function directoryWith(files: Readonly<Record<string, string>> = {}): string {
+  const directory = mkdtempSync(join(tmpdir(), 'meridian-cli-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text, { mode: 0o600 });
+  return directory;
 }
 
 /** Lets the server listen on loopback until the test ends. Returns `host:port`. */

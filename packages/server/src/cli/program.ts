@@ -127,8 +127,8 @@ function usageLine(text: string, root: Command): string {
   return line + flagHint(root, line);
 }
 
-function hasClusterFile({ folder }: Dependencies): boolean {
-  return existsSync(join(folder, NAMES.cluster));
+function hasClusterFile({ folder: directory }: Dependencies): boolean {
+  return existsSync(join(directory, NAMES.cluster));
 }
 
 function isTracing({ env }: Dependencies): boolean {

@@ -11,7 +11,7 @@ import type { ConfigErrorFactory } from './setting-error.ts';
  */
 export function accessRulesOf(
   written: NonNullable<ClusterDocument['access']>,
-  folder: string,
+  directory: string,
   errorAt: ConfigErrorFactory,
 ): AccessRules {
   const { mode = 'enforce', tokens = [], roles = {}, anonymous = [], certificates, issuers } = written;
@@ -57,7 +57,7 @@ export function accessRulesOf(
     anonymous,
     certificates,
     issuers: issuers?.map((issuer, at) =>
-      issuerRuleOf(issuer, folder, (field, problem) => errorAt(`access.issuers[${at}]${field}`, problem)),
+      issuerRuleOf(issuer, directory, (field, problem) => errorAt(`access.issuers[${at}]${field}`, problem)),
     ),
   };
 }

@@ -20,7 +20,7 @@ const MS_OF: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_
 export function backupTargetsOf(
   targets: readonly WrittenBackupTarget[],
   regions: readonly string[],
-  folder: string,
+  directory: string,
   errorAt: ConfigErrorFactory,
 ): readonly ClusterBackupTarget[] {
   return targets.map(({ keep = KEEP, every = EVERY, ...target }, at) => {
@@ -35,7 +35,7 @@ export function backupTargetsOf(
       throw errorAt(`${where}.credentials`, 'leave out credentialsFile and credentialsCommand, or this field');
     return {
       ...target,
-      ...(credentialsFile === undefined ? {} : { credentialsFile: resolve(folder, credentialsFile) }),
+      ...(credentialsFile === undefined ? {} : { credentialsFile: resolve(directory, credentialsFile) }),
       keepMs: durationMs(keep),
       everyMs: durationMs(every),
     };

@@ -100,30 +100,30 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
   const document = parseYaml(path, text);
   const problem = schemaProblem(ClusterDocument, document);
   if (problem) throw new SettingError(where(path, problem.path), problem.problem);
-  const folder = dirname(resolve(path));
+  const directory = dirname(resolve(path));
   const written = document as ClusterDocument;
   const errorAt = (at: string, what: string): SettingError => new SettingError(where(path, at), what);
   checkClusterRules(written, errorAt);
-  const regions = written.regions.map((region) => resolveRegion(region, folder));
+  const regions = written.regions.map((region) => resolveRegion(region, directory));
   checkStoreHistory(regions, errorAt);
   return {
     path,
     cluster: written.cluster,
-    secretFile: resolve(folder, written.secretFile),
+    secretFile: resolve(directory, written.secretFile),
     regions,
     emptyNodesWaitFromMs: emptyNodesWaitFromMs(written.emptyNodesWait, errorAt),
     wanRttMs: byLinkName(written.wan?.rtt ?? {}),
     relayRegions: written.links?.relayRegions,
     bulkMbitMax: written.links?.bulkMbitMax,
-    access: written.access && accessRulesOf(written.access, folder, errorAt),
+    access: written.access && accessRulesOf(written.access, directory, errorAt),
     tokenFiles: (written.access?.tokens ?? []).flatMap(({ name, tokenFile, roles }) =>
-      tokenFile === undefined ? [] : [{ name, path: resolve(folder, tokenFile), roles }],
+      tokenFile === undefined ? [] : [{ name, path: resolve(directory, tokenFile), roles }],
     ),
     limits: written.limits && rateLimitsOf(written.limits, written.access !== undefined, errorAt),
     backupTargets: backupTargetsOf(
       written.backup?.targets ?? [],
       regions.map(({ name }) => name),
-      folder,
+      directory,
       errorAt,
     ),
     backupPlaces: written.backup?.places && backupPlacesOf(written.backup.places, errorAt),
@@ -135,20 +135,20 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
 type WrittenRegion = ClusterDocument['regions'][number];
 type WrittenNode = WrittenRegion['nodes'][number];
 
-function resolveRegion(region: WrittenRegion, folder: string): ClusterRegion {
+function resolveRegion(region: WrittenRegion, directory: string): ClusterRegion {
   return {
     ...region,
-    nodes: region.nodes.map((node) => resolveNode(node, region.nodes, folder)),
+    nodes: region.nodes.map((node) => resolveNode(node, region.nodes, directory)),
     formerStores: (region.formerStores ?? []).map((store) => ({ capacity: 1, joined: 1, ...store })),
   };
 }
 
-function resolveNode(node: WrittenNode, nodes: readonly WrittenNode[], folder: string): ClusterNode {
+function resolveNode(node: WrittenNode, nodes: readonly WrittenNode[], directory: string): ClusterNode {
   const database = databaseOf(node.store);
   const sharing = database === undefined ? [node] : nodes.filter(({ store }) => databaseOf(store) === database);
   return {
     ...node,
-    store: database === undefined ? resolve(folder, node.store) : node.store,
+    store: database === undefined ? resolve(directory, node.store) : node.store,
     storeName: sharing.find(({ storeName }) => storeName)?.storeName ?? sharing[0]?.name ?? node.name,
     zone: sharing.find(({ zone }) => zone)?.zone,
     capacity: sharing.find(({ capacity }) => capacity)?.capacity ?? 1,

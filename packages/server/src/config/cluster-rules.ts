@@ -69,17 +69,17 @@ function problemOf(parse: () => unknown): string | undefined {
 
 /** A folder belongs to one node. A database belongs to all nodes of one region that name it, as one store. */
 function checkStores(nodes: readonly NodeAt[], errorAt: ConfigErrorFactory): void {
-  const folders = nodes.filter(({ store }) => databaseOf(store) === undefined);
-  const others = nodes.filter((node) => !folders.includes(node));
+  const directories = nodes.filter(({ store }) => databaseOf(store) === undefined);
+  const others = nodes.filter((node) => !directories.includes(node));
   const databases = Map.groupBy(others, ({ store }) => databaseOf(store));
   checkDistinct(
-    folders.map(({ store, at }) => ({ value: normalize(`${store}/.`), at: `${at}.store` })),
+    directories.map(({ store, at }) => ({ value: normalize(`${store}/.`), at: `${at}.store` })),
     'embedded store',
     errorAt,
   );
   for (const sharing of databases.values()) checkSharing(sharing, errorAt);
   const named = [
-    ...folders.map(({ storeName, name, at }) => ({ value: storeName ?? name, at: `${at}.storeName` })),
+    ...directories.map(({ storeName, name, at }) => ({ value: storeName ?? name, at: `${at}.storeName` })),
     ...[...databases.values()].map((sharing) => {
       const first = sharing.find(({ storeName }) => storeName) ?? (sharing[0] as NodeAt);
       return { value: first.storeName ?? first.name, at: `${first.at}.storeName` };

@@ -12,7 +12,7 @@ const CLOCK_TOLERANCE_SECONDS = 30;
  */
 export function issuerRuleOf(
   written: WrittenIssuer,
-  folder: string,
+  directory: string,
   errorAt: (field: string, problem: string) => Error,
 ): IssuerRule {
   const { jwksUrl: url, jwksFile: file, roles, ...rule } = written;
@@ -24,7 +24,7 @@ export function issuerRuleOf(
     rolesClaim: 'roles',
     clockToleranceSeconds: CLOCK_TOLERANCE_SECONDS,
     ...rule,
-    keys: url === undefined ? { path: resolve(folder, file as string) } : { url },
+    keys: url === undefined ? { path: resolve(directory, file as string) } : { url },
     roles: new Map(Object.entries(roles)),
   };
 }

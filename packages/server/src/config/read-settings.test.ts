@@ -5,15 +5,15 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { readSettings } from './read-settings.ts';
 import type { SettingName } from './settings.ts';
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-settings-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-settings-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 const read = (names: readonly SettingName[], flags: object = {}, env: Record<string, string> = {}) =>
-  readSettings(names, { flags, env, folder });
-const yaml = (text: string) => writeFileSync(join(folder, 'meridian.yaml'), text);
+  readSettings(names, { flags, env, folder: directory });
+const yaml = (text: string) => writeFileSync(join(directory, 'meridian.yaml'), text);
 
 describe('settings', () => {
   it('come from the flag, then the variable, then the file, then the default', () => {

@@ -78,10 +78,10 @@ interface SettingsFile {
   readonly values: Readonly<Record<string, unknown>>;
 }
 
-function readSettingsFile({ env, folder }: SettingSources): SettingsFile {
+function readSettingsFile({ env, folder: directory }: SettingSources): SettingsFile {
   const named = env[CONFIG_VARIABLE] || undefined;
   const path = named ?? CONFIG_FILE;
-  const text = readText(isAbsolute(path) ? path : join(folder, path), path, named !== undefined);
+  const text = readText(isAbsolute(path) ? path : join(directory, path), path, named !== undefined);
   if (text === undefined) return { path, values: {} };
   const values = parseYaml(path, text) ?? {};
   if (typeof values !== 'object' || Array.isArray(values))

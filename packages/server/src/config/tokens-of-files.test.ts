@@ -7,16 +7,16 @@ import { writePrivateFile } from './private-file.ts';
 import { hashOfToken, newToken } from './token-file.ts';
 import { withTokensOfFiles } from './tokens-of-files.ts';
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-tokens-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-tokens-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 const KNOWN = newToken();
 const parse = () =>
   parseClusterFile(
-    join(folder, 'cluster.yaml'),
+    join(directory, 'cluster.yaml'),
     `
 cluster: shop
 secretFile: ./cluster.secret
@@ -35,7 +35,7 @@ access:
 describe('the token files of a cluster file', () => {
   it('add their tokens to the access rules', () => {
     const token = newToken();
-    writePrivateFile(join(folder, 'filed.token'), token);
+    writePrivateFile(join(directory, 'filed.token'), token);
     const { clusterFile, warnings } = withTokensOfFiles(parse());
     expect(clusterFile.access?.tokens).toEqual([
       { name: 'known', sha256: hashOfToken(KNOWN), roles: ['reader'] },
@@ -46,7 +46,7 @@ describe('the token files of a cluster file', () => {
 
   it('must exist, and have tokens that differ from all others', () => {
     expect(() => withTokensOfFiles(parse())).toThrow('filed.token: there is no such token file');
-    writeFileSync(join(folder, 'filed.token'), KNOWN);
+    writeFileSync(join(directory, 'filed.token'), KNOWN);
     expect(() => withTokensOfFiles(parse())).toThrow("filed.token: this is the same token as 'known'");
   });
 });

@@ -26,9 +26,9 @@ const RULES: AccessRules = {
 const GET = 'GET /kv/a HTTP/1.1\r\nHost: a\r\n\r\n';
 const [[, PUT]] = READERS;
 
-const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
-const authority = new Authority(folder);
-const foreign = new Authority(folder, 'foreign');
+const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+const authority = new Authority(directory);
+const foreign = new Authority(directory, 'foreign');
 const ca = readFileSync(authority.rootCertificate);
 const warnings: object[] = [];
 const ignore = (): void => undefined;
@@ -47,7 +47,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await opened.http.stop(0);
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 beforeEach(async () => {
   await opened.reset();

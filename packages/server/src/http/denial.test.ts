@@ -61,8 +61,8 @@ const RULES: AccessRules = {
 const jwt = async (claims: Parameters<typeof sign>[1], key = issuerKey) =>
   `Authorization: Bearer ${await sign(key, claims)}\r\n`;
 
-const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
-const authority = new Authority(folder);
+const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+const authority = new Authority(directory);
 const ca = readFileSync(authority.rootCertificate);
 
 /** The client's side of TLS, with its certificate. Reading the keys costs more than a handshake, so it is done once. */
@@ -88,7 +88,7 @@ const CLIENTS: Readonly<Record<string, string | Shown>> = {
   'with a JWT with rights elsewhere': await jwt({ roles: ['neighbours'] }),
   'with an unknown certificate': certificate('stranger'),
   'with a certificate that has expired': certificate('admin', authority, -1),
-  'with a certificate of another authority': certificate('admin', new Authority(folder, 'foreign')),
+  'with a certificate of another authority': certificate('admin', new Authority(directory, 'foreign')),
   'with a certificate with rights elsewhere': certificate('neighbour'),
 };
 
@@ -347,7 +347,7 @@ afterAll(async () => {
     access.stop();
   }
   await keyServer.close();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 async function refill(): Promise<void> {

@@ -20,63 +20,65 @@ import { backupTargetsOf, openBackup } from './open-backup-target.ts';
 
 const NOT_LISTED = 'The cluster file does not allow backups in this location.';
 
-let folder: string;
+let directory: string;
 let formerUmask: number;
 beforeEach(() => {
   formerUmask = process.umask(0o002);
-  folder = mkdtempSync(join(tmpdir(), 'meridian-places-'));
-  for (const name of ['store', 'backups', 'backups-2', 'private']) mkdirSync(join(folder, name));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-places-'));
+  for (const name of ['store', 'backups', 'backups-2', 'private']) mkdirSync(join(directory, name));
 });
 afterEach(() => {
   process.umask(formerUmask);
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 const clusterFile = (backup?: object) => {
   const nodes = [{ name: 'us-1', http: '127.0.0.1:1', peer: '127.0.0.1:2', store: './store' }];
   const regions = [{ name: 'us', latitude: 0, longitude: 0, nodes }];
   const text = JSON.stringify({ cluster: 'shop', secretFile: 'secret', regions, backup });
-  return parseClusterFile(join(folder, 'cluster.yaml'), text);
+  return parseClusterFile(join(directory, 'cluster.yaml'), text);
 };
 const open = (target: string, backup?: object) =>
   backupTargetsOf(clusterFile(backup))({ target }, { store: 'us-1.a' as StoreId, knows: () => true, mayBegin: true });
 
 describe('the folder of a store', () => {
   it('takes no backup, by whatever path it is named', async () => {
-    symlinkSync(join(folder, 'store'), join(folder, 'link'));
+    symlinkSync(join(directory, 'store'), join(directory, 'link'));
     for (const path of ['store', 'store/copy', 'link/copy', 'backups/../store/copy'])
       for (const scheme of ['', 'file://'])
-        await expect(open(`${scheme}${folder}/${path}`), path).rejects.toThrow('in the directory of a store');
-    const targets = [{ name: 'nightly', url: `${folder}/store/copy` }];
+        await expect(open(`${scheme}${directory}/${path}`), path).rejects.toThrow('in the directory of a store');
+    const targets = [{ name: 'nightly', url: `${directory}/store/copy` }];
     await expect(open('nightly', { targets })).rejects.toThrow('in the directory of a store');
-    expect(readdirSync(join(folder, 'store'))).toEqual([]);
+    expect(readdirSync(join(directory, 'store'))).toEqual([]);
   });
 
   it('can have one beside it', async () => {
-    await open(`${folder}/store-copy`);
-    expect(existsSync(join(folder, 'store-copy'))).toBe(true);
+    await open(`${directory}/store-copy`);
+    expect(existsSync(join(directory, 'store-copy'))).toBe(true);
   });
 });
 
 describe('the places of the cluster file', () => {
   it('allow backups in them and below them', async () => {
-    const places = [`file://${folder}/backups/`, `${folder}/backups-2`];
-    await open(`file://${folder}/backups/monday`, { places });
-    await open(`file://${folder}/backups-2`, { places });
-    expect(existsSync(join(folder, 'backups/monday'))).toBe(true);
+    const places = [`file://${directory}/backups/`, `${directory}/backups-2`];
+    await open(`file://${directory}/backups/monday`, { places });
+    await open(`file://${directory}/backups-2`, { places });
+    expect(existsSync(join(directory, 'backups/monday'))).toBe(true);
   });
 
   it('refuse all other folders in the same words, whether they exist or not', async () => {
-    symlinkSync(join(folder, 'private'), join(folder, 'backups/link'));
+    symlinkSync(join(directory, 'private'), join(directory, 'backups/link'));
     for (const path of ['private', 'none', 'none/below', 'backups-2', 'backups/../private', 'backups/link/copy'])
-      await expect(open(`${folder}/${path}`, { places: [`${folder}/backups`] }), path).rejects.toThrow(NOT_LISTED);
-    expect([existsSync(join(folder, 'none')), readdirSync(join(folder, 'private'))]).toEqual([false, []]);
+      await expect(open(`${directory}/${path}`, { places: [`${directory}/backups`] }), path).rejects.toThrow(
+        NOT_LISTED,
+      );
+    expect([existsSync(join(directory, 'none')), readdirSync(join(directory, 'private'))]).toEqual([false, []]);
   });
 
   it('allow only the named targets if the list is empty', async () => {
-    const backup = { places: [], targets: [{ name: 'nightly', url: `${folder}/backups` }] };
+    const backup = { places: [], targets: [{ name: 'nightly', url: `${directory}/backups` }] };
     await open('nightly', backup);
-    await expect(open(`${folder}/backups-2`, backup)).rejects.toThrow(NOT_LISTED);
+    await expect(open(`${directory}/backups-2`, backup)).rejects.toThrow(NOT_LISTED);
   });
 
   it('compare buckets and whole parts of prefixes', async () => {
@@ -101,16 +103,16 @@ describe('the files of a backup', () => {
   };
 
   it("are for the node's user alone", async () => {
-    expect(await modesIn(join(folder, 'backups'))).toEqual(['600', '700']);
-    expect(await modesIn(join(folder, 'new'))).toEqual(['600', '700']);
-    expect(statSync(join(folder, 'new')).mode & 0o777).toBe(0o700);
+    expect(await modesIn(join(directory, 'backups'))).toEqual(['600', '700']);
+    expect(await modesIn(join(directory, 'new'))).toEqual(['600', '700']);
+    expect(statSync(join(directory, 'new')).mode & 0o777).toBe(0o700);
   });
 
   it('are shared with the group of a folder that has the setgid bit, and with nobody else', async () => {
-    chmodSync(join(folder, 'backups'), 0o2755);
-    expect(await modesIn(join(folder, 'backups'))).toEqual(['640', '750']);
-    chmodSync(join(folder, 'backups-2'), 0o2777);
-    expect(await modesIn(join(folder, 'backups-2'))).toEqual(['660', '770']);
+    chmodSync(join(directory, 'backups'), 0o2755);
+    expect(await modesIn(join(directory, 'backups'))).toEqual(['640', '750']);
+    chmodSync(join(directory, 'backups-2'), 0o2777);
+    expect(await modesIn(join(directory, 'backups-2'))).toEqual(['660', '770']);
   });
 });
 
@@ -120,7 +122,7 @@ describe('a place to restore from', () => {
     ['a damaged marker', BACKUP_MARKER, '{"format":', 'is corrupt'],
     ['a later format', BACKUP_MARKER, `{"format":${BACKUP_FORMAT + 1}}`, 'written by a newer version'],
   ])('is refused with %s', async (_what, name, text, problem) => {
-    const url = join(folder, 'backups');
+    const url = join(directory, 'backups');
     writeFileSync(join(url, name), text);
     await expect(openBackup({ url })).rejects.toThrow(problem);
     writeFileSync(join(url, BACKUP_MARKER), `{"format":${BACKUP_FORMAT}}`);
@@ -128,7 +130,7 @@ describe('a place to restore from', () => {
   });
 
   it('is not created if it is missing', async () => {
-    const url = join(folder, 'mistyped');
+    const url = join(directory, 'mistyped');
     await expect(openBackup({ url })).rejects.toMatchObject({ name: 'BackupTargetError' });
     expect(existsSync(url)).toBe(false);
   });

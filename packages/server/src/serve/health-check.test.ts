@@ -9,15 +9,15 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vit
 import { Authority } from '../../../../test/support/certificates.ts';
 import { checkHealth } from './health-check.ts';
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-health-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-health-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 const liveButNotReady: RequestListener = ({ url }, response) =>
   response.writeHead(url === '/health/live' ? 200 : 503).end();
-const check = (env: Record<string, string>, probe = 'live') => checkHealth(probe, { env, folder });
+const check = (env: Record<string, string>, probe = 'live') => checkHealth(probe, { env, folder: directory });
 
 async function portOf(server: http.Server): Promise<number> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -27,7 +27,7 @@ async function portOf(server: http.Server): Promise<number> {
 
 function writeCluster(...ports: number[]): void {
   const nodes = ports.map((port, at) => ({ name: `us-${at + 1}`, http: `127.0.0.1:${port}` }));
-  writeFileSync(join(folder, 'cluster.yaml'), JSON.stringify({ regions: [{ nodes }] }));
+  writeFileSync(join(directory, 'cluster.yaml'), JSON.stringify({ regions: [{ nodes }] }));
 }
 
 describe('the health check of a container', () => {
@@ -45,8 +45,8 @@ describe('the health check of a container', () => {
   });
 
   it('uses TLS if the HTTP port does', async () => {
-    const { certificate, key } = new Authority(folder).issue('us-1', 'DNS:us.example');
-    writeFileSync(join(folder, 'meridian.yaml'), `tls-certificate-file: ${certificate}\ntls-key-file: ${key}\n`);
+    const { certificate, key } = new Authority(directory).issue('us-1', 'DNS:us.example');
+    writeFileSync(join(directory, 'meridian.yaml'), `tls-certificate-file: ${certificate}\ntls-key-file: ${key}\n`);
     const pair = { cert: readFileSync(certificate), key: readFileSync(key) };
     writeCluster(await portOf(https.createServer(pair, liveButNotReady)));
     await check({});

@@ -105,9 +105,9 @@ async function openEmbedded(
           'repaired incorrect rows or index entries from an earlier release; see the changelog of 0.6.0',
         );
     },
-    onMovedAside: (folder) =>
+    onMovedAside: (directory) =>
       log.warn(
-        { event: 'upgrade.data_set_aside', folder },
+        { event: 'upgrade.data_set_aside', folder: directory },
         'an earlier release wrote to this store after a rollback, and the store continues from that state; data from before the rollback was moved aside, and other regions replicate it again',
       ),
   });

@@ -7,14 +7,14 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { KeptLog } from '../../../../test/conformance/transport-networks.ts';
 import { Authority, type Issue } from '../../../../test/support/certificates.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
-import { temporaryFolder } from '../adapters/temporary-folder.testing.ts';
+import { temporaryDirectory } from '../adapters/temporary-folder.testing.ts';
 import type { TlsPort } from '../adapters/tls/tls-port.ts';
 import { SettingError } from '../config/setting-error.ts';
 import { type OpenedTls, openTls } from './open-tls.ts';
 import { settingsWith } from './serve.testing.ts';
 
 async function open(flags: object, clientsMayLogIn = false, issue: Issue = {}) {
-  const authority = new Authority(temporaryFolder());
+  const authority = new Authority(temporaryDirectory());
   const { certificate, key } = authority.issue('us-1', 'IP:127.0.0.1', issue);
   const files = { tlsCertificateFile: certificate, tlsKeyFile: key, tlsCaFile: authority.rootCertificate };
   const log = new KeptLog();

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { temporaryFolder } from '../adapters/temporary-folder.testing.ts';
+import { temporaryDirectory } from '../adapters/temporary-folder.testing.ts';
 import { type ClusterNode, parseClusterFile } from '../config/cluster-file.ts';
 import { readSettings } from '../config/read-settings.ts';
 import { NODE_SETTINGS, type NodeSettings } from '../config/settings.ts';
@@ -17,7 +17,7 @@ export function clusterWith(sections: object = {}, changes: readonly object[] = 
   });
   const regions = [{ name: 'us', latitude: 0, longitude: 0, nodes }];
   const text = JSON.stringify({ cluster: 'shop', secretFile: 'secret', regions, ...sections });
-  const path = join(temporaryFolder(), 'cluster.yaml');
+  const path = join(temporaryDirectory(), 'cluster.yaml');
   writeFileSync(path, text);
   const clusterFile = parseClusterFile(path, text);
   return { clusterFile, place: clusterFile.regions[0]?.nodes[0] as ClusterNode };

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), '../../../../bin/meridian');
 const HOST = '127.0.0.1';
 /** With the name of the host, because containers that share a temporary folder do not see each other's processes. */
-const FOLDER_PREFIX = `meridian-test-${hostname().replaceAll(/\W/g, '')}-`;
+const DIRECTORY_PREFIX = `meridian-test-${hostname().replaceAll(/\W/g, '')}-`;
 
 export interface NodeProcess {
   readonly region: string;
@@ -21,7 +21,7 @@ export interface NodeProcess {
 /** A node for each region. Each has a channel to this process, and stops when that closes. */
 export class NodeProcesses {
   readonly nodes: readonly NodeProcess[];
-  readonly #folder = newFolder();
+  readonly #directory = newDirectory();
   readonly #children: readonly ChildProcess[];
   readonly #ended: readonly Promise<unknown>[];
   #hasEnded = false;
@@ -50,8 +50,8 @@ export class NodeProcesses {
       },
     };
     // JSON is YAML.
-    writeFileSync(join(this.#folder, 'cluster.yaml'), JSON.stringify(cluster));
-    writeFileSync(join(this.#folder, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
+    writeFileSync(join(this.#directory, 'cluster.yaml'), JSON.stringify(cluster));
+    writeFileSync(join(this.#directory, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
     this.#children = this.nodes.map((node) => this.#start(node));
     this.#ended = this.#children.map((child) =>
       new Promise((resolve) => child.once('exit', resolve).once('error', resolve)).then(() => (this.#hasEnded = true)),
@@ -65,7 +65,7 @@ export class NodeProcesses {
       Object.entries(process.env).filter(([name]) => !/^(?:MERIDIAN_|NODE_OPTIONS$)/.test(name)),
     );
     env.PATH = [dirname(process.execPath), env.PATH].join(delimiter);
-    const log = openSync(join(this.#folder, 'log'), 'a');
+    const log = openSync(join(this.#directory, 'log'), 'a');
     const flags = [
       '--node',
       region,
@@ -78,7 +78,7 @@ export class NodeProcesses {
       '0',
     ];
     const child = spawn('sh', [PROGRAM, 'serve', ...flags], {
-      cwd: this.#folder,
+      cwd: this.#directory,
       env,
       stdio: ['ignore', log, log, 'ipc'],
     });
@@ -91,7 +91,7 @@ export class NodeProcesses {
 
   /** What the nodes have said, if one of them has ended. */
   get failure(): string | undefined {
-    return this.#hasEnded ? readFileSync(join(this.#folder, 'log'), 'utf8').trim() : undefined;
+    return this.#hasEnded ? readFileSync(join(this.#directory, 'log'), 'utf8').trim() : undefined;
   }
 
   async stop(): Promise<void> {
@@ -106,26 +106,26 @@ export class NodeProcesses {
 
   readonly #discard = (): void => {
     for (const child of this.#children) child.kill('SIGKILL');
-    remove(this.#folder);
+    remove(this.#directory);
   };
 }
 
 /** A process that was killed has left its folder, so each start first removes those of processes that are gone. */
-function newFolder(): string {
+function newDirectory(): string {
   for (const name of readdirSync(tmpdir())) {
-    const [, pid] = new RegExp(`^${FOLDER_PREFIX}(\\d+)-\\w{6}$`).exec(name) ?? [];
+    const [, pid] = new RegExp(`^${DIRECTORY_PREFIX}(\\d+)-\\w{6}$`).exec(name) ?? [];
     try {
       if (pid !== undefined && !isRunning(Number(pid))) remove(join(tmpdir(), name));
     } catch {
       // It belongs to another user.
     }
   }
-  return mkdtempSync(join(tmpdir(), `${FOLDER_PREFIX}${process.pid}-`));
+  return mkdtempSync(join(tmpdir(), `${DIRECTORY_PREFIX}${process.pid}-`));
 }
 
 /** It tries again, because a node that is still stopping may add files meanwhile. */
-function remove(folder: string): void {
-  rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+function remove(directory: string): void {
+  rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
 }
 
 function isRunning(pid: number): boolean {

@@ -7,12 +7,12 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { awsCredentials } from './aws-credentials.ts';
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian credentials-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian credentials-'));
 });
 afterEach(() => {
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 const SECRET = 'sEcReT/+=';
@@ -30,7 +30,7 @@ it('reads the environment', async () => {
 });
 
 it('reads a profile of a file, again for each request', async () => {
-  const credentialsFile = join(folder, 'credentials');
+  const credentialsFile = join(directory, 'credentials');
   const text = `# comment\r\n[default]\r\naws_access_key_id = first\r\naws_secret_access_key=${SECRET}\r\n\r\n
     [ other ]\n; aws_access_key_id = no\nAWS_ACCESS_KEY_ID: second # comment\naws_secret_access_key = ${SECRET}
     aws_session_token = token==\nregion = eu-west-1\n[half]\naws_access_key_id = third\n`;
@@ -45,15 +45,15 @@ it('reads a profile of a file, again for each request', async () => {
     await expect(awsCredentials({ credentialsFile, profile }, {})()).rejects.toMatchObject({
       message: `The profile ${profile} of the credentials file ${credentialsFile} has no usable access key and secret key.`,
     });
-  await expect(awsCredentials({ credentialsFile: join(folder, 'none') }, {})()).rejects.toMatchObject({
-    message: `Cannot read the credentials file ${join(folder, 'none')} (ENOENT).`,
+  await expect(awsCredentials({ credentialsFile: join(directory, 'none') }, {})()).rejects.toMatchObject({
+    message: `Cannot read the credentials file ${join(directory, 'none')} (ENOENT).`,
   });
 });
 
 /** The command prints `answer`, and notes its arguments. */
 function command(response: unknown, ...args: readonly string[]): { readonly credentialsCommand: string } {
-  const script = join(folder, 'script.mjs');
-  const log = JSON.stringify(join(folder, 'log'));
+  const script = join(directory, 'script.mjs');
+  const log = JSON.stringify(join(directory, 'log'));
   writeFileSync(
     script,
     `import { appendFileSync } from 'node:fs';
@@ -65,11 +65,11 @@ function command(response: unknown, ...args: readonly string[]): { readonly cred
   return { credentialsCommand: [`"${process.execPath}" "${script}"`, ...args].join(' ') };
 }
 
-const runs = (): readonly string[] => readFileSync(join(folder, 'log'), 'utf8').trim().split('\n');
+const runs = (): readonly string[] => readFileSync(join(directory, 'log'), 'utf8').trim().split('\n');
 const response = { Version: 1, AccessKeyId: 'id', SecretAccessKey: SECRET, SessionToken: 'token' };
 
 it('runs a command without a shell, and keeps its answer', async () => {
-  const proof = join(folder, 'proof');
+  const proof = join(directory, 'proof');
   const credentials = awsCredentials(command(response, '"two words"', '$HOME', ';touch', `"${proof}"`), {});
   for (let time = 0; time < 2; time++)
     expect(await credentials()).toEqual({ accessKeyId: 'id', secretAccessKey: SECRET, sessionToken: 'token' });
@@ -105,7 +105,7 @@ it('never shows what a failed command printed', { tags: 'ci' }, async () => {
     expect(error.cause).toBeUndefined();
   }
   for (const [credentialsCommand, code] of [
-    [join(folder, 'none'), 'ENOENT'],
+    [join(directory, 'none'), 'ENOENT'],
     ['', 'ERR_INVALID_ARG_VALUE'],
   ] as const)
     await expect(awsCredentials({ credentialsCommand }, {})()).rejects.toMatchObject({
@@ -114,7 +114,7 @@ it('never shows what a failed command printed', { tags: 'ci' }, async () => {
 });
 
 it('takes the profile that AWS_PROFILE names, unless the environment has keys', async () => {
-  const path = join(folder, 'credentials');
+  const path = join(directory, 'credentials');
   writeFileSync(path, `[ops]\naws_access_key_id = of-profile\naws_secret_access_key = ${SECRET}\n`);
   const environment = { AWS_PROFILE: 'ops', AWS_SHARED_CREDENTIALS_FILE: path };
   expect(await awsCredentials({}, environment)()).toMatchObject({ accessKeyId: 'of-profile' });
@@ -124,13 +124,13 @@ it('takes the profile that AWS_PROFILE names, unless the environment has keys', 
 
 it("gets keys from AWS's library: of a file again and again, and those of a container's role once", async () => {
   for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) vi.stubEnv(name, undefined);
-  for (const name of ['AWS_CONFIG_FILE', 'AWS_SHARED_CREDENTIALS_FILE']) vi.stubEnv(name, join(folder, 'absent'));
+  for (const name of ['AWS_CONFIG_FILE', 'AWS_SHARED_CREDENTIALS_FILE']) vi.stubEnv(name, join(directory, 'absent'));
   vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
   onTestFinished(() => void vi.unstubAllEnvs());
   const credentials = awsCredentials({ credentials: 'aws' }, {});
   await expect(credentials()).rejects.toMatchObject({ problem: 'DENIED', message: expect.stringContaining('EKS') });
 
-  const file = join(folder, 'absent');
+  const file = join(directory, 'absent');
   const now = vi.spyOn(Date, 'now');
   for (const id of ['first', 'second']) {
     writeFileSync(file, `[default]\naws_access_key_id = ${id}\naws_secret_access_key = ${SECRET}\n`);
@@ -154,9 +154,9 @@ it("gets keys from AWS's library: of a file again and again, and those of a cont
   }).listen(0, '127.0.0.1');
   onTestFinished(() => void server.close());
   await once(server, 'listening');
-  writeFileSync(join(folder, 'pod'), 'of-the-pod');
+  writeFileSync(join(directory, 'pod'), 'of-the-pod');
   vi.stubEnv('AWS_CONTAINER_CREDENTIALS_FULL_URI', `http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
-  vi.stubEnv('AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE', join(folder, 'pod'));
+  vi.stubEnv('AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE', join(directory, 'pod'));
   for (const _time of [1, 2])
     expect(await credentials()).toEqual({ accessKeyId: 'id', secretAccessKey: SECRET, sessionToken: 'token' });
   expect(asked).toEqual(['of-the-pod']);

@@ -11,7 +11,7 @@ import { syncDirectories } from '../leveldb/directory/store-directory.ts';
 import { checkObjectName, isObjectName } from './object-name.ts';
 
 /** Holds the objects that are being written. All are in one folder, so that those of a crashed node are found quickly. */
-const PARTIAL_FOLDER = '.partial';
+const PARTIAL_DIRECTORY = '.partial';
 /** Longer than a write takes, even if the clocks of two machines differ by hours. */
 const ABANDONED_AFTER_MS = 24 * 60 * 60 * 1_000;
 
@@ -53,7 +53,7 @@ function oneAtATime(root: string): Run {
  * probably not mounted, and backups would fill the disk below it.
  * @throws BackupTargetError
  */
-export async function openFolderTarget(root: string, mustExist = false): Promise<BackupTarget> {
+export async function openDirectoryTarget(root: string, mustExist = false): Promise<BackupTarget> {
   // Only commands ask for an existing folder, and they have no store.
   const run: Run = mustExist ? (work) => work() : oneAtATime(root);
   try {
@@ -64,40 +64,40 @@ export async function openFolderTarget(root: string, mustExist = false): Promise
       await mkdir(root, 0o700).catch(ignoreCode('EEXIST'));
       await syncDirectories(root, root);
     });
-    return new FolderTarget(root, folderModeIn((await stat(root)).mode), run);
+    return new DirectoryTarget(root, directoryModeIn((await stat(root)).mode), run);
   } catch (error) {
     throw failure(root, error);
   }
 }
 
 /** A backup has all data, so it is for this user alone. A folder with the setgid bit is one that its group shares on purpose. */
-function folderModeIn(rootMode: number): number {
+function directoryModeIn(rootMode: number): number {
   return 0o700 | (rootMode & SETGID ? rootMode & 0o070 : 0);
 }
 
 /** Several processes may use one folder, also over NFS. */
-class FolderTarget implements BackupTarget {
+class DirectoryTarget implements BackupTarget {
   readonly #root: string;
   readonly #partials: string;
-  readonly #folderMode: number;
+  readonly #directoryMode: number;
   readonly #run: Run;
   #isPrepared = false;
   /** The folder of the last object. The folders above it need no further sync. */
-  #durableFolder: string | undefined;
+  #durableDirectory: string | undefined;
 
-  constructor(root: string, folderMode: number, run: Run) {
+  constructor(root: string, directoryMode: number, run: Run) {
     this.#run = run;
-    this.#folderMode = folderMode;
+    this.#directoryMode = directoryMode;
     this.#root = root;
-    this.#partials = join(root, PARTIAL_FOLDER);
+    this.#partials = join(root, PARTIAL_DIRECTORY);
   }
 
   write(name: string, bytes: Uint8Array): Promise<void> {
     return this.#use(name, async (path) => {
       if (!(await isExistingFile(path))) await this.#create(path, bytes);
       // Also for an object that was there, because its writer may have crashed before it did this.
-      await syncDirectories(dirname(path), dirname(path) === this.#durableFolder ? path : this.#partials);
-      this.#durableFolder = dirname(path);
+      await syncDirectories(dirname(path), dirname(path) === this.#durableDirectory ? path : this.#partials);
+      this.#durableDirectory = dirname(path);
     });
   }
 
@@ -139,7 +139,7 @@ class FolderTarget implements BackupTarget {
     if (!this.#isPrepared) await this.#prepare();
     const partial = join(this.#partials, randomUUID());
     try {
-      const handle = await open(partial, 'wx', this.#folderMode & 0o666);
+      const handle = await open(partial, 'wx', this.#directoryMode & 0o666);
       try {
         // `writeFile` takes a turn of the event loop for each 512 KiB, which is slow on a busy node.
         for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at)).bytesWritten;
@@ -147,8 +147,8 @@ class FolderTarget implements BackupTarget {
       } finally {
         await handle.close();
       }
-      const created = await mkdir(dirname(path), { recursive: true, mode: this.#folderMode });
-      if (created !== undefined) this.#durableFolder = undefined;
+      const created = await mkdir(dirname(path), { recursive: true, mode: this.#directoryMode });
+      if (created !== undefined) this.#durableDirectory = undefined;
       await rename(partial, path);
     } catch (error) {
       await rm(partial, { force: true }).catch(() => undefined);
@@ -158,7 +158,7 @@ class FolderTarget implements BackupTarget {
 
   /** Runs only once: if the folder for partial objects is missing later, the disk is no longer mounted, and writes must fail. */
   async #prepare(): Promise<void> {
-    await mkdir(this.#partials, this.#folderMode).catch(ignoreCode('EEXIST'));
+    await mkdir(this.#partials, this.#directoryMode).catch(ignoreCode('EEXIST'));
     for (const file of await readdir(this.#partials)) {
       const path = join(this.#partials, file);
       const mtimeMs = (await stat(path).catch(ignoreCode('ENOENT')))?.mtimeMs ?? Number.POSITIVE_INFINITY;
@@ -169,12 +169,12 @@ class FolderTarget implements BackupTarget {
   }
 
   /** `folder` is empty or ends with a slash, and so do the names of folders, so that the order is that of whole names. */
-  async *#walk(folder: string, prefix: string): AsyncGenerator<BackupObject> {
+  async *#walk(directory: string, prefix: string): AsyncGenerator<BackupObject> {
     // Leaves out `lost+found`, for example, which only root may read.
-    const entries = (await this.#run(() => readdir(join(this.#root, folder), { withFileTypes: true }))).filter(
+    const entries = (await this.#run(() => readdir(join(this.#root, directory), { withFileTypes: true }))).filter(
       (entry) => isObjectName(entry.name) && (entry.isFile() || entry.isDirectory()),
     );
-    const names = entries.map((entry) => `${folder}${entry.name}${entry.isDirectory() ? '/' : ''}`).sort();
+    const names = entries.map((entry) => `${directory}${entry.name}${entry.isDirectory() ? '/' : ''}`).sort();
     for (const name of names) {
       if (!name.startsWith(prefix) && !(name.endsWith('/') && prefix.startsWith(name))) continue;
       if (name.endsWith('/')) yield* this.#walk(name, prefix);

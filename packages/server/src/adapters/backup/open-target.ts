@@ -3,7 +3,7 @@ import { basename, dirname, isAbsolute, join, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import { type AwsCredentialSources, awsCredentials } from './aws-credentials.ts';
-import { openFolderTarget } from './folder-target.ts';
+import { openDirectoryTarget } from './folder-target.ts';
 import { REGION, type S3Place } from './s3-bucket.ts';
 import { S3Target } from './s3-target.ts';
 
@@ -39,7 +39,7 @@ const NO_ENDPOINT = 'The storage endpoint is not a URL. Example: https://minio.e
  */
 export async function openBackupTarget(url: string, options: BackupTargetOptions = {}): Promise<BackupTarget> {
   const place = placeOf(url);
-  if ('folder' in place) return openFolderTarget(place.folder, options.isRead);
+  if ('folder' in place) return openDirectoryTarget(place.folder, options.isRead);
   const { environment = process.env } = options;
   const endpoint = options.endpoint ?? (environment.AWS_ENDPOINT_URL_S3 || environment.AWS_ENDPOINT_URL);
   const region = environment.AWS_REGION || environment.AWS_DEFAULT_REGION || 'us-east-1';

@@ -229,8 +229,8 @@ describe('the server with the keys', () => {
 
 describe('a file with the keys', () => {
   it('is read again when it has changed', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'keys-'));
-    const path = join(folder, 'login.jwks');
+    const directory = mkdtempSync(join(tmpdir(), 'keys-'));
+    const path = join(directory, 'login.jwks');
     const write = (...keys: readonly IssuerKey[]) =>
       writeFileSync(path, JSON.stringify({ keys: keys.map(({ jwk }) => jwk) }));
     write(key);
@@ -242,7 +242,7 @@ describe('a file with the keys', () => {
     await changed;
     expect(await verifier.verify(old, Date.now())).toEqual({ problem: 'unknown key' });
     expect(await verifier.verify(await sign(next), Date.now())).toHaveProperty('claims');
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 
   it('is named in the log if it is missing', async () => {

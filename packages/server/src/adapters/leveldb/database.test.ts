@@ -1,6 +1,6 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
-import { temporaryFolder } from '../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../temporary-folder.testing.ts';
 import { Database } from './database.ts';
 import { KIND, numberText } from './stored-form.ts';
 import { VerifiedTables } from './verified/verified-tables.ts';
@@ -21,7 +21,7 @@ async function write(database: Database, keys: readonly RecordKey[], firstSequen
 
 /** Returns a database that has `KEYS`, and no filter of them yet. */
 async function reopened(): Promise<Database> {
-  const path = temporaryFolder();
+  const path = temporaryDirectory();
   const first = await Database.open(path, LIMITS, true);
   await write(first, KEYS, 1);
   await first.close();

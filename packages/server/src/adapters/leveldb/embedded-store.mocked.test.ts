@@ -96,7 +96,7 @@ const ASKED_AGAIN_MS = FIGURE_MS + 1;
 const SMALL: FlushLimits = { rowsMax: 1_000, segmentBytes: 64 * 1024 };
 
 describe('an embedded store', () => {
-  let folder: string;
+  let directory: string;
   let path: string;
   const open = (more: Partial<EmbeddedStoreOptions> = {}) =>
     openEmbeddedStore({
@@ -126,11 +126,11 @@ describe('an embedded store', () => {
     failures.length = 0;
     writes.failing = false;
     disk.free = undefined;
-    folder = await mkdtemp(join(tmpdir(), 'meridian-store-'));
-    path = join(folder, 'store');
+    directory = await mkdtemp(join(tmpdir(), 'meridian-store-'));
+    path = join(directory, 'store');
   });
   afterEach(() => vi.restoreAllMocks());
-  afterEach(() => rm(folder, { recursive: true, force: true }));
+  afterEach(() => rm(directory, { recursive: true, force: true }));
 
   it('tells the preallocated part of its log from its data', async () => {
     const store = await open({ limits: { rowsMax: 1_000, segmentBytes: MEBIBYTE } });
@@ -242,10 +242,10 @@ describe('an embedded store', () => {
 
   it('fails writes as a store does where its folder was moved away, and takes them once it is back', async () => {
     const store = await open();
-    await rename(path, join(folder, 'elsewhere'));
+    await rename(path, join(directory, 'elsewhere'));
     await sleep(ASKED_AGAIN_MS);
     await expect(put(store, 'a')).rejects.toMatchObject({ name: 'StoreFailedError', isDoubtful: false });
-    await rename(join(folder, 'elsewhere'), path);
+    await rename(join(directory, 'elsewhere'), path);
     expect(await put(store, 'a')).toBe(1);
     await store.close();
   });
@@ -293,12 +293,12 @@ describe('an embedded store', () => {
   });
 
   it('syncs every folder that names one which was made for it', async () => {
-    path = join(folder, 'a', 'b', 'store');
+    path = join(directory, 'a', 'b', 'store');
     synced.length = 0;
     await (await open()).close();
-    const above = [join(path, 'leveldb'), path, join(folder, 'a', 'b')];
+    const above = [join(path, 'leveldb'), path, join(directory, 'a', 'b')];
     const made = ['rows-new', 'rows'].map((name) => join(path, 'leveldb', name));
-    expect(synced).toEqual([...made, ...above, join(folder, 'a'), folder]);
+    expect(synced).toEqual([...made, ...above, join(directory, 'a'), directory]);
     await rm(path, { recursive: true });
     synced.length = 0;
     await (await open()).close();
@@ -476,11 +476,11 @@ describe('an embedded store', () => {
     const written = vi.spyOn(Batch.prototype, 'write').mockRejectedValueOnce(new Error('the disk failed'));
     await put(store, 'd');
     await expect.poll(() => written.mock.settledResults.some(({ type }) => type === 'rejected')).toBe(true);
-    await rename(rows, join(folder, 'elsewhere'));
+    await rename(rows, join(directory, 'elsewhere'));
     await expect(put(store, 'e')).rejects.toMatchObject({ name: 'StoreFailedError' });
     await expect(store.get('absent' as RecordKey)).rejects.toMatchObject({ name: 'StoreFailedError' });
     await rm(rows, { recursive: true });
-    await rename(join(folder, 'elsewhere'), rows);
+    await rename(join(directory, 'elsewhere'), rows);
     await expect.poll(() => Promise.resolve(store.get('a' as RecordKey)).catch(() => undefined)).toHaveLength(20);
     await put(store, 'f');
     const { rows: kept } = await store.changes(0 as Sequence, { rowsMax: 100, bytesMax: MEBIBYTE });
@@ -625,9 +625,9 @@ describe('an embedded store', () => {
     const store = await open();
     await put(store, 'a');
     await put(store, 'b');
-    await cp(path, join(folder, 'crashed'), { recursive: true });
+    await cp(path, join(directory, 'crashed'), { recursive: true });
     await store.close();
-    path = join(folder, 'crashed');
+    path = join(directory, 'crashed');
     await truncate(join(path, 'leveldb', 'commits-0.log'), left);
     await expect(open()).rejects.toMatchObject({
       problem: 'UNREADABLE',

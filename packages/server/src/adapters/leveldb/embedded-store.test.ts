@@ -4,7 +4,7 @@ import { ClassicLevel } from 'classic-level';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { allChanges, ORIGIN, position, put, remove } from '../../../../../test/conformance/store/moves.ts';
 import { StoreFullError } from '../../ports/store.ts';
-import { temporaryFolder } from '../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../temporary-folder.testing.ts';
 import { DiskSpace, OPEN_BYTES_MIN } from './directory/disk-space.ts';
 import { withStore } from './embedded-store.testing.ts';
 import { HEAD_KEY, NEWEST_FORMAT } from './stored-form.ts';
@@ -20,7 +20,7 @@ function filesWith(text: string, path: string): readonly string[] {
 
 describe('an embedded store', () => {
   it('has after a crash all that was only in its log', async () => {
-    const [path, crashed] = [temporaryFolder(), temporaryFolder()];
+    const [path, crashed] = [temporaryDirectory(), temporaryDirectory()];
     await withStore(path, (store) => Promise.all([put(store, 'changed', 'old'), put(store, 'removed', 'old')]));
     const positions = new Map([[ORIGIN, position(5, 4)]]);
     await withStore(path, async (store) => {
@@ -44,7 +44,7 @@ describe('an embedded store', () => {
 
   it('erases the key and the value of a removed record from all its files', async () => {
     // It repeats nothing, so compression leaves it readable.
-    const [path, secret] = [temporaryFolder(), 'Zq8#xW2!kV5%'];
+    const [path, secret] = [temporaryDirectory(), 'Zq8#xW2!kV5%'];
     // Later commits overwrite only the beginning of the log.
     const value = secret.padStart(8_000);
     await withStore(path, (store) => Promise.all([put(store, 'kept', 'value'), put(store, secret, value)]));
@@ -63,7 +63,7 @@ describe('an embedded store', () => {
     const reserveBytes = 64 * OPEN_BYTES_MIN;
     const bytesFree = vi.spyOn(DiskSpace.prototype, 'bytesFree').mockReturnValue(2 * reserveBytes);
     await withStore(
-      temporaryFolder(),
+      temporaryDirectory(),
       async (store) => {
         await Promise.all([put(store, 'a', 'old'), put(store, 'b', 'old')]);
         expect(store.isShortOfRoom?.()).toBe(false);
@@ -80,11 +80,11 @@ describe('an embedded store', () => {
 
   it('does not open on a full disk', async () => {
     vi.spyOn(DiskSpace.prototype, 'bytesFree').mockReturnValue(OPEN_BYTES_MIN - 1);
-    await expect(withStore(temporaryFolder(), allChanges)).rejects.toThrow('too few to open a store');
+    await expect(withStore(temporaryDirectory(), allChanges)).rejects.toThrow('too few to open a store');
   });
 
   it('does not open in the format of a later release', async () => {
-    const path = temporaryFolder();
+    const path = temporaryDirectory();
     await withStore(path, allChanges);
     const level = new ClassicLevel<string, object>(join(path, 'leveldb', 'rows'), { valueEncoding: 'json' });
     await level.put(HEAD_KEY, { ...(await level.get(HEAD_KEY)), format: NEWEST_FORMAT + 1 });

@@ -23,13 +23,13 @@ const KEPT = 'kept-90d2a6e8f7b1';
 const ORIGIN = 'eu-1.0123456789abcdef' as StoreId;
 const POSITION = { cursor: 7, applied: 7, isFilled: true } as StreamPosition;
 
-let folder: string;
+let directory: string;
 let path: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'meridian-new-files-'));
-  path = join(folder, 'store');
+  directory = await mkdtemp(join(tmpdir(), 'meridian-new-files-'));
+  path = join(directory, 'store');
 });
-afterEach(() => rm(folder, { recursive: true, force: true }));
+afterEach(() => rm(directory, { recursive: true, force: true }));
 
 const open = (at = path, onError: (error: unknown) => void = () => undefined) =>
   openEmbeddedStore({
@@ -146,7 +146,7 @@ async function expectRows(store: Store, expected: ReadonlyMap<string, Uint8Array
 
 it('opens with every acknowledged write after a crash that follows this beside writes', async () => {
   for (let round = 0; round < 6; round++) {
-    path = join(folder, `store-${round}`);
+    path = join(directory, `store-${round}`);
     const store = await openEmbeddedStore({ path, storeName: 'us-1' as StoreName, random: systemRandom });
     let isErased = false;
     let count = 0;
@@ -156,7 +156,7 @@ it('opens with every acknowledged write after a crash that follows this beside w
     await erase(store);
     isErased = true;
     await writing;
-    const crashed = join(folder, `crashed-${round}`);
+    const crashed = join(directory, `crashed-${round}`);
     cpSync(path, crashed, { recursive: true });
     await store.close();
     const again = await open(crashed);

@@ -16,7 +16,7 @@ beforeEach(async () => {
 afterEach(async () => {
   vi.restoreAllMocks();
   await level.close();
-  await rm(level.folder, { recursive: true });
+  await rm(level.directory, { recursive: true });
 });
 
 it('keeps no old version for a forgotten cursor, which holds up no write and still reads its moment', async () => {

@@ -51,8 +51,8 @@ export class LevelHandle {
   }
 
   /** @throws what LevelDB fails with */
-  static async open(folder: string, options: LevelOptions): Promise<LevelHandle> {
-    const level: Level = new ClassicLevel(folder, { ...options, keyEncoding: 'utf8', valueEncoding: 'buffer' });
+  static async open(directory: string, options: LevelOptions): Promise<LevelHandle> {
+    const level: Level = new ClassicLevel(directory, { ...options, keyEncoding: 'utf8', valueEncoding: 'buffer' });
     try {
       await level.open();
     } catch (error) {
@@ -61,7 +61,7 @@ export class LevelHandle {
     return new LevelHandle(level, options.cacheSize !== 0);
   }
 
-  get folder(): string {
+  get directory(): string {
     return this.#level.location;
   }
 

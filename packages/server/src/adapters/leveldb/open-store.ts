@@ -36,7 +36,7 @@ import { messageOf } from './message-of.ts';
 import { emptyState, migrateFromLmdb, rowsOf } from './migration/migrate-from-lmdb.ts';
 import { inspectTables } from './repair/inspect-tables.ts';
 import { needsOnlyRepair, repairStore } from './repair/repair-store.ts';
-import { holdsState, type Origin, ROWS_FOLDER } from './stored-form.ts';
+import { holdsState, type Origin, ROWS_DIRECTORY } from './stored-form.ts';
 import { ensureTestedVersions } from './tested-versions.ts';
 import { type LogCheckpoint, type RoomCheck, writeRows } from './write-rows.ts';
 
@@ -46,12 +46,12 @@ const MEBIBYTE = 1024 * 1024;
  * The subfolder for LevelDB and the write-ahead log. A subfolder is needed because earlier releases keep files with the same names directly
  * in the store's folder.
  */
-const FOLDER = 'leveldb';
+const DIRECTORY = 'leveldb';
 /**
  * The prefix of a folder that keeps outdated LevelDB data. The last sequence in that data completes the name. The data becomes outdated if
  * the operator rolls back to an earlier release, and that release writes to its own LMDB files.
  */
-const ASIDE = `${FOLDER}-until-`;
+const ASIDE = `${DIRECTORY}-until-`;
 
 /** Scales LevelDB's buffers and files to the size of the disk. Larger ones save compaction work, but need more free space. */
 function limitsFor({ totalBytes }: DiskSpace): DatabaseLimits {
@@ -109,7 +109,7 @@ function withPinnedPaths(directory: PinnedDirectory, options: EmbeddedStoreOptio
     ...options,
     directory,
     path: directory.path,
-    folder: join(directory.path, FOLDER),
+    folder: join(directory.path, DIRECTORY),
     onError: (error) => options.onError?.(directory.errorWithConfiguredPath(error)),
     onMovedAside: (folder) => options.onMovedAside?.(directory.withConfiguredPath(folder)),
     onSalvaging: (reason) => options.onSalvaging?.(directory.withConfiguredPath(reason)),
@@ -146,7 +146,7 @@ async function openOrSalvage(options: OpenOptions, space: DiskSpace, lock: FileL
  * @throws StoreOpenError, which names the damaged files
  */
 async function salvageDamaged(damage: DamageFound, options: OpenOptions, space: DiskSpace): Promise<void> {
-  const { path, folder, storeName, random, hasOtherStores = false, limits = FLUSH_LIMITS } = options;
+  const { path, folder: directory, storeName, random, hasOtherStores = false, limits = FLUSH_LIMITS } = options;
   if (!hasOtherStores && !isLossAccepted(path)) {
     const advice = `No other store has its data: restore a backup, or create the file ${join(path, ACCEPT_FILE)} to continue with the undamaged rows`;
     throw new StoreOpenError('UNREADABLE', `${damage.message}. ${advice}`, damage);
@@ -158,7 +158,7 @@ async function salvageDamaged(damage: DamageFound, options: OpenOptions, space: 
   };
   try {
     const replaced = await replaceBySalvage({
-      from: folder,
+      from: directory,
       known: damage.files,
       idAfter,
       hasOtherStores,
@@ -178,11 +178,11 @@ async function salvageDamaged(damage: DamageFound, options: OpenOptions, space: 
  * @throws DamageFound, also if an earlier run has left a damage report
  */
 async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
-  const { folder } = options;
-  const reported = await readReport(folder);
-  if (reported?.length === 0 && (await needsOnlyRepair(folder, options.onInspecting))) await removeReport(folder);
-  else if (reported) throw damageIn(folder, reported);
-  const monitor = new TableMonitor(join(folder, ROWS_FOLDER), space, options.monitorLimits);
+  const { folder: directory } = options;
+  const reported = await readReport(directory);
+  if (reported?.length === 0 && (await needsOnlyRepair(directory, options.onInspecting))) await removeReport(directory);
+  else if (reported) throw damageIn(directory, reported);
+  const monitor = new TableMonitor(join(directory, ROWS_DIRECTORY), space, options.monitorLimits);
   try {
     return await openLocked(options, space, lock, monitor);
   } catch (error) {
@@ -191,15 +191,15 @@ async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileL
     if (monitor.found.length === 0 && !isCorruption(cause)) throw error;
     // If LevelDB has been open, it may have compacted the damaged files away. Save a report, so that the next start knows of the damage.
     const mayBeCompacted = !(error instanceof DamageFound) && monitor.found.some(({ blocks }) => blocks);
-    if (mayBeCompacted) await writeReport(folder, monitor.found).catch(() => undefined);
-    throw damageIn(folder, monitor.found, cause);
+    if (mayBeCompacted) await writeReport(directory, monitor.found).catch(() => undefined);
+    throw damageIn(directory, monitor.found, cause);
   }
 }
 
-function damageIn(folder: string, files: readonly DamagedFile[], cause?: unknown): DamageFound {
+function damageIn(directory: string, files: readonly DamagedFile[], cause?: unknown): DamageFound {
   const names = files.map(({ name }) => name).join(', ');
   const why = names ? `these files are damaged or missing: ${names}` : 'LevelDB has found damage in its files';
-  return new DamageFound(files, `the store cannot be opened: ${join(folder, ROWS_FOLDER)}: ${why}`, cause);
+  return new DamageFound(files, `the store cannot be opened: ${join(directory, ROWS_DIRECTORY)}: ${why}`, cause);
 }
 
 async function openLocked(
@@ -208,9 +208,9 @@ async function openLocked(
   lock: FileLock,
   monitor: TableMonitor,
 ): Promise<Store> {
-  const { path, folder } = options;
+  const { path, folder: directory } = options;
   const limits = options.sizes ?? limitsFor(space);
-  let { database, isNew } = await openDatabase(folder, limits, monitor);
+  let { database, isNew } = await openDatabase(directory, limits, monitor);
   let released: LegacyLmdbStore | undefined;
   try {
     let found = await readState(database, path);
@@ -229,22 +229,22 @@ async function openLocked(
       await database.close();
       await monitor.forget();
       await clear(found, options);
-      ({ database, isNew } = await openDatabase(folder, limits, monitor));
+      ({ database, isNew } = await openDatabase(directory, limits, monitor));
     }
     const opened = current
       ? await recover(database, current, space, options)
       : await createOrMigrate(database, released, space, options);
-    const birth = reportedCreationTime(await creationTimeOf(join(folder, SEGMENT_FILES[0])), opened.origin);
+    const birth = reportedCreationTime(await creationTimeOf(join(directory, SEGMENT_FILES[0])), opened.origin);
     if (released) {
       await released.close();
       released = undefined;
       await LegacyLmdbStore.flagAsCopy(path);
     }
     // Salvage and migration replace these files, so they are watched only from here on.
-    const fixed = [ROWS_FOLDER, ...SEGMENT_FILES].map((name) => join(FOLDER, name));
-    await options.directory.watch(fixed, [join(FOLDER, ROWS_FOLDER, 'CURRENT')]);
-    const reopen = () => reopenDatabase(join(folder, ROWS_FOLDER), limits, monitor);
-    const removeDiagnosticLog = () => removeLogOf(join(folder, ROWS_FOLDER));
+    const fixed = [ROWS_DIRECTORY, ...SEGMENT_FILES].map((name) => join(DIRECTORY, name));
+    await options.directory.watch(fixed, [join(DIRECTORY, ROWS_DIRECTORY, 'CURRENT')]);
+    const reopen = () => reopenDatabase(join(directory, ROWS_DIRECTORY), limits, monitor);
+    const removeDiagnosticLog = () => removeLogOf(join(directory, ROWS_DIRECTORY));
     return new EmbeddedStore({
       ...options,
       ...opened,
@@ -261,8 +261,8 @@ async function openLocked(
     // If the store was new, delete what was made of it, because the operator may roll back to an earlier release that needs the space.
     // Delete LevelDB's folder first, because its metadata refers to the write-ahead log.
     if (isNew)
-      await removeRows(folder)
-        .then(() => removeEmptyLog(folder))
+      await removeRows(directory)
+        .then(() => removeEmptyLog(directory))
         .catch(() => undefined);
     throw error;
   } finally {
@@ -275,12 +275,12 @@ async function openLocked(
  * @throws StoreOpenError, DamageFound
  */
 async function openRepaired(
-  { path, folder, onInspecting, onRepaired }: OpenOptions,
+  { path, folder: directory, onInspecting, onRepaired }: OpenOptions,
   limits: DatabaseLimits,
   space: DiskSpace,
   monitor: TableMonitor,
 ): Promise<Database> {
-  const rows = join(folder, ROWS_FOLDER);
+  const rows = join(directory, ROWS_DIRECTORY);
   let database: Database | undefined;
   try {
     const inspection = await inspectTables(rows, onInspecting);
@@ -338,20 +338,23 @@ async function openLmdbStoreAt(path: string, found: StoredMetadata | undefined):
  * The folder may instead hold a complete store that is out of date, because an earlier release has run after a rollback. That store is
  * moved aside, not deleted, because in a cluster with one region it may be the only copy of some writes.
  */
-async function clear(found: StoredMetadata | undefined, { path, folder, onMovedAside }: OpenOptions): Promise<void> {
-  if (!found) return removeRows(folder);
+async function clear(
+  found: StoredMetadata | undefined,
+  { path, folder: directory, onMovedAside }: OpenOptions,
+): Promise<void> {
+  if (!found) return removeRows(directory);
   // The name may be taken, because there may have been two rollbacks at the same sequence.
   const aside = unusedName(join(path, ASIDE + found.state.sequence));
-  await rename(folder, aside);
-  await mkdir(folder, 0o700);
+  await rename(directory, aside);
+  await mkdir(directory, 0o700);
   onMovedAside?.(aside);
 }
 
 /** Deletes LevelDB's folder. It is renamed first, because an interrupted deletion would leave a folder that LevelDB cannot open. */
-async function removeRows(folder: string): Promise<void> {
-  const removed = join(folder, 'removed');
+async function removeRows(directory: string): Promise<void> {
+  const removed = join(directory, 'removed');
   await rm(removed, { recursive: true, force: true });
-  await rename(join(folder, ROWS_FOLDER), removed);
+  await rename(join(directory, ROWS_DIRECTORY), removed);
   await rm(removed, { recursive: true });
 }
 
@@ -366,12 +369,12 @@ async function removeLogOf(rows: string): Promise<void> {
  * @throws DamageFound, StoreOpenError UNREADABLE
  */
 async function openDatabase(
-  folder: string,
+  directory: string,
   limits: DatabaseLimits,
   monitor: TableMonitor,
 ): Promise<{ readonly database: Database; readonly isNew: boolean }> {
   try {
-    const rows = join(folder, ROWS_FOLDER);
+    const rows = join(directory, ROWS_DIRECTORY);
     const files = await readdir(rows).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return [];
       throw error;
@@ -380,12 +383,12 @@ async function openDatabase(
     if (isNew) await makeDatabase(rows, limits);
     const list = await readFileList(rows);
     const damaged = await monitor.checkAtStart(list.tables, (number) => holdsState(list.spans.get(number)));
-    if (damaged.length > 0) throw damageIn(folder, damaged);
+    if (damaged.length > 0) throw damageIn(directory, damaged);
     await cutDamagedLogs(rows, list);
     return { database: await Database.open(rows, limits, false, { held: monitor, spans: liveSpans(list) }), isNew };
   } catch (error) {
     if (error instanceof DamageFound) throw error;
-    throw new StoreOpenError('UNREADABLE', `the store at ${folder} cannot be opened: ${messageOf(error)}`, error);
+    throw new StoreOpenError('UNREADABLE', `the store at ${directory} cannot be opened: ${messageOf(error)}`, error);
   }
 }
 
@@ -435,21 +438,29 @@ async function createOrMigrate(
   database: Database,
   released: LegacyLmdbStore | undefined,
   space: DiskSpace,
-  { path, folder, storeName, random, syncParents, limits = FLUSH_LIMITS, onProgress = () => undefined }: OpenOptions,
+  {
+    path,
+    folder: directory,
+    storeName,
+    random,
+    syncParents,
+    limits = FLUSH_LIMITS,
+    onProgress = () => undefined,
+  }: OpenOptions,
 ): Promise<Opened> {
-  const log = await CommitLog.create(folder, limits.segmentBytes, random.uint32());
+  const log = await CommitLog.create(directory, limits.segmentBytes, random.uint32());
   const hasRoomFor: RoomCheck = (bytes) => space.hasRoomToOpenAfter(bytes);
   try {
     // The log's files must be durable before LevelDB's metadata refers to them.
-    await syncDirectories(folder, folder);
+    await syncDirectories(directory, directory);
     await syncParents();
-    await touchAfterCreation(join(folder, SEGMENT_FILES[0]));
+    await touchAfterCreation(join(directory, SEGMENT_FILES[0]));
     if (!released) {
       const state = emptyState(storeIdFor(storeName, random.id(ID_LENGTH)));
       await writeRows(database, new PendingRows(state), checkpointOf(log), hasRoomFor, false);
       return { log, state, isNew: true, origin: undefined };
     }
-    const birth = await creationTimeOf(join(folder, SEGMENT_FILES[0]));
+    const birth = await creationTimeOf(join(directory, SEGMENT_FILES[0]));
     // LevelDB data that was moved aside after a rollback may hold writes that peers have seen, but that the LMDB store lacks. In that case,
     // report the creation time of the new files. The node takes the changed time for a restored backup, and asks all peers for lost writes.
     const isOlder = (await readdir(path)).some((name) => name.startsWith(ASIDE));
@@ -471,9 +482,9 @@ async function recover(
   database: Database,
   { head, state, origin }: StoredMetadata,
   space: DiskSpace,
-  { path, folder }: OpenOptions,
+  { path, folder: directory }: OpenOptions,
 ): Promise<Opened> {
-  const { log, entries } = await CommitLog.open(folder, head.logNumber, head.logSalt, head.logBytes);
+  const { log, entries } = await CommitLog.open(directory, head.logNumber, head.logSalt, head.logBytes);
   if (entries.length === 0) return { log, state, isNew: false, origin };
   const rows = rowsOf(entries, state);
   try {

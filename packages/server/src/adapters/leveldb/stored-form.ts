@@ -9,7 +9,7 @@ import { ALL_KEYS, overlap, type TableSpan } from './sstable/table-file.ts';
 /** The layout of a store in LevelDB: its keys and the encoding of their values. Existing stores depend on all of it. */
 
 /** The name of LevelDB's own folder, which lies beside the files of our write-ahead log. */
-export const ROWS_FOLDER = 'rows';
+export const ROWS_DIRECTORY = 'rows';
 
 /** The first character of a LevelDB key says what kind of entry it is. */
 export const KIND = { record: 'r', index: 'i', dead: 'd', position: 'p', note: 'n', head: 'h' } as const;

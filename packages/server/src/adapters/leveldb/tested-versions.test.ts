@@ -1,16 +1,16 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { temporaryFolder } from '../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../temporary-folder.testing.ts';
 import { ensureTestedVersions } from './tested-versions.ts';
 
 /** Returns the path of a program that has the pinned packages, and these besides or instead. */
 function installed(others: Readonly<Record<string, string>>): string {
-  const root = temporaryFolder();
+  const root = temporaryDirectory();
   for (const [path, version] of Object.entries({ 'classic-level': '3.0.0', 'abstract-level': '3.1.1', ...others })) {
-    const folder = join(root, 'node_modules', path);
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, 'package.json'), JSON.stringify({ version }));
+    const directory = join(root, 'node_modules', path);
+    mkdirSync(directory, { recursive: true });
+    writeFileSync(join(directory, 'package.json'), JSON.stringify({ version }));
   }
   return join(root, 'main.js');
 }

@@ -9,7 +9,7 @@ import { SMALL_LOG, withStore } from '../leveldb/embedded-store.testing.ts';
 import { CommitLog } from '../leveldb/log/commit-log.ts';
 import { LogEntryWriter } from '../leveldb/log/log-entry.ts';
 import { emptyState } from '../leveldb/migration/migrate-from-lmdb.ts';
-import { temporaryFolder } from '../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../temporary-folder.testing.ts';
 
 const ID = 'us-1.released' as StoreId;
 const SALT = 7;
@@ -48,7 +48,7 @@ async function writeAsReleased(logged = ['logged'], head = HEAD): Promise<void> 
 
 describe('a store that an earlier release has kept in LMDB', () => {
   beforeEach(async () => {
-    path = temporaryFolder();
+    path = temporaryDirectory();
     await writeAsReleased();
   });
 

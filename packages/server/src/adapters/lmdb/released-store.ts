@@ -22,7 +22,7 @@ const FORMAT_MIGRATED = 4;
 const TEXT_MIGRATED = 'The rows of this store are in LevelDB. Earlier releases of Meridian cannot open it.\n';
 
 /** Release 0.2.0 leaves a copy of its rows there if it is killed while it moves a store to new files. */
-const UNFINISHED_FOLDER = 'new-files';
+const UNFINISHED_DIRECTORY = 'new-files';
 
 /** In which file a store was when it last knew that it was up to date (`node/store/notes/disk-notes.ts`). */
 const BIRTH_METADATA_KEY = Buffer.from('note/lies-in');
@@ -130,13 +130,13 @@ export async function legacyLmdbFilesIn(path: string): Promise<readonly string[]
 
 /** Removes what earlier releases would open. They refuse the store from then on. Durable when it resolves. */
 export async function removeLegacyLmdbStore(path: string): Promise<void> {
-  const folder = join(path, 'elsewhere');
-  await rm(folder, { recursive: true, force: true });
-  await mkdir(folder);
-  const file = join(folder, DATA_FILE);
+  const directory = join(path, 'elsewhere');
+  await rm(directory, { recursive: true, force: true });
+  await mkdir(directory);
+  const file = join(directory, DATA_FILE);
   try {
     const { open: openLmdb } = await import('lmdb');
-    const root = openLmdb<Buffer, Buffer>({ path: folder, noSubdir: false, maxDbs: 3, ...BINARY });
+    const root = openLmdb<Buffer, Buffer>({ path: directory, noSubdir: false, maxDbs: 3, ...BINARY });
     await root.put(Buffer.from('state'), Buffer.from(JSON.stringify({ format: FORMAT_MIGRATED })));
     await root.close();
   } catch {
@@ -144,7 +144,7 @@ export async function removeLegacyLmdbStore(path: string): Promise<void> {
   }
   await rename(file, join(path, DATA_FILE));
   await syncDirectories(path, join(path, DATA_FILE));
-  for (const name of [LOCK_FILE, ...SEGMENT_FILES, UNFINISHED_FOLDER, 'elsewhere'])
+  for (const name of [LOCK_FILE, ...SEGMENT_FILES, UNFINISHED_DIRECTORY, 'elsewhere'])
     await rm(join(path, name), { recursive: true, force: true });
 }
 

@@ -69,10 +69,10 @@ let compiled: object | undefined;
 
 function compiledModule(): object {
   // `bin/bundle-server.mjs` copies the file into the bundle.
-  const folder = import.meta.url.endsWith('.ts')
+  const directory = import.meta.url.endsWith('.ts')
     ? dirname(createRequire(import.meta.url).resolve('lua-redis-wasm'))
     : join(import.meta.dirname, 'lua');
-  return new WebAssembly.Module(readFileSync(join(folder, 'redis_lua.wasm')));
+  return new WebAssembly.Module(readFileSync(join(directory, 'redis_lua.wasm')));
 }
 
 /** One WebAssembly instance of Lua, with its own memory. */

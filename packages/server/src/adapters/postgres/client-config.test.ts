@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parsePostgresUrl } from '../../config/postgres-url.ts';
-import { temporaryFolder } from '../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../temporary-folder.testing.ts';
 import { clientConfig } from './client-config.ts';
 import { type PostgresSettings, placeOf } from './settings.ts';
 
@@ -25,7 +25,7 @@ describe('a connection to PostgreSQL', () => {
   });
 
   it('reads the password file anew each time, without its line end', async () => {
-    const passwordFile = join(temporaryFolder(), 'password');
+    const passwordFile = join(temporaryDirectory(), 'password');
     const password = configOf({ passwordFile }).password as () => Promise<string>;
     await expect(password()).rejects.toMatchObject({ kind: 'refused', code: 'ENOENT' });
     writeFileSync(passwordFile, ' new \r\n');

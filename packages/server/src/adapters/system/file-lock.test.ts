@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { lockBytes, lockFile } from './file-lock.ts';
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'file-lock-'));
+  directory = mkdtempSync(join(tmpdir(), 'file-lock-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 describe('a locked file', () => {
   it.each([
@@ -17,7 +17,7 @@ describe('a locked file', () => {
     ['SQLite, then bytes', lockFile, lockBytes],
     ['bytes, then SQLite', lockBytes, lockFile],
   ])('is had by one at a time: %s', (_, first, second) => {
-    const path = join(folder, 'owner.lock');
+    const path = join(directory, 'owner.lock');
     const held = first(path);
     expect(held).toBeDefined();
     expect(second(path)).toBeUndefined();

@@ -14,7 +14,7 @@ it('tells how many files are open, and how many may be', async () => {
 });
 
 it('tells the median time of some syncs, and leaves no file', async () => {
-  await using folder = await mkdtempDisposable(join(tmpdir(), 'meridian-sync-'));
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'meridian-sync-'));
   await using anyFile = await open(import.meta.filename);
   const syncsMs = [9, 1, 400, 3, 2];
   let nowMs = 0;
@@ -24,7 +24,7 @@ it('tells the median time of some syncs, and leaves no file', async () => {
     await nextTurn();
     nowMs += syncsMs.pop() ?? 0;
   });
-  expect(await syncMsIn(folder.path)).toBe(3);
-  expect(await readdir(folder.path)).toEqual([]);
-  expect(await syncMsIn(join(folder.path, 'missing'))).toBeNull();
+  expect(await syncMsIn(directory.path)).toBe(3);
+  expect(await readdir(directory.path)).toEqual([]);
+  expect(await syncMsIn(join(directory.path, 'missing'))).toBeNull();
 });

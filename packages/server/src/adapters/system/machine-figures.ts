@@ -5,8 +5,8 @@ const SYNCS = 5;
 const PAGE = new Uint8Array(4096);
 
 /** Times a few syncs of a file of its own in this folder, and returns the median. `null` if it cannot write there. */
-export async function syncMsIn(folder: string): Promise<number | null> {
-  const path = join(folder, 'sync-test');
+export async function syncMsIn(directory: string): Promise<number | null> {
+  const path = join(directory, 'sync-test');
   const file = await open(path, 'w', 0o600).catch(() => undefined);
   if (!file) return null;
   try {

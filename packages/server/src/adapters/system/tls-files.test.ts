@@ -12,12 +12,12 @@ process.stdout.write(readTlsFiles({ rootCertificate: 'system' }).ca.join(''));`;
 
 describe('files with certificates', () => {
   it('can be those of the system, which OpenSSL finds with SSL_CERT_FILE', () => {
-    const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
-    const { rootCertificate } = new Authority(folder);
-    const env = { ...process.env, SSL_CERT_FILE: rootCertificate, SSL_CERT_DIR: folder };
+    const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+    const { rootCertificate } = new Authority(directory);
+    const env = { ...process.env, SSL_CERT_FILE: rootCertificate, SSL_CERT_DIR: directory };
     const said = execFileSync(process.execPath, ['--input-type=module', '-e', SCRIPT], { env, encoding: 'utf8' });
     expect(said).toContain(readFileSync(rootCertificate, 'utf8').trim());
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   });
 
   it.each([

@@ -7,11 +7,11 @@ import type { Clock } from '../../ports/clock.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { CertificateFiles, type CertificatePaths } from './certificate-files.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
-const authority = new Authority(folder);
+const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+const authority = new Authority(directory);
 const first = authority.issue('first');
 const second = authority.issue('second');
-const paths: CertificatePaths = { certificate: join(folder, 'node.pem'), key: join(folder, 'node.key') };
+const paths: CertificatePaths = { certificate: join(directory, 'node.pem'), key: join(directory, 'node.key') };
 let logged: { level: string; reason: unknown }[];
 let waitedMs: number;
 let look: () => void;
@@ -46,7 +46,7 @@ beforeEach(() => {
   waitedMs = 0;
   install(first);
 });
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('changed certificate files', () => {
   it('are used once they stay the same between two looks', () => {

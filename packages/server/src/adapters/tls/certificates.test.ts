@@ -7,17 +7,17 @@ import { Authority, type Certificate } from '../../../../../test/support/certifi
 import { checkCertificates, type FileContents } from './certificates.ts';
 
 const DAY_MS = 24 * 3_600_000;
-const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
 let authority: Authority;
 let own: Certificate;
 let ca: Buffer;
 
 beforeAll(() => {
-  authority = new Authority(folder);
+  authority = new Authority(directory);
   own = authority.issue('us-1', 'DNS:us-1');
   ca = readFileSync(authority.rootCertificate);
 });
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const contents = ({ certificate, key }: Certificate, more: Partial<FileContents> = {}): FileContents => ({
   certificate: readFileSync(certificate),
@@ -109,7 +109,7 @@ describe('certificate files', () => {
   });
 
   it('between nodes must come from the CA file, and be good for servers and clients', () => {
-    const foreign = readFileSync(new Authority(folder, 'foreign').rootCertificate);
+    const foreign = readFileSync(new Authority(directory, 'foreign').rootCertificate);
     expect(() => check(contents(own, { ca: foreign }), true)).toThrow('Its issuer is CN=authority of a test');
     const forServers = contents(authority.issue('server', 'DNS:a', { usage: 'serverAuth' }), { ca });
     expect(check(forServers).expiries).toHaveLength(2);

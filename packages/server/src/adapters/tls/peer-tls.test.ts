@@ -14,8 +14,8 @@ import type { PeerTls } from './peer-tls.ts';
 
 const A = 'a' as NodeName;
 const B = 'b' as NodeName;
-const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
-const authority = new Authority(folder);
+const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+const authority = new Authority(directory);
 const forBoth = authority.issue('both', 'DNS:a,DNS:b');
 const IGNORED = { onSecure: () => undefined, onFailure: () => undefined };
 const started: { stop(): unknown }[] = [];
@@ -27,7 +27,7 @@ interface Shown {
 
 /** A folder with the files of one node, so that tests can replace them. */
 function filesOf({ certificate = forBoth, ca = authority.rootCertificate }: Shown = {}) {
-  const own = mkdtempSync(join(folder, 'node-'));
+  const own = mkdtempSync(join(directory, 'node-'));
   const paths = { certificate: join(own, 'node.pem'), key: join(own, 'node.key'), ca: join(own, 'ca.pem') };
   copyFileSync(certificate.certificate, paths.certificate);
   copyFileSync(certificate.key, paths.key);
@@ -70,7 +70,7 @@ function isUp(a: TcpTransport, b: TcpTransport) {
 afterEach(async () => {
   await Promise.all(started.splice(0).map((one) => one.stop()));
 });
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('nodes with these settings of --peer-tls', () => {
   const mode = (name: 'off' | PeerTls['mode']) => (log: KeptLog) => (name === 'off' ? undefined : tlsOf(name, log));
@@ -121,7 +121,7 @@ describe('the certificate of a node', () => {
     ['is for another node', () => ({ certificate: authority.issue('c', 'DNS:c') }), /ERR_TLS_CERT_ALTNAME_INVALID/],
     [
       'comes from another authority',
-      () => ({ certificate: new Authority(folder, 'foreign').issue('b', 'DNS:b') }),
+      () => ({ certificate: new Authority(directory, 'foreign').issue('b', 'DNS:b') }),
       /UNABLE_TO_VERIFY_LEAF_SIGNATURE/,
     ],
   ])('is refused if it %s, and they do not go on without TLS', async (_how, shown, reason) => {
@@ -132,7 +132,7 @@ describe('the certificate of a node', () => {
   });
 
   it('is also needed of the node that connects', async () => {
-    const certificate = new Authority(folder, 'unknown').issue('a', 'DNS:a');
+    const certificate = new Authority(directory, 'unknown').issue('a', 'DNS:a');
     const { a, b, logs } = await startBoth(accept({ certificate }), accept({}));
     await expect
       .poll(() => logs.b.warnings().join())
@@ -157,7 +157,7 @@ it.each([
 });
 
 it('the authority can be replaced in steps, while nodes connect at any time', { tags: 'ci' }, async () => {
-  const next = new Authority(folder, 'next');
+  const next = new Authority(directory, 'next');
   const both = Buffer.concat([authority, next].map(({ rootCertificate }) => readFileSync(rootCertificate)));
   const paths = { a: filesOf(), b: filesOf() };
   const { a, b, logs, network } = await startBoth(

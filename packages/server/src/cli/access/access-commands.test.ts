@@ -16,16 +16,16 @@ const ROLE = {
 };
 
 const node = ServedNode.forEachTest({ accessRules: NO_TOKENS });
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-access-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-access-'));
 });
 afterEach(() => {
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 const meridian = (...args: readonly string[]) =>
-  runCommand(args, { folder, env: { MERIDIAN_ENDPOINT: node.endpoint } });
+  runCommand(args, { folder: directory, env: { MERIDIAN_ENDPOINT: node.endpoint } });
 const lastRequest = () => {
   const { method = '', path = '', body = '' } = node.requests.at(-1) ?? {};
   return [method, path, body && (JSON.parse(body) as unknown)];
@@ -66,26 +66,26 @@ describe('meridian token', () => {
     const args = ['token', 'create', 'shop', '--role', 'writer', '--save', 'shop.token'];
     const { code, out, err } = await meridian(...args);
     expect([code, out]).toEqual([0, '']);
-    expect(err).toContain(`It is in ${folder}/shop.token.`);
-    const saved = readFileSync(join(folder, 'shop.token'), 'utf8');
+    expect(err).toContain(`It is in ${directory}/shop.token.`);
+    const saved = readFileSync(join(directory, 'shop.token'), 'utf8');
     expect(saved).toMatch(TEXT);
     expect(await senderOf(saved.trim())).toMatch(/^token shop /);
-    expect(statSync(join(folder, 'shop.token')).mode & 0o777).toBe(0o600);
+    expect(statSync(join(directory, 'shop.token')).mode & 0o777).toBe(0o600);
     expect(await meridian(...args)).toMatchObject({ code: 2, err: expect.stringContaining('exists already') });
     expect(node.requests.length).toBe(1);
   });
 
   it('keeps a saved token out of its JSON too', async () => {
-    const { out } = await node.run('token create shop --role reader --save shop.token --json', { folder });
+    const { out } = await node.run('token create shop --role reader --save shop.token --json', { folder: directory });
     expect(JSON.parse(out)).toEqual({ id: expect.any(String), name: 'shop', roles: ['reader'], expiresAt: null });
   });
 
   it('leaves no file if the token is refused, and the existing ones as they are', async () => {
-    writeFileSync(join(folder, 'other'), 'mine');
+    writeFileSync(join(directory, 'other'), 'mine');
     node.intercept = () => ({ status: 403, body: { code: 'FORBIDDEN', detail: 'No.' } });
     const rejected = await meridian('token', 'create', 'shop', '--role', 'x', '--save', 'shop.token');
     expect(rejected).toEqual({ code: 1, out: '', err: 'meridian: No. (FORBIDDEN)\n' });
-    expect(readdirSync(folder)).toEqual(['other']);
+    expect(readdirSync(directory)).toEqual(['other']);
   });
 
   it('lists and revokes tokens', async () => {

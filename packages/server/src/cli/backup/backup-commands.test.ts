@@ -10,7 +10,7 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { CodedBackup } from '../../adapters/backup/coded-backup.ts';
-import { openFolderTarget } from '../../adapters/backup/folder-target.ts';
+import { openDirectoryTarget } from '../../adapters/backup/folder-target.ts';
 import { SegmentWriter } from '../../node/backup/segment.ts';
 import { writeSegment } from '../../restore/segments.testing.ts';
 import { runCommand } from '../command-line.testing.ts';
@@ -21,18 +21,18 @@ const AT_MS = Date.UTC(2026, 0, 2, 3, 4, 5, 678);
 const MARKER = { format: 1, cluster: 'test' };
 
 const node = ServedNode.forEachTest();
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-backup-'));
-  mkdirSync(join(folder, 'backups'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-backup-'));
+  mkdirSync(join(directory, 'backups'));
 });
 afterEach(() => {
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 /** Two segments of one store with three keys. Returns their files. */
 async function writeBackup({ publicKey, marker = MARKER }: { publicKey?: string; marker?: object } = {}) {
-  const target = new CodedBackup(await openFolderTarget(join(folder, 'backups')), { publicKey });
+  const target = new CodedBackup(await openDirectoryTarget(join(directory, 'backups')), { publicKey });
   const names: string[] = [];
   for (const [at, keys] of [['a', 'b'], ['c']].entries()) {
     const range = { after: at as Sequence, upTo: (at + 1) as Sequence, isEnd: at === 1 };
@@ -41,23 +41,23 @@ async function writeBackup({ publicKey, marker = MARKER }: { publicKey?: string;
     const records = Object.fromEntries(keys.map((key) => [key, recordOf(key)]));
     names.push(await writeSegment(target, { copy: AT_MS - 1_000, atMs: AT_MS, ...range }, records));
   }
-  writeFileSync(join(folder, 'backups', BACKUP_MARKER), JSON.stringify(marker));
-  return names.map((name) => join(folder, 'backups', name)) as [string, string];
+  writeFileSync(join(directory, 'backups', BACKUP_MARKER), JSON.stringify(marker));
+  return names.map((name) => join(directory, 'backups', name)) as [string, string];
 }
 
 async function writeEmptyStore(store: string, atMs: number): Promise<void> {
-  const target = new CodedBackup(await openFolderTarget(join(folder, 'backups')), {});
+  const target = new CodedBackup(await openDirectoryTarget(join(directory, 'backups')), {});
   await writeSegment(target, { store: store as StoreId, atMs });
 }
 
 async function keyFile(name: string): Promise<string> {
   const identity = await generateX25519Identity();
-  writeFileSync(join(folder, name), `# created by age-keygen\r\n${identity}\r\n`);
+  writeFileSync(join(directory, name), `# created by age-keygen\r\n${identity}\r\n`);
   return identityToRecipient(identity);
 }
 
 const backup = (...args: readonly string[]) =>
-  runCommand(['backup', ...args], { folder, env: { MERIDIAN_ENDPOINT: node.endpoint } });
+  runCommand(['backup', ...args], { folder: directory, env: { MERIDIAN_ENDPOINT: node.endpoint } });
 const changes = () => node.requests.filter(({ method }) => method !== 'GET').map(({ path }) => path);
 
 describe('meridian backup', () => {
@@ -79,19 +79,19 @@ describe('meridian backup', () => {
     const recordOf = (contentType: string) =>
       record([sibling(dot('eu.abc', 1), 1, { body: Buffer.from(text), contentType })]);
     await writeSegment(
-      new CodedBackup(await openFolderTarget(join(folder, 'backups')), {}),
+      new CodedBackup(await openDirectoryTarget(join(directory, 'backups')), {}),
       { store: 'eu.abc' as StoreId, atMs: AT_MS },
       { logo: recordOf('image/png'), note: recordOf('text/plain') },
     );
     const get = async (key: string, isTerminal: boolean) =>
-      (await runCommand(['backup', 'get', './backups', key], { folder, isTerminal })).out;
+      (await runCommand(['backup', 'get', './backups', key], { folder: directory, isTerminal })).out;
     expect(await get('note', true)).toBe('a\ufffd]0;title\ufffd\ufffd[31mb\n');
     expect(await get('logo', true)).toMatch(/^<17 \w+ of image\/png, pipe the output to get the bytes>\n$/);
     expect(await get('note', false)).toBe(text);
   });
 
   it('asks a node again that was started again during its copy', async () => {
-    const target = pathToFileURL(join(folder, 'backups')).href;
+    const target = pathToFileURL(join(directory, 'backups')).href;
     const copyOf = (store: string, state: string) => ({
       store,
       region: store,
@@ -121,7 +121,7 @@ describe('meridian backup', () => {
   it('names a time that restores the copies of all stores', async () => {
     await writeEmptyStore('eu.abc', AT_MS - 90_000);
     await writeBackup();
-    const target = pathToFileURL(join(folder, 'backups')).href;
+    const target = pathToFileURL(join(directory, 'backups')).href;
     const copy = { state: 'done', target, records: 1, bytes: 1, share: 1, problem: null };
     const stores = [
       { ...copy, store: 'eu', completeAtMs: AT_MS - 90_000 },
@@ -133,7 +133,7 @@ describe('meridian backup', () => {
   });
 
   it('warns if the copies have no common end', async () => {
-    const target = pathToFileURL(join(folder, 'backups')).href;
+    const target = pathToFileURL(join(directory, 'backups')).href;
     const problem = 'too few stores have ended their copies together';
     const stores = [
       { store: 'us', state: 'done', target, completeAtMs: AT_MS, records: 1, bytes: 1, share: 1, problem },
@@ -243,7 +243,7 @@ describe('meridian backup', () => {
 
   it('reads a backup whose marker a lifecycle rule has removed', async () => {
     await writeBackup();
-    rmSync(join(folder, 'backups', BACKUP_MARKER));
+    rmSync(join(directory, 'backups', BACKUP_MARKER));
     expect(await backup('get', './backups', 'b')).toMatchObject({ code: 0, out: 'value b' });
   });
 
@@ -280,7 +280,9 @@ describe('meridian backup', () => {
   it('plans a restore while no cluster runs', async () => {
     await writeBackup();
     const env = { MERIDIAN_ENDPOINT: `http://127.0.0.1:${await freePort(0)}` };
-    expect(await runCommand(['backup', 'restore', './backups', '--all', '--plan'], { folder, env })).toMatchObject({
+    expect(
+      await runCommand(['backup', 'restore', './backups', '--all', '--plan'], { folder: directory, env }),
+    ).toMatchObject({
       code: 0,
       out: expect.stringContaining('default: 3 keys'),
       err: expect.stringContaining('No cluster responds'),
@@ -305,8 +307,8 @@ describe('meridian backup', () => {
   it('writes a secret key that only its owner can read, and never over another one', async () => {
     const { out } = await backup('key', 'backup.key');
     expect(out).toMatch(/^age1[0-9a-z]{58}\n$/);
-    expect(readFileSync(join(folder, 'backup.key'), 'utf8')).toMatch(/\nAGE-SECRET-KEY-1[0-9A-Z]+\n$/);
-    expect(statSync(join(folder, 'backup.key')).mode & 0o777).toBe(0o600);
+    expect(readFileSync(join(directory, 'backup.key'), 'utf8')).toMatch(/\nAGE-SECRET-KEY-1[0-9A-Z]+\n$/);
+    expect(statSync(join(directory, 'backup.key')).mode & 0o777).toBe(0o600);
     expect(await backup('key', 'backup.key')).toMatchObject({ code: 1, err: expect.stringContaining('it exists') });
   });
 });
@@ -322,13 +324,13 @@ describe('a restore changes nothing and says what is wrong', () => {
 
   it('if there is no backup, or a foreign, damaged or newer one', async () => {
     await rejected(backup('restore', './missing', '--all'), 3, /missing/);
-    expect(existsSync(join(folder, 'missing'))).toBe(false);
+    expect(existsSync(join(directory, 'missing'))).toBe(false);
     await rejected(restore('--all'), 3, /There is no backup in /);
-    writeFileSync(join(folder, 'backups', 'holiday.jpg'), 'x');
+    writeFileSync(join(directory, 'backups', 'holiday.jpg'), 'x');
     await rejected(restore('--all'), 3, /There is no backup in /);
-    writeFileSync(join(folder, 'backups', BACKUP_MARKER), '{');
+    writeFileSync(join(directory, 'backups', BACKUP_MARKER), '{');
     await rejected(restore('--all'), 1, /corrupt/);
-    writeFileSync(join(folder, 'backups', BACKUP_MARKER), JSON.stringify(MARKER));
+    writeFileSync(join(directory, 'backups', BACKUP_MARKER), JSON.stringify(MARKER));
     await rejected(restore('--all'), 3, /no complete backup/);
     await writeBackup({ marker: { format: BACKUP_FORMAT + 1, cluster: 'test' } });
     await rejected(restore('--all'), 1, /newer version/);
@@ -343,8 +345,8 @@ describe('a restore changes nothing and says what is wrong', () => {
     const segment = new SegmentWriter().take(BACKUP_FORMAT + 1);
     rmSync(first);
     await rejected(restore('--all'), 1, /a part of the store us is missing/);
-    const target = new CodedBackup(await openFolderTarget(join(folder, 'backups')), {});
-    await target.target.write(first.slice(join(folder, 'backups').length + 1), await target.encode(segment));
+    const target = new CodedBackup(await openDirectoryTarget(join(directory, 'backups')), {});
+    await target.target.write(first.slice(join(directory, 'backups').length + 1), await target.encode(segment));
     await rejected(restore('--all'), 1, /newer|does not know/);
     await rejected(backup('verify', './backups'), 1, /newer|does not know/);
     rmSync(second);
@@ -354,7 +356,7 @@ describe('a restore changes nothing and says what is wrong', () => {
   it('if the key is missing, or another one', async () => {
     await writeBackup({ publicKey: await keyFile('right.key') });
     await keyFile('other.key');
-    writeFileSync(join(folder, 'no.key'), 'secret');
+    writeFileSync(join(directory, 'no.key'), 'secret');
     await rejected(restore('--all'), 1, /--key-file/);
     await rejected(restore('--all', '--key-file', 'other.key'), 1, /another key/);
     await rejected(restore('--all', '--key-file', 'no.key'), 2, /no secret key/);

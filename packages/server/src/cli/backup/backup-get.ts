@@ -7,14 +7,14 @@ import { print, printLine } from '../output/print.ts';
 import { readableBytes } from '../output/readable-value.ts';
 import { explainBackupErrors, warningObserver } from './backup-reports.ts';
 import { openSource, type ReadingFlags } from './backup-target.ts';
-import { inScratchFolder } from './scratch-folder.ts';
+import { inScratchDirectory } from './scratch-folder.ts';
 
 type GetFlags = ReadingFlags & { readonly namespace: string };
 
 export function get(given: string, wantedKey: string, flags: GetFlags, dependencies: Dependencies): Promise<void> {
-  return inScratchFolder(dependencies.signals, async (folder) => {
+  return inScratchDirectory(dependencies.signals, async (directory) => {
     const { namespace } = flags;
-    const source = await openSource(given, folder, flags, dependencies);
+    const source = await openSource(given, directory, flags, dependencies);
     const { rows: merged, from } = await readOrAdvise(source, warningObserver(flags, dependencies), (one, observer) =>
       readKey(one, namespace, wantedKey, observer),
     );

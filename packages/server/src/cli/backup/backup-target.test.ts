@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { temporaryFolder } from '../../adapters/temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../adapters/temporary-folder.testing.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { openForReading, openSource, targetText } from './backup-target.ts';
@@ -19,9 +19,13 @@ backup:
 `;
 
 async function addressOf(target: string): Promise<unknown> {
-  const [folder, openBackup] = [temporaryFolder(), vi.fn().mockResolvedValue({})];
-  writeFileSync(join(folder, 'shop.yaml'), CLUSTER);
-  await openForReading(target, { cluster: 'shop.yaml' }, stub<Dependencies>({ folder, env: {}, openBackup }));
+  const [directory, openBackup] = [temporaryDirectory(), vi.fn().mockResolvedValue({})];
+  writeFileSync(join(directory, 'shop.yaml'), CLUSTER);
+  await openForReading(
+    target,
+    { cluster: 'shop.yaml' },
+    stub<Dependencies>({ folder: directory, env: {}, openBackup }),
+  );
   return openBackup.mock.lastCall?.[0];
 }
 

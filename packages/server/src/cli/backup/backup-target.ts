@@ -25,10 +25,10 @@ export interface ReadingFlags {
 const NAME = /^[a-z0-9][a-z0-9-]*$/;
 
 /** Makes paths absolute, because the nodes have other working folders. */
-export function targetText(target: string, { folder }: Dependencies): string {
+export function targetText(target: string, { folder: directory }: Dependencies): string {
   return /^[a-z][a-z0-9+.-]*:/i.test(target) || NAME.test(target)
     ? target
-    : pathToFileURL(resolve(folder, target)).href;
+    : pathToFileURL(resolve(directory, target)).href;
 }
 
 /** A target is given as a URL, as a path, or by the name that it has in the cluster file. */
@@ -50,7 +50,7 @@ export async function openForReading(target: string, flags: ReadingFlags, depend
 /** Opens a target, to read it as it was at the time of `--at`. @throws CommandFailure with the reason */
 export async function openSource(
   given: string,
-  scratchFolder: string,
+  scratchDirectory: string,
   flags: ReadingFlags,
   dependencies: Dependencies,
 ): Promise<BackupSource> {
@@ -61,7 +61,7 @@ export async function openSource(
     throw new SettingError('cluster-number', 'expected a number that "meridian backup list" shows, such as 2');
   const clusterNumber = flags.clusterNumber === undefined ? undefined : Number(flags.clusterNumber);
   const backup = await openForReading(given, flags, dependencies);
-  return { backup, nowMs, atMs, clusterNumber, withoutStores, withRetired, allowsMissing, scratchFolder };
+  return { backup, nowMs, atMs, clusterNumber, withoutStores, withRetired, allowsMissing, scratchDirectory };
 }
 
 /** Gives an error of a target its exit code. Its message is already written for the operator. */

@@ -23,7 +23,7 @@ import { openSource, type ReadingFlags, targetText } from './backup-target.ts';
 import { comparisonReport } from './comparison-report.ts';
 import { printPlan } from './plan-report.ts';
 import { runningClusterOf } from './running-cluster.ts';
-import { inScratchFolder, scratchFull } from './scratch-folder.ts';
+import { inScratchDirectory, scratchFull } from './scratch-folder.ts';
 
 interface DrillFlags extends ClientFlags, ReadingFlags {
   readonly compare?: boolean;
@@ -31,16 +31,16 @@ interface DrillFlags extends ClientFlags, ReadingFlags {
 
 /** Restores everything into a new cluster of one node, and reads each key there. `--compare` also reads the running cluster. */
 export function drill(given: string, flags: DrillFlags, dependencies: Dependencies): Promise<void> {
-  return inScratchFolder(dependencies.signals, async (folder) => {
+  return inScratchDirectory(dependencies.signals, async (directory) => {
     // A large backup takes long to read, so a wrong endpoint or a token without the right `admin` should show before that.
     if (flags.compare) await clientOf(flags, dependencies).backups();
     // A drill writes to no store but its own.
     const explainFull = (error: unknown): never => {
-      throw isStoreFull(error) ? scratchFull(folder) : error;
+      throw isStoreFull(error) ? scratchFull(directory) : error;
     };
-    const { node, access } = await startCluster(folder, dependencies).catch(explainFull);
+    const { node, access } = await startCluster(directory, dependencies).catch(explainFull);
     try {
-      await drillAt(access, folder, given, flags, dependencies).catch(explainFull);
+      await drillAt(access, directory, given, flags, dependencies).catch(explainFull);
     } finally {
       await node.stop();
     }
@@ -55,13 +55,13 @@ function isStoreFull(error: unknown): boolean {
 
 async function drillAt(
   access: ClientFlags,
-  folder: string,
+  directory: string,
   given: string,
   flags: DrillFlags,
   dependencies: Dependencies,
 ): Promise<void> {
   const startedMs = performance.now();
-  const source = await openSource(given, folder, flags, dependencies);
+  const source = await openSource(given, directory, flags, dependencies);
   const isLatest = source.atMs === undefined && source.clusterNumber === undefined && !source.withoutStores?.length;
   const copies = flags.compare && isLatest ? (await clientOf(flags, dependencies).backups()).stores : [];
   const reports = copies.filter(({ target }) => target === targetText(given, dependencies));
@@ -126,17 +126,17 @@ async function drillAt(
 }
 
 /** The cluster requires a token, because other users of this machine can connect to its port. */
-async function startCluster(folder: string, dependencies: Dependencies) {
+async function startCluster(directory: string, dependencies: Dependencies) {
   const basePort = await freeBasePort();
   const places = [placeOf('us-east')];
   const { clusterFile } = withTokensOfFiles(
-    prepareDemo({ places, basePort, dataDir: folder, nodesPerRegion: 1, engine: 'leveldb', isSecure: true }),
+    prepareDemo({ places, basePort, dataDir: directory, nodesPerRegion: 1, engine: 'leveldb', isSecure: true }),
   );
   const nodeName = clusterFile.regions[0]?.nodes[0]?.name as string;
   const { bytes } = readSecret(clusterFile.secretFile);
-  const settings = settingsFor(NODE_SETTINGS, { logLevel: 'error' }, { ...dependencies, env: {}, folder });
+  const settings = settingsFor(NODE_SETTINGS, { logLevel: 'error' }, { ...dependencies, env: {}, folder: directory });
   const node = await dependencies.serve({ clusterFile, secrets: [bytes], nodeName, settings });
-  return { node, access: { endpoint: `http://127.0.0.1:${basePort}`, tokenFile: join(folder, TOKEN_FILES.admin) } };
+  return { node, access: { endpoint: `http://127.0.0.1:${basePort}`, tokenFile: join(directory, TOKEN_FILES.admin) } };
 }
 
 /** Finds a free port for HTTP, such that the port for peers that goes with it is free too. */

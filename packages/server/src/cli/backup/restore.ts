@@ -17,7 +17,7 @@ import { REAL_TIME, restoreClusterOf } from './backup-cluster.ts';
 import { explainBackupErrors, printingObserver } from './backup-reports.ts';
 import { isFixedTime, openSource, type ReadingFlags, secondText } from './backup-target.ts';
 import { accessText, type CountedPlan, changesText, ledgerText, printPlan, skippedText } from './plan-report.ts';
-import { inScratchFolder } from './scratch-folder.ts';
+import { inScratchDirectory } from './scratch-folder.ts';
 import { UnfinishedRestore } from './unfinished-restore.ts';
 
 /** Counting the live keys delays a restore by at most the first time. With `--plan`, the counts are the purpose. */
@@ -37,9 +37,9 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
 /** Reads the flags, shows the plan, asks, and prints each outcome. The restore itself is in `restore/write/restore.ts`. */
 export function restoreBackup(given: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
   const unfinished = new UnfinishedRestore(flags, dependencies);
-  const inFolder = async (folder: string): Promise<void> => {
+  const inDirectory = async (directory: string): Promise<void> => {
     const wanted = wantedOf(flags);
-    const source = await openSource(given, folder, flags, dependencies);
+    const source = await openSource(given, directory, flags, dependencies);
     const cluster = restoreClusterOf(flags, dependencies);
     const observer = printingObserver(flags, dependencies);
     const asked = !flags.plan || (await isReachable(cluster, flags, dependencies)) ? cluster : undefined;
@@ -73,7 +73,9 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
       await plan.rows.close();
     }
   };
-  return unfinished.run(() => inScratchFolder(dependencies.signals, inFolder)).catch(explainBackupErrors(given, flags));
+  return unfinished
+    .run(() => inScratchDirectory(dependencies.signals, inDirectory))
+    .catch(explainBackupErrors(given, flags));
 }
 
 async function withLiveKeyCounts(

@@ -49,7 +49,7 @@ async function backUp(client: MeridianClient, keeps: (row: BackupRow) => boolean
 
 async function compare() {
   const [observer, nowMs] = [observerOf(), () => node.simulated.nowMs];
-  const source = { backup: await target(), nowMs: nowMs(), scratchFolder: tmpdir() };
+  const source = { backup: await target(), nowMs: nowMs(), scratchDirectory: tmpdir() };
   const plan = await planRestore(source, { kind: 'all' }, { cluster: undefined, observer });
   onTestFinished(() => plan.rows.close());
   const cluster = runningClusterOf(

@@ -15,27 +15,27 @@ const ADVICE = 'Set TMPDIR to a directory with enough free space.';
  * Works in a new folder, of which nothing stays on this machine, also if a signal ends the command. It is made in the first of `places`
  * that can be written. @throws CommandFailure if there is none, or its disk gets full
  */
-export async function inScratchFolder<Result>(
+export async function inScratchDirectory<Result>(
   signals: SignalSource,
-  work: (folder: string) => Promise<Result>,
+  work: (directory: string) => Promise<Result>,
   places = scratchLocations(process.env),
 ): Promise<Result> {
-  const folder = newFolder(places);
-  const remove = (): void => rmSync(folder, { recursive: true, force: true });
+  const directory = newDirectory(places);
+  const remove = (): void => rmSync(directory, { recursive: true, force: true });
   const release = beforeSignalExit(signals, remove);
   try {
-    return await work(folder);
+    return await work(directory);
   } catch (error) {
-    if (!isFull(error, folder)) throw error;
-    throw scratchFull(folder);
+    if (!isFull(error, directory)) throw error;
+    throw scratchFull(directory);
   } finally {
     release();
     remove();
   }
 }
 
-export function scratchFull(folder: string): CommandFailure {
-  return new CommandFailure(EXIT.failed, `The scratch space in ${dirname(folder)} is full. ${ADVICE}`);
+export function scratchFull(directory: string): CommandFailure {
+  return new CommandFailure(EXIT.failed, `The scratch space in ${dirname(directory)} is full. ${ADVICE}`);
 }
 
 /** Many systems keep `/tmp` in memory, where a large backup does not fit. A folder that the user names has no substitute. */
@@ -52,7 +52,7 @@ function isTmpfs(place: string): boolean {
   }
 }
 
-function newFolder(places: readonly string[]): string {
+function newDirectory(places: readonly string[]): string {
   const rejections: string[] = [];
   for (const place of places) {
     try {
@@ -65,7 +65,7 @@ function newFolder(places: readonly string[]): string {
   throw new CommandFailure(EXIT.failed, text);
 }
 
-function isFull(error: unknown, folder: string): boolean {
+function isFull(error: unknown, directory: string): boolean {
   if (!(error instanceof Error)) return false;
-  return (NO_ROOM.test(error.message) && error.message.includes(folder)) || isFull(error.cause, folder);
+  return (NO_ROOM.test(error.message) && error.message.includes(directory)) || isFull(error.cause, directory);
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Dependencies } from '../dependencies.ts';
-import { folderWith } from '../fixtures.testing.ts';
+import { directoryWith } from '../fixtures.testing.ts';
 import { newAuthority } from '../setup/authority.ts';
 import { certificatesFor } from './certificates.ts';
 
@@ -8,8 +8,8 @@ const [own, root] = [await newAuthority('own', 1), await newAuthority('root', 1)
 const both = own.certificate + own.key;
 
 function read(flags: object) {
-  const folder = folderWith({ ...own, both, root: root.certificate, other: root.key });
-  return certificatesFor(flags, { env: {}, folder } as Dependencies);
+  const directory = directoryWith({ ...own, both, root: root.certificate, other: root.key });
+  return certificatesFor(flags, { env: {}, folder: directory } as Dependencies);
 }
 
 it('a command trusts the root that it is given, and finds its key in either file', () => {

@@ -13,20 +13,20 @@ import type { Dependencies } from '../dependencies.ts';
  */
 export function certificatesFor(
   flags: object,
-  { env, folder }: Dependencies,
+  { env, folder: directory }: Dependencies,
 ): Pick<ClientOptions, 'ca' | 'clientCertificate'> {
-  const settings = readSettings(['caFile', 'certificateFile', 'certificateKeyFile'], { flags, env, folder });
+  const settings = readSettings(['caFile', 'certificateFile', 'certificateKeyFile'], { flags, env, folder: directory });
   const { caFile, certificateFile, certificateKeyFile = certificateFile } = settings;
   if (certificateFile === undefined && certificateKeyFile !== undefined)
     throw new SettingError('--certificate-file', '--certificate-key-file needs it');
-  const read = (file: string, what: string, kind: string): string => pemOf(resolve(folder, file), what, kind);
+  const read = (file: string, what: string, kind: string): string => pemOf(resolve(directory, file), what, kind);
   const ca = caFile === undefined ? {} : { ca: read(caFile, 'CA file', 'CERTIFICATE') };
   if (certificateFile === undefined || certificateKeyFile === undefined) return ca;
   const certificate = read(certificateFile, 'certificate file', 'CERTIFICATE');
   const key = read(certificateKeyFile, 'key file', 'PRIVATE KEY');
   if (!keyMatchesCertificate(certificate, key))
     throw new SettingError(
-      resolve(folder, certificateKeyFile),
+      resolve(directory, certificateKeyFile),
       'the key belongs to another certificate, or needs a passphrase',
     );
   return { ...ca, clientCertificate: { certificate, key } };

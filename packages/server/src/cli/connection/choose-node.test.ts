@@ -4,7 +4,7 @@ import { MeridianUnreachableError } from '@meridian/client/errors';
 import { describe, expect, it } from 'vitest';
 import { runCommand } from '../command-line.testing.ts';
 import { failureText } from '../failure-text.ts';
-import { clusterFileOf, folderWith, listening } from '../fixtures.testing.ts';
+import { clusterFileOf, directoryWith, listening } from '../fixtures.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
 
 const node = ServedNode.forEachTest();
@@ -12,11 +12,11 @@ const silentNode = () => listening(createServer((socket) => socket.on('data', ()
 
 /** Runs a command in the folder of a cluster of these nodes, whose settings name the first. */
 function runAmong(addresses: readonly string[], line: string, { env = {}, settings = '' } = {}) {
-  const folder = folderWith({
+  const directory = directoryWith({
     'cluster.yaml': clusterFileOf(...addresses),
     'meridian.yaml': `endpoint: ${addresses[0]}\n${settings}`,
   });
-  return runCommand(line.split(' '), { folder, env });
+  return runCommand(line.split(' '), { folder: directory, env });
 }
 
 describe('in the folder of a cluster whose first node is down', () => {
@@ -92,9 +92,9 @@ it('stays with the usual node if that answers, also with a refusal', async () =>
 });
 
 it('never turns from the node of another cluster to one of this folder', async () => {
-  const folder = folderWith({
+  const directory = directoryWith({
     'cluster.yaml': clusterFileOf(await silentNode(), node.address),
     'meridian.yaml': `endpoint: ${await silentNode()}`,
   });
-  expect([(await runCommand(['increment', 'k'], { folder })).code, node.requests]).toEqual([5, []]);
+  expect([(await runCommand(['increment', 'k'], { folder: directory })).code, node.requests]).toEqual([5, []]);
 });

@@ -37,9 +37,9 @@ export interface ClientFlags {
 export function settingsFor<Name extends SettingName>(
   wanted: readonly Name[],
   flags: object,
-  { env, folder }: Dependencies,
+  { env, folder: directory }: Dependencies,
 ): Settings<Name> {
-  return readSettings(wanted, { flags, env, folder });
+  return readSettings(wanted, { flags, env, folder: directory });
 }
 
 type Parse = (text: string) => unknown;
@@ -128,15 +128,15 @@ const warned = new WeakSet<Dependencies>();
 
 /** The token of a client command: from `--token-file`, else `MERIDIAN_TOKEN`, else the setting `token-file`. */
 export function tokenFor(flags: ClientFlags, dependencies: Dependencies): string | undefined {
-  const { env, folder, stderr } = dependencies;
+  const { env, folder: directory, stderr } = dependencies;
   const given = flags.tokenFile === undefined ? env[TOKEN_VARIABLE]?.trim() : undefined;
   if (given) {
     if (!isBearerToken(given)) throw new SettingError(TOKEN_VARIABLE, 'expected one token, and nothing else');
     return given;
   }
-  const { tokenFile } = readSettings(['tokenFile'], { flags, env, folder });
+  const { tokenFile } = readSettings(['tokenFile'], { flags, env, folder: directory });
   if (tokenFile === undefined) return undefined;
-  const { token, warnings } = readTokenFile(resolve(folder, tokenFile));
+  const { token, warnings } = readTokenFile(resolve(directory, tokenFile));
   if (!warned.has(dependencies)) {
     for (const warning of warnings) stderr.write(`${flags.json ? JSON.stringify({ warning }) : warning}\n`);
   }

@@ -8,17 +8,17 @@ import { ServedNode } from '../served-node.testing.ts';
 const TOKEN = 'mrd_aGVsbG8';
 
 const node = ServedNode.forEachTest();
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-token-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-token-'));
 });
 afterEach(() => {
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 const meridian = (args: readonly string[], env: Readonly<Record<string, string>> = {}) =>
-  runCommand(args, { folder, env: { MERIDIAN_ENDPOINT: node.endpoint, ...env } });
-const write = (content: string | Uint8Array) => writeFileSync(join(folder, 'my.token'), content, { mode: 0o600 });
+  runCommand(args, { folder: directory, env: { MERIDIAN_ENDPOINT: node.endpoint, ...env } });
+const write = (content: string | Uint8Array) => writeFileSync(join(directory, 'my.token'), content, { mode: 0o600 });
 const sent = () => node.requests.at(-1)?.headers.authorization;
 
 describe('the token of client commands', () => {
@@ -36,7 +36,7 @@ describe('the token of client commands', () => {
     write(TOKEN);
     await meridian(['list']);
     expect(sent()).toBe(undefined);
-    writeFileSync(join(folder, 'meridian.yaml'), 'token-file: my.token');
+    writeFileSync(join(directory, 'meridian.yaml'), 'token-file: my.token');
     await meridian(['list']);
     expect(sent()).toBe(`Bearer ${TOKEN}`);
     const env = { MERIDIAN_TOKEN: 'mrd_variable' };
@@ -64,7 +64,7 @@ describe('the token of client commands', () => {
       const { code, err } = await meridian(['list', '--token-file', 'my.token']);
       expect([code, err]).toEqual([
         2,
-        `meridian: ${folder}/my.token: expected a file with one token, and nothing else\n`,
+        `meridian: ${directory}/my.token: expected a file with one token, and nothing else\n`,
       ]);
       const variable = await meridian(['list'], { MERIDIAN_TOKEN: content || '"' });
       expect(variable).toMatchObject({ code: 2, err: expect.not.stringContaining(TOKEN) });
@@ -74,8 +74,8 @@ describe('the token of client commands', () => {
 
   it('causes one warning if others can read its file', async () => {
     write(TOKEN);
-    chmodSync(join(folder, 'my.token'), 0o644);
-    const warning = `${folder}/my.token can be read by others on this machine: chmod 600 it`;
+    chmodSync(join(directory, 'my.token'), 0o644);
+    const warning = `${directory}/my.token can be read by others on this machine: chmod 600 it`;
     expect(await meridian(['wan', 'status', '--token-file', 'my.token'])).toMatchObject({ err: `${warning}\n` });
     const { err } = await meridian(['list', '--json', '--token-file', 'my.token']);
     expect(JSON.parse(err)).toEqual({ warning });

@@ -4,20 +4,20 @@ import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { lockFile } from '../../adapters/system/file-lock.ts';
 import { runCommand } from '../command-line.testing.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { folderWith } from '../fixtures.testing.ts';
+import { directoryWith } from '../fixtures.testing.ts';
 import { readControl, serveControl } from './control.ts';
 
-let folder: string;
+let directory: string;
 let asked: string[];
 beforeEach(() => {
-  folder = folderWith();
+  directory = directoryWith();
   asked = [];
 });
 
-const addNode = (...args: readonly string[]) => runCommand(['demo', 'add-node', ...args], { folder });
+const addNode = (...args: readonly string[]) => runCommand(['demo', 'add-node', ...args], { folder: directory });
 
 function lockedDirectory(name: string): string {
-  const dataDir = join(folder, '.meridian', name);
+  const dataDir = join(directory, '.meridian', name);
   mkdirSync(dataDir, { recursive: true });
   const lock = lockFile(join(dataDir, 'demo.lock'));
   onTestFinished(() => lock?.free());
@@ -38,7 +38,7 @@ async function runningDemo(name: string, basePort: number): Promise<string> {
 describe('demo add-node', () => {
   it('says that no demo runs, also if a killed one has left its files', async () => {
     expect(await addNode()).toMatchObject({ code: 2, err: expect.stringContaining('No demo runs in') });
-    for (const name of ['demo.lock', 'demo.control']) writeFileSync(join(folder, name), '');
+    for (const name of ['demo.lock', 'demo.control']) writeFileSync(join(directory, name), '');
     expect(await addNode('--data-dir', '.')).toMatchObject({
       code: 2,
       err: expect.stringContaining('No demo runs in'),

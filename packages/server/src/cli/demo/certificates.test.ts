@@ -6,15 +6,15 @@ import { connect, createServer, type TLSSocket } from 'node:tls';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { makeCertificates } from './certificates.ts';
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-certificates-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-certificates-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 it('the nodes of a secure demo trust each other, as servers and as clients', async () => {
-  const files = await makeCertificates(folder, ['one', 'two']);
-  expect(readdirSync(folder)).toEqual(['ca.pem', 'one.key', 'one.pem', 'two.key', 'two.pem']);
+  const files = await makeCertificates(directory, ['one', 'two']);
+  expect(readdirSync(directory)).toEqual(['ca.pem', 'one.key', 'one.pem', 'two.key', 'two.pem']);
   expect(statSync(files.keyOf('one')).mode & 0o777).toBe(0o600);
   const optionsOf = (node: string) => ({
     ca: readFileSync(files.ca),

@@ -18,19 +18,19 @@ export interface DemoCertificateFiles {
  * Makes a certificate for each node, for connections on this machine. The key of the authority is only in memory, so
  * nobody else can sign more certificates with it.
  */
-export async function makeCertificates(folder: string, nodes: readonly string[]): Promise<DemoCertificateFiles> {
+export async function makeCertificates(directory: string, nodes: readonly string[]): Promise<DemoCertificateFiles> {
   const authority = await newAuthority('Meridian demo', VALID_DAYS);
   const files: DemoCertificateFiles = {
-    ca: join(folder, 'ca.pem'),
-    certificateOf: (node) => join(folder, `${node}.pem`),
-    keyOf: (node) => join(folder, `${node}.key`),
+    ca: join(directory, 'ca.pem'),
+    certificateOf: (node) => join(directory, `${node}.pem`),
+    keyOf: (node) => join(directory, `${node}.key`),
     add: async (node) => {
       const { certificate, key } = await newNodeCertificate(authority, node, ['localhost', '127.0.0.1'], VALID_DAYS);
       writeFileSync(files.keyOf(node), key, { mode: 0o600 });
       writeFileSync(files.certificateOf(node), certificate);
     },
   };
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
   writeFileSync(files.ca, authority.certificate);
   for (const node of nodes) await files.add(node);
   return files;

@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { bundleInto } from '../../../../../test/support/bundle.ts';
 import { eventually } from '../../../../../test/support/eventually.ts';
 import { freeBasePort } from '../../../../../test/support/free-ports.ts';
-import { folderFor, serverUser } from '../postgres/postgres-programs.ts';
+import { directoryFor, serverUser } from '../postgres/postgres-programs.ts';
 import { placeOf, prepareDemo } from './plan.ts';
 
 const MAIN = join(import.meta.dirname, 'fake-main.testing.ts');
@@ -26,7 +26,7 @@ class DemoProcess {
   constructor(args: readonly string[], more: readonly 'ipc'[] = []) {
     this.child = spawn(
       process.execPath,
-      [main, 'demo', '--base-port', String(basePort), '--data-dir', folder, ...args],
+      [main, 'demo', '--base-port', String(basePort), '--data-dir', directory, ...args],
       {
         stdio: ['ignore', 'pipe', 'pipe', ...more],
         env: { ...process.env, NODE_COMPILE_CACHE: join(program, 'cache') },
@@ -53,7 +53,7 @@ class DemoProcess {
 
 let program: string;
 let main: string;
-let folder: string;
+let directory: string;
 let started: DemoProcess[];
 let basePort: number;
 beforeAll(async () => {
@@ -65,14 +65,14 @@ beforeAll(async () => {
 afterAll(() => rmSync(program, { recursive: true, force: true }));
 beforeEach(() => {
   started = [];
-  folder = mkdtempSync(join(tmpdir(), 'meridian-demo-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-demo-'));
 });
 afterEach(async () => {
   for (const { child, ended } of started) {
     child.kill('SIGTERM');
     await ended;
   }
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 async function until(condition: () => boolean, describe: () => string): Promise<void> {
@@ -82,7 +82,7 @@ async function until(condition: () => boolean, describe: () => string): Promise<
 }
 
 const portInUse = (port: number) => new RegExp(`^meridian: Another process uses port ${port}\\.[^\\n]*\\n$`);
-const pidOf = (node: string) => Number(readFileSync(join(folder, `${node}.pid`), 'utf8'));
+const pidOf = (node: string) => Number(readFileSync(join(directory, `${node}.pid`), 'utf8'));
 const isAlive = (pid: number) => {
   try {
     process.kill(pid, 0);
@@ -100,10 +100,10 @@ describe('demo', () => {
       const health = await (await fetch(`http://127.0.0.1:${basePort + at}/health`)).json();
       expect(health).toMatchObject({ node: `${region}-1`, region });
     }
-    expect(readFileSync(join(folder, 'us-east-1.log'), 'utf8')).toContain(
+    expect(readFileSync(join(directory, 'us-east-1.log'), 'utf8')).toContain(
       '"allowedHosts":["localhost","*.localhost","127.0.0.1","[::1]"]',
     );
-    expect(statSync(join(folder, 'cluster.secret')).mode & 0o777).toBe(0o600);
+    expect(statSync(join(directory, 'cluster.secret')).mode & 0o777).toBe(0o600);
     const pids = ['us-east-1', 'eu-central-1', 'ap-northeast-1'].map(pidOf);
     for (let times = 0; times < 3; times++) demo.child.kill('SIGINT');
     expect(await demo.ended).toBe(0);
@@ -133,14 +133,14 @@ describe('demo', () => {
   it('leaves no node running after it is killed, and starts again with its data', async () => {
     const demo = new DemoProcess(['--regions', 'us-east']);
     await demo.prints(/^ready$/m);
-    const secret = readFileSync(join(folder, 'cluster.secret'), 'utf8');
+    const secret = readFileSync(join(directory, 'cluster.secret'), 'utf8');
     const pid = pidOf('us-east-1');
     demo.child.kill('SIGKILL');
     const again = new DemoProcess(['--regions', 'us-east,eu-west']);
     await again.prints(/^ready$/m);
     // The port is free a moment before the process ends.
     await expect.poll(() => isAlive(pid)).toBe(false);
-    expect(readFileSync(join(folder, 'cluster.secret'), 'utf8')).toBe(secret);
+    expect(readFileSync(join(directory, 'cluster.secret'), 'utf8')).toBe(secret);
   });
 
   it('starts empty with --reset, and keeps files that are not its own', async () => {
@@ -148,22 +148,22 @@ describe('demo', () => {
     await first.prints(/^ready$/m);
     first.child.kill('SIGTERM');
     await first.ended;
-    writeFileSync(join(folder, 'notes.txt'), 'mine');
-    const secret = readFileSync(join(folder, 'cluster.secret'), 'utf8');
+    writeFileSync(join(directory, 'notes.txt'), 'mine');
+    const secret = readFileSync(join(directory, 'cluster.secret'), 'utf8');
     const second = new DemoProcess(['--regions', 'us-east', '--reset']);
     await second.prints(/^ready$/m);
-    expect(readFileSync(join(folder, 'cluster.secret'), 'utf8')).not.toBe(secret);
-    expect(readdirSync(folder).filter((entry) => entry.startsWith('eu-west'))).toEqual([]);
-    expect(readFileSync(join(folder, 'notes.txt'), 'utf8')).toBe('mine');
+    expect(readFileSync(join(directory, 'cluster.secret'), 'utf8')).not.toBe(secret);
+    expect(readdirSync(directory).filter((entry) => entry.startsWith('eu-west'))).toEqual([]);
+    expect(readFileSync(join(directory, 'notes.txt'), 'utf8')).toBe('mine');
   });
 
   it('refuses --reset in the folder of another cluster', async () => {
     const cluster = readFileSync(join(import.meta.dirname, '../../../../../deploy/compose/cluster.yaml'), 'utf8');
-    writeFileSync(join(folder, 'cluster.yaml'), cluster);
+    writeFileSync(join(directory, 'cluster.yaml'), cluster);
     const demo = new DemoProcess(['--reset']);
     expect(await demo.ended).toBe(2);
     expect(demo.err).toContain('nothing was deleted');
-    expect(readFileSync(join(folder, 'cluster.yaml'), 'utf8')).toBe(cluster);
+    expect(readFileSync(join(directory, 'cluster.yaml'), 'utf8')).toBe(cluster);
   });
 
   it('refuses a folder in use, missing regions and ports in use, with one line', async () => {
@@ -217,22 +217,22 @@ describe('demo', () => {
 
   it('ends if one database cannot start, after the others have started or failed', async () => {
     // If this test runs as root, the servers run as another user, who must be able to enter this folder.
-    chmodSync(folder, 0o755);
+    chmodSync(directory, 0o755);
     const places = ['us-east', 'eu-west'].map(placeOf);
-    prepareDemo({ places, basePort, nodesPerRegion: 1, dataDir: folder, engine: 'postgres', isSecure: false });
-    mkdirSync(join(folder, 'us-east-1.postgres'));
-    writeFileSync(join(folder, 'us-east-1.postgres', 'PG_VERSION'), 'none');
+    prepareDemo({ places, basePort, nodesPerRegion: 1, dataDir: directory, engine: 'postgres', isSecure: false });
+    mkdirSync(join(directory, 'us-east-1.postgres'));
+    writeFileSync(join(directory, 'us-east-1.postgres', 'PG_VERSION'), 'none');
     const demo = new DemoProcess(['--regions', 'us-east,eu-west', '--engine', 'postgres']);
     expect(await demo.ended).toBe(1);
     expect(demo.err).toMatch(/^meridian: PostgreSQL at .*us-east-1.postgres: it ended before it was ready[^\n]*\n$/);
-    expect(readdirSync(join(folder, 'eu-west-1.postgres'))).not.toContain('postmaster.pid');
+    expect(readdirSync(join(directory, 'eu-west-1.postgres'))).not.toContain('postmaster.pid');
   });
 
   it('starts a database whose first start was interrupted', async () => {
-    chmodSync(folder, 0o755);
+    chmodSync(directory, 0o755);
     const first = new DemoProcess(['--regions', 'us-east', '--engine', 'postgres']);
     const isBegun = () =>
-      readdirSync(folder, { recursive: true, encoding: 'utf8' }).some((path) => path.endsWith('PG_VERSION'));
+      readdirSync(directory, { recursive: true, encoding: 'utf8' }).some((path) => path.endsWith('PG_VERSION'));
     await until(isBegun, () => first.err);
     first.child.kill('SIGKILL');
     await first.ended;
@@ -245,8 +245,8 @@ describe('demo', () => {
   it.runIf(process.getuid?.() === 0)(
     'starts empty if its folder was deleted but a substitute folder has old databases',
     async () => {
-      const substitute = folderFor(join(folder, 'us-east-1.postgres'), serverUser());
-      expect(substitute.startsWith(folder)).toBe(false);
+      const substitute = directoryFor(join(directory, 'us-east-1.postgres'), serverUser());
+      expect(substitute.startsWith(directory)).toBe(false);
       try {
         mkdirSync(substitute);
         writeFileSync(join(substitute, 'PG_VERSION'), 'of a demo whose password is gone');

@@ -7,7 +7,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { onParentGone, onStopSignals } from '../input/stop-signals.ts';
 import { styles } from '../output/print.ts';
-import { makeFolder } from '../setup/folders.ts';
+import { makeDirectory } from '../setup/folders.ts';
 import { adviceOnPorts, withAdviceOnFlags } from './advice.ts';
 import { cacheAddress, findCacheProgram } from './cache-server.ts';
 import { CONTROL_FILE, serveControl } from './control.ts';
@@ -63,7 +63,7 @@ async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<vo
   const { settings, options } = settingsOf(flags, dependencies);
   const { dataDir } = settings;
   checkIsForDemo(dataDir);
-  makeFolder(dataDir, '--data-dir');
+  makeDirectory(dataDir, '--data-dir');
   const lock = dependencies.lockFile(join(dataDir, LOCK_FILE));
   if (!lock) {
     const inUse = `Another demo uses ${dataDir}. Stop it, or choose another --data-dir.`;
@@ -117,9 +117,9 @@ async function checkAddresses(file: ClusterFile, settings: DemoSettings, { env }
 }
 
 /** Deletes databases of an earlier demo whose folder was deleted. Their password was in that folder. */
-async function deleteOrphanedDatabases(file: ClusterFile, folder: string): Promise<void> {
-  const nodes = nodesOf(file).filter(({ name }) => !hasFiles(name, folder));
-  await Promise.all(nodes.map(({ name }) => deleteOrphanedDatabase(name, folder)));
+async function deleteOrphanedDatabases(file: ClusterFile, directory: string): Promise<void> {
+  const nodes = nodesOf(file).filter(({ name }) => !hasFiles(name, directory));
+  await Promise.all(nodes.map(({ name }) => deleteOrphanedDatabase(name, directory)));
 }
 
 async function runCluster(

@@ -2,14 +2,14 @@ import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFile
 import { dirname, join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from '../command-line.testing.ts';
-import { folderWith } from '../fixtures.testing.ts';
+import { directoryWith } from '../fixtures.testing.ts';
 import { chooseDataDir } from './data-dir.ts';
 import { placeOf, prepareDemo, resetDemo } from './plan.ts';
 import type { DemoSettings, Engine } from './settings.ts';
 
 let dataDir: string;
 beforeEach(() => {
-  dataDir = folderWith();
+  dataDir = directoryWith();
 });
 
 const start = (more?: Partial<DemoSettings>) =>

@@ -6,7 +6,7 @@ import { freeBasePort } from '../../../../../test/support/free-ports.ts';
 import { lockFile } from '../../adapters/system/file-lock.ts';
 import { linkRttMs } from '../../config/cluster-file.ts';
 import { runCommand } from '../command-line.testing.ts';
-import { clusterFileOf, folderWith, listening, PLAIN } from '../fixtures.testing.ts';
+import { clusterFileOf, directoryWith, listening, PLAIN } from '../fixtures.testing.ts';
 import { nodesOf } from './nodes.ts';
 import { addressesOf, pinPorts, placeOf, prepareDemo, resetDemo } from './plan.ts';
 import { protect, UNPROTECTED } from './protection.ts';
@@ -16,7 +16,7 @@ import { welcomeLines } from './welcome.ts';
 
 let dataDir: string;
 beforeEach(() => {
-  dataDir = folderWith();
+  dataDir = directoryWith();
 });
 
 const places = ['us-east', 'eu-west'].map(placeOf);

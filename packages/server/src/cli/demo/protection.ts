@@ -4,7 +4,7 @@ import { MeridianClient } from '@meridian/client/client';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { newToken, readTokenFile } from '../../config/token-file.ts';
 
-const TLS_FOLDER = 'tls';
+const TLS_DIRECTORY = 'tls';
 /** The tokens of a demo with access control: one for each of these roles, in files of the demo's folder. */
 export const TOKEN_FILES = { admin: 'admin.token', reader: 'reader.token' } as const;
 
@@ -41,14 +41,14 @@ export const UNPROTECTED: Protection = {
 };
 
 /** Makes certificates for the nodes of a demo. Its tokens must exist. */
-export async function protect(folder: string, nodes: readonly string[]): Promise<Protection> {
+export async function protect(directory: string, nodes: readonly string[]): Promise<Protection> {
   // Loaded here, because it is not needed without --secure.
   const { makeCertificates } = await import('./certificates.ts');
-  const files = await makeCertificates(join(folder, TLS_FOLDER), nodes);
+  const files = await makeCertificates(join(directory, TLS_DIRECTORY), nodes);
   const credentials: Credentials = {
     caFile: files.ca,
-    admin: readToken(join(folder, TOKEN_FILES.admin)),
-    reader: readToken(join(folder, TOKEN_FILES.reader)),
+    admin: readToken(join(directory, TOKEN_FILES.admin)),
+    reader: readToken(join(directory, TOKEN_FILES.reader)),
   };
   const options = { session: false, ca: readFileSync(files.ca, 'utf8'), token: credentials.admin.token };
   return {
@@ -67,7 +67,9 @@ export async function protect(folder: string, nodes: readonly string[]): Promise
 
 /** The files that `protect` writes, relative to the demo's folder. */
 export function certificateFiles(nodes: readonly string[]): readonly string[] {
-  return ['ca.pem', ...nodes.flatMap((node) => [`${node}.pem`, `${node}.key`])].map((name) => `${TLS_FOLDER}/${name}`);
+  return ['ca.pem', ...nodes.flatMap((node) => [`${node}.pem`, `${node}.key`])].map(
+    (name) => `${TLS_DIRECTORY}/${name}`,
+  );
 }
 
 function readToken(file: string): TokenInFile {
@@ -75,7 +77,7 @@ function readToken(file: string): TokenInFile {
 }
 
 /** Makes the tokens of a demo, unless an earlier start made them. */
-export function makeTokens(folder: string): void {
+export function makeTokens(directory: string): void {
   for (const file of Object.values(TOKEN_FILES))
-    if (!existsSync(join(folder, file))) writePrivateFile(join(folder, file), newToken());
+    if (!existsSync(join(directory, file))) writePrivateFile(join(directory, file), newToken());
 }

@@ -24,14 +24,14 @@ export class RegionDatabase {
   #isStopping = false;
 
   constructor(options: RegionDatabaseOptions) {
-    const { node, folder, port } = options;
+    const { node, folder: directory, port } = options;
     this.#options = options;
-    this.#log = createWriteStream(join(folder, `${node}.postgres.log`), { flags: 'a' });
+    this.#log = createWriteStream(join(directory, `${node}.postgres.log`), { flags: 'a' });
     this.#log.on('error', () => {});
     this.#server = new PostgresServer({
-      folder: dataFolderOf(node, folder),
+      folder: dataDirectoryOf(node, directory),
       port,
-      password: readFileSync(passwordFileIn(folder), 'utf8').trim(),
+      password: readFileSync(passwordFileIn(directory), 'utf8').trim(),
       onLine: (line) => this.#log.write(`${line}\n`),
       onDeath: (how) => this.#handleEnd(how),
     });
@@ -60,27 +60,27 @@ export class RegionDatabase {
   }
 }
 
-function dataFolderOf(node: string, folder: string): string {
-  return join(folder, `${node}.postgres`);
+function dataDirectoryOf(node: string, directory: string): string {
+  return join(directory, `${node}.postgres`);
 }
 
 /** False before the first start with PostgreSQL: the databases of a demo need the password in this file. */
-export function hasPassword(folder: string): boolean {
-  return existsSync(join(folder, PASSWORD_FILE));
+export function hasPassword(directory: string): boolean {
+  return existsSync(join(directory, PASSWORD_FILE));
 }
 
 /**
  * Deletes the database of an earlier demo in the same folder, if it was stored elsewhere and the folder was deleted.
  */
-export function deleteOrphanedDatabase(node: string, folder: string): Promise<void> {
-  return deleteSubstitute(dataFolderOf(node, folder));
+export function deleteOrphanedDatabase(node: string, directory: string): Promise<void> {
+  return deleteSubstitute(dataDirectoryOf(node, directory));
 }
 
 /**
  * The file with the password of all databases of a demo, which only its user can read. Created if it does not exist.
  */
-export function passwordFileIn(folder: string): string {
-  const path = join(folder, PASSWORD_FILE);
+export function passwordFileIn(directory: string): string {
+  const path = join(directory, PASSWORD_FILE);
   if (!existsSync(path)) writeFileSync(path, `${randomBytes(18).toString('base64url')}\n`, { mode: 0o600 });
   return path;
 }

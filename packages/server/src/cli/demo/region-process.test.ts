@@ -1,17 +1,17 @@
 import { EventEmitter, once } from 'node:events';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
-import { folderWith, stopTime } from '../fixtures.testing.ts';
+import { directoryWith, stopTime } from '../fixtures.testing.ts';
 import { RESTART_MS, RegionProcess } from './region-process.ts';
 
 it.each(['stop', 'kill'] as const)('starts a node again after each end, until %s', async (end) => {
   stopTime();
-  const [folder, events, onRestart] = [folderWith(), new EventEmitter(), vi.fn()];
+  const [directory, events, onRestart] = [directoryWith(), new EventEmitter(), vi.fn()];
   const onDeath = (how: string) => events.emit('death', how);
-  const command = [join(folder, 'missing')];
+  const command = [join(directory, 'missing')];
   const region = new RegionProcess({
     node: 'us-1',
-    folder: join(folder, 'no-logs'),
+    folder: join(directory, 'no-logs'),
     command,
     env: {},
     onLine: () => undefined,

@@ -25,17 +25,17 @@ export function welcomeLines(
   file: ClusterFile,
   protection: Protection,
   { hasWan, hasConsole, redis, hasOwnDataDir }: DemoFeatures,
-  { self, folder }: Pick<Dependencies, 'self' | 'folder'>,
+  { self, folder: directory }: Pick<Dependencies, 'self' | 'folder'>,
   style: Style,
 ): string[] {
   const command = commandOf(self);
   const { credentials } = protection;
   const steps = credentials
-    ? secureSteps(file, protection, credentials, command, folder)
+    ? secureSteps(file, protection, credentials, command, directory)
     : openSteps(file, hasWan, command);
-  const dataDir = hasOwnDataDir ? ` --data-dir ${pathFrom(folder, dirname(file.path))}` : '';
+  const dataDir = hasOwnDataDir ? ` --data-dir ${pathFrom(directory, dirname(file.path))}` : '';
   const lines = suggestionLines(
-    [...steps, ['add a node', `${command} demo add-node${dataDir}`], ...databaseSteps(file, folder)],
+    [...steps, ['add a node', `${command} demo add-node${dataDir}`], ...databaseSteps(file, directory)],
     style,
   );
   const tokens = credentials
@@ -68,8 +68,8 @@ export function suggestionLines(steps: readonly Suggestion[], style: Style): str
 }
 
 /** The shorter of the relative and the absolute path, as a word for the shell. */
-function pathFrom(folder: string, path: string): string {
-  const near = relative(folder, path) || '.';
+function pathFrom(directory: string, path: string): string {
+  const near = relative(directory, path) || '.';
   return shellWord(near.length < path.length ? near : path);
 }
 
@@ -90,11 +90,11 @@ function cacheLines(file: ClusterFile, style: Style): readonly string[] {
   return cache === undefined ? [] : [`Redis cache in front of PostgreSQL: ${style('cyan', new URL(cache).host)}`];
 }
 
-function databaseSteps({ regions: [first], path }: ClusterFile, folder: string): readonly Suggestion[] {
+function databaseSteps({ regions: [first], path }: ClusterFile, directory: string): readonly Suggestion[] {
   const store = first?.nodes[0]?.store ?? '';
   if (!store.includes('://')) return [];
   const { hostname, port } = new URL(store);
-  const password = `PGPASSWORD=$(cat ${pathFrom(folder, join(dirname(path), PASSWORD_FILE))})`;
+  const password = `PGPASSWORD=$(cat ${pathFrom(directory, join(dirname(path), PASSWORD_FILE))})`;
   return [
     [`open the PostgreSQL of ${first?.name}`, `${password} psql -h ${hostname} -p ${port} -U ${SUPERUSER} postgres`],
   ];
@@ -160,11 +160,11 @@ function secureSteps(
   { urlOf }: Protection,
   credentials: Credentials,
   command: string,
-  folder: string,
+  directory: string,
 ): readonly Suggestion[] {
   const { caFile, admin, reader } = credentials;
   const [ca, adminFile, readerFile] = [caFile, admin.file, reader.file].map((path) =>
-    shellWord(relative(folder, path)),
+    shellWord(relative(directory, path)),
   );
   const [firstUrl, lastUrl] = [file.regions.at(0), file.regions.at(-1)].map((region) =>
     urlOf(region?.nodes[0]?.http ?? ''),

@@ -51,8 +51,8 @@ const STRUCTURED = /^(VALUE|BY|JSON|--local-reads|--grant)/;
 /** Most commands have these, so each gets only a few of the values. */
 const SHARED = /^--(timeout-ms|consistency|namespace)/;
 
-const folder = mkdtempSync(join(tmpdir(), 'meridian-odd-values-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), 'meridian-odd-values-'));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 let requests: unknown[] = [];
 let lastBody = '';
@@ -134,7 +134,7 @@ const COMMANDS = commandsIn(program({ version: '', env: {} } as Dependencies))
 
 async function sentFor(name: string, words: readonly string[]) {
   requests = [];
-  const outcome = await runCommand([...name.split(' '), ...words], { folder, stdin: STDIN[name] ?? '' });
+  const outcome = await runCommand([...name.split(' '), ...words], { folder: directory, stdin: STDIN[name] ?? '' });
   return { ...outcome, requests };
 }
 

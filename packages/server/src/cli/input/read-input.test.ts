@@ -2,7 +2,7 @@ import { truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { folderWith } from '../fixtures.testing.ts';
+import { directoryWith } from '../fixtures.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
 import { readInput } from './read-input.ts';
 
@@ -31,7 +31,7 @@ it.each([
   ['put k --file huge', 'VALUE_TOO_LARGE'],
   ['transaction huge', 'too large'],
 ])('%s stops reading a file of 8 GiB', { tags: ['ci'] }, async (command, message) => {
-  const folder = folderWith({ huge: '' });
-  truncateSync(join(folder, 'huge'), 8 * 1024 * MIB);
-  expect((await node.run(command, { folder })).err).toContain(message);
+  const directory = directoryWith({ huge: '' });
+  truncateSync(join(directory, 'huge'), 8 * 1024 * MIB);
+  expect((await node.run(command, { folder: directory })).err).toContain(message);
 });

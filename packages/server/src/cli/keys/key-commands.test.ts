@@ -23,16 +23,16 @@ import { failureText } from '../failure-text.ts';
 import { ServedNode } from '../served-node.testing.ts';
 
 const node = ServedNode.forEachTest();
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-cli-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-cli-'));
 });
 afterEach(() => {
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 const meridian = (args: readonly string[], options: CommandOptions = {}) =>
-  runCommand(args, { folder, ...options, env: { MERIDIAN_ENDPOINT: node.endpoint, ...options.env } });
+  runCommand(args, { folder: directory, ...options, env: { MERIDIAN_ENDPOINT: node.endpoint, ...options.env } });
 
 /** The session token of the answer to the request with this index. */
 const sessionOf = (at: number) => node.requests[at]?.answerHeaders?.['meridian-session'] as string;
@@ -52,7 +52,7 @@ describe('put and get', () => {
     await meridian(['put', 'note', 'hello there']);
     expect((await meridian(['get', 'note'])).out).toBe('hello there');
     expect((await meridian(['get', 'note'], { isTerminal: true })).out).toBe('hello there\n');
-    writeFileSync(join(folder, 'x.png'), Buffer.from([0, 255, 1]));
+    writeFileSync(join(directory, 'x.png'), Buffer.from([0, 255, 1]));
     await meridian(['put', 'photo', '--file', 'x.png', '--type', 'image/png']);
     expect((await node.values()).get('photo')).toEqual({ bytes: Buffer.from([0, 255, 1]), contentType: 'image/png' });
     expect((await meridian(['get', 'photo'], { isTerminal: true })).out).toContain('<3 B of image/png');
@@ -109,7 +109,7 @@ describe('put and get', () => {
 
   it('store the same value with and without --create', async () => {
     const bytes = Buffer.from([0, 255, 254, 65]);
-    writeFileSync(join(folder, 'x.png'), bytes);
+    writeFileSync(join(directory, 'x.png'), bytes);
     for (const args of [
       ['n', '{"n":12345678901234567890,"x":1.0}'],
       ['note', 'hello there'],
@@ -230,42 +230,42 @@ describe('put and get', () => {
     expect(node.requests[0]?.headers['meridian-session']).toBeUndefined();
     expect(node.requests[0]?.path).toContain('consistency=session');
     expect(node.requests[1]?.headers['meridian-session']).toBe(sessionOf(0));
-    expect(readFileSync(join(folder, 's.token'), 'utf8')).toBe(`${sessionOf(1)}\n`);
+    expect(readFileSync(join(directory, 's.token'), 'utf8')).toBe(`${sessionOf(1)}\n`);
     // A refused write updates the session too, because it showed that the key exists.
     await node.put('other', '1');
     expect((await meridian(['put', 'other', '1', '--create', '--session', 's.token'])).code).toBe(4);
     expect(sessionOf(2)).not.toBe(sessionOf(1));
-    expect(readFileSync(join(folder, 's.token'), 'utf8')).toBe(`${sessionOf(2)}\n`);
+    expect(readFileSync(join(directory, 's.token'), 'utf8')).toBe(`${sessionOf(2)}\n`);
   });
 
   it('replace the session file at once, so that no reader sees an empty one', async () => {
-    const path = join(folder, 's.token');
+    const path = join(directory, 's.token');
     await meridian(['put', 'k', '0']);
     const old = `${sessionOf(0)}\n`;
     writeFileSync(path, old, { mode: 0o640 });
     // A reader that has the old file open still reads the whole old token.
-    linkSync(path, join(folder, 'before'));
-    symlinkSync(path, join(folder, 'link'));
+    linkSync(path, join(directory, 'before'));
+    symlinkSync(path, join(directory, 'link'));
     await meridian(['put', 'k', '1', '--session', 'link']);
     expect(sessionOf(1)).not.toBe(sessionOf(0));
     expect(readFileSync(path, 'utf8')).toBe(`${sessionOf(1)}\n`);
-    expect(readFileSync(join(folder, 'before'), 'utf8')).toBe(old);
+    expect(readFileSync(join(directory, 'before'), 'utf8')).toBe(old);
     expect(statSync(path).mode & 0o777).toBe(0o640);
-    expect(lstatSync(join(folder, 'link')).isSymbolicLink()).toBe(true);
-    expect(readdirSync(folder).sort()).toEqual(['before', 'link', 's.token']);
+    expect(lstatSync(join(directory, 'link')).isSymbolicLink()).toBe(true);
+    expect(readdirSync(directory).sort()).toEqual(['before', 'link', 's.token']);
   });
 
   it('write the token into the old file if they cannot replace it', async () => {
-    const path = join(folder, 's.token');
-    const existingLink = join(folder, `s.token.${process.pid}.partial`);
+    const path = join(directory, 's.token');
+    const existingLink = join(directory, `s.token.${process.pid}.partial`);
     await meridian(['put', 'k', '0']);
     writeFileSync(path, `${sessionOf(0)}\n`);
-    writeFileSync(join(folder, 'else'), 'mine');
-    symlinkSync(join(folder, 'else'), existingLink);
+    writeFileSync(join(directory, 'else'), 'mine');
+    symlinkSync(join(directory, 'else'), existingLink);
     await meridian(['put', 'k', '1', '--session', 's.token']);
     expect(sessionOf(1)).not.toBe(sessionOf(0));
     expect(readFileSync(path, 'utf8')).toBe(`${sessionOf(1)}\n`);
-    expect(readFileSync(join(folder, 'else'), 'utf8')).toBe('mine');
+    expect(readFileSync(join(directory, 'else'), 'utf8')).toBe('mine');
     expect(lstatSync(existingLink).isSymbolicLink()).toBe(true);
   });
 

@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { folderWith } from '../fixtures.testing.ts';
+import { directoryWith } from '../fixtures.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
 
 const node = ServedNode.forEachTest();
@@ -34,15 +34,15 @@ it.each([
   'import --in-flight 65',
   'import .',
 ])('%s sends nothing, and changes no file', async (line) => {
-  const folder = folderWith({ notes: 'my notes' });
-  expect([(await node.run(line, { folder })).code, node.requests]).toEqual([2, []]);
-  expect(readFileSync(join(folder, 'notes'), 'utf8')).toBe('my notes');
+  const directory = directoryWith({ notes: 'my notes' });
+  expect([(await node.run(line, { folder: directory })).code, node.requests]).toEqual([2, []]);
+  expect(readFileSync(join(directory, 'notes'), 'utf8')).toBe('my notes');
 });
 
 it('a new session file is private, and a level beside it counts', async () => {
-  const folder = folderWith();
-  await node.run('put k 1 --session session --consistency quorum', { folder });
-  expect([statSync(join(folder, 'session')).mode & 0o777, node.requests[0]?.path]).toEqual([
+  const directory = directoryWith();
+  await node.run('put k 1 --session session --consistency quorum', { folder: directory });
+  expect([statSync(join(directory, 'session')).mode & 0o777, node.requests[0]?.path]).toEqual([
     0o600,
     '/kv/k?consistency=quorum',
   ]);
@@ -78,16 +78,19 @@ it('put says on a terminal whether it has replaced a value, and names a missing 
 
 it('export gives a script its summary, and names a file that it cannot write', async () => {
   await node.put('k', '1');
-  const folder = folderWith();
-  expect(JSON.parse((await node.run('export rows --json', { folder })).out)).toMatchObject({ rows: 1, conflicts: 0 });
-  expect(await node.run('export no/rows', { folder })).toMatchObject({
+  const directory = directoryWith();
+  expect(JSON.parse((await node.run('export rows --json', { folder: directory })).out)).toMatchObject({
+    rows: 1,
+    conflicts: 0,
+  });
+  expect(await node.run('export no/rows', { folder: directory })).toMatchObject({
     code: 2,
     err: 'meridian: no/rows: cannot be written (ENOENT)\n',
   });
 });
 
 it('a session file of another secret fails one command', async () => {
-  const folder = folderWith({ session: 'A'.repeat(24) });
-  expect((await node.run('put k 1 --session session', { folder })).err).toContain('The session has ended');
-  expect((await node.run('put k 1 --session session', { folder })).code).toBe(0);
+  const directory = directoryWith({ session: 'A'.repeat(24) });
+  expect((await node.run('put k 1 --session session', { folder: directory })).err).toContain('The session has ended');
+  expect((await node.run('put k 1 --session session', { folder: directory })).code).toBe(0);
 });

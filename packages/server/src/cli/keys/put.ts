@@ -87,13 +87,13 @@ function storedForm(
 async function bytesOf(
   value: string | undefined,
   flags: PutFlags,
-  { folder, stdin }: Dependencies,
+  { folder: directory, stdin }: Dependencies,
 ): Promise<Uint8Array> {
   if ((value === undefined) === (flags.file === undefined)) {
     throw new CommandFailure(EXIT.usage, 'Give exactly one value to write: VALUE, - for stdin, or --file FILE.');
   }
   if (value !== undefined && value !== '-') return new TextEncoder().encode(value);
-  const content = flags.file === undefined ? stdin : createReadStream(resolve(folder, flags.file));
+  const content = flags.file === undefined ? stdin : createReadStream(resolve(directory, flags.file));
   const bytes = await readInput(flags.file ?? 'stdin', content, INPUT_BYTES_MAX);
   if (bytes) return bytes;
   const detail = `The value has more than ${LARGEST_VALUE_BYTES} bytes, which no node accepts. Nothing was sent.`;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { clusterFileOf, folderWith } from '../fixtures.testing.ts';
+import { clusterFileOf, directoryWith } from '../fixtures.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
 
 const node = ServedNode.forEachTest();
@@ -8,17 +8,19 @@ const changes = () =>
 
 describe('layout apply', () => {
   it.each(['', 'same.yaml'])('begins no change for "%s" if there is nothing to move', async (file) => {
-    const folder = folderWith({ 'same.yaml': clusterFileOf(node.address) });
-    expect([(await node.run(`layout apply --yes ${file}`, { folder })).code, changes()]).toEqual([0, []]);
+    const directory = directoryWith({ 'same.yaml': clusterFileOf(node.address) });
+    expect([(await node.run(`layout apply --yes ${file}`, { folder: directory })).code, changes()]).toEqual([0, []]);
   });
 
   it('asks for the zones of the file on the version of its plan, and fails unless the cluster then has them', async () => {
-    const folder = folderWith({ 'new.yaml': clusterFileOf(node.address).replace('"store"', '"zone":"a","store"') });
+    const directory = directoryWith({
+      'new.yaml': clusterFileOf(node.address).replace('"store"', '"zone":"a","store"'),
+    });
     node.intercept = (_method, _url, body) =>
       body.includes('"dryRun":false')
         ? { status: 200, body: { phase: 'stable', reason: 'No room.', waitingFor: [] } }
         : undefined;
-    const { code, err } = await node.run('layout apply new.yaml --yes', { folder });
+    const { code, err } = await node.run('layout apply new.yaml --yes', { folder: directory });
     expect([code, err]).toEqual([1, expect.stringContaining('The change was cancelled. No room.')]);
     const region = { stores: [{ zone: 'a' }], nodes: [{ http: node.address }] };
     expect(changes()).toMatchObject([{ version: 1, layout: { regions: [region] } }]);

@@ -121,8 +121,8 @@ async function follow(
   }
 }
 
-export function regionsIn(file: string, { folder }: Dependencies): readonly LayoutRegion[] {
-  return layoutOf(readClusterFile(resolve(folder, file))).regions;
+export function regionsIn(file: string, { folder: directory }: Dependencies): readonly LayoutRegion[] {
+  return layoutOf(readClusterFile(resolve(directory, file))).regions;
 }
 
 /** The stores of a layout with their history, as plans need them. */

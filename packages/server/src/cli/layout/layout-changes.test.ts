@@ -72,16 +72,16 @@ function atEachQuestion(...steps: readonly ((cluster: TestCluster) => Promise<un
 /** What was asked for, without reads. */
 const asked = () => node.requests.filter(({ method }) => method === 'POST').map(({ body }) => JSON.parse(body));
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-apply-'));
-  writeFileSync(join(folder, 'changed.yaml'), FILE);
+  directory = mkdtempSync(join(tmpdir(), 'meridian-apply-'));
+  writeFileSync(join(directory, 'changed.yaml'), FILE);
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 const meridian = (args: readonly string[], stdin?: string, signals = new EventEmitter()) =>
   runCommand(args, {
-    folder,
+    folder: directory,
     env: { MERIDIAN_ENDPOINT: node.endpoint },
     signals,
     ...(stdin === undefined ? {} : { stdin }),

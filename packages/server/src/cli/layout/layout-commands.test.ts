@@ -76,16 +76,16 @@ regions:
     nodes: [${nodeOf('us-1', 1)}, ${nodeOf('us-3', 3, ', joined: 2, capacity: 2')}]
     formerStores: [{ name: us-2, left: 2 }]
 `;
-  let folder: string;
+  let directory: string;
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), 'meridian-plan-'));
-    writeFileSync(join(folder, 'changed.yaml'), FILE);
+    directory = mkdtempSync(join(tmpdir(), 'meridian-plan-'));
+    writeFileSync(join(directory, 'changed.yaml'), FILE);
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => rmSync(directory, { recursive: true }));
   const plan = (response: LayoutPlan, ...more: readonly string[]) => {
     node.intercept = (_method, url) =>
       url.pathname === '/admin/rebalance' ? { status: 200, body: response } : undefined;
-    return meridian(['layout', 'plan', join(folder, 'changed.yaml'), ...more]);
+    return meridian(['layout', 'plan', join(directory, 'changed.yaml'), ...more]);
   };
 
   it('sends the stores of the file with their history, and changes nothing', async () => {
@@ -131,7 +131,7 @@ Meanwhile all current replicas stay in use. If a store fails, the change waits, 
   it('says that nothing moves, and why a change is impossible', async () => {
     expect((await plan({ ...PLAN, moves: [] })).out).toContain('No data has to move.\n');
     node.intercept = () => undefined;
-    const { code, err } = await meridian(['layout', 'plan', join(folder, 'changed.yaml')]);
+    const { code, err } = await meridian(['layout', 'plan', join(directory, 'changed.yaml')]);
     expect([code, err]).toEqual([4, expect.stringContaining('The new layout keeps none of the current stores.')]);
   });
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parseClusterFile } from '../../config/cluster-file.ts';
 import { digestOfSecrets } from '../../config/file-digests.ts';
-import { clusterFileOf, folderWith, listening } from '../fixtures.testing.ts';
+import { clusterFileOf, directoryWith, listening } from '../fixtures.testing.ts';
 import { type Reply, ServedNode } from '../served-node.testing.ts';
 
 const node = ServedNode.forEachTest();
@@ -16,14 +16,14 @@ function responseAt(path: string, reply: Reply): void {
 
 describe('meridian doctor', () => {
   it('does not fail for suggestions, and writes a private report', async () => {
-    const folder = folderWith();
-    const { code, out } = await node.run('doctor --report report.json', { folder });
+    const directory = directoryWith();
+    const { code, out } = await node.run('doctor --report report.json', { folder: directory });
     expect([code, out]).toEqual([0, expect.stringContaining('\n0 problems, ')]);
     expect(out).not.toContain('without TLS');
-    expect(JSON.parse(readFileSync(join(folder, 'report.json'), 'utf8'))).toMatchObject({
+    expect(JSON.parse(readFileSync(join(directory, 'report.json'), 'utf8'))).toMatchObject({
       nodes: [{ name: 'us-east-1' }],
     });
-    expect(statSync(join(folder, 'report.json')).mode & 0o777).toBe(0o600);
+    expect(statSync(join(directory, 'report.json')).mode & 0o777).toBe(0o600);
   });
 
   it.each([
@@ -61,7 +61,7 @@ describe('meridian doctor', () => {
     const files = { ...parseClusterFile('cluster.yaml', text).digests, secret: digestOfSecrets([Buffer.from(SECRET)]) };
     responseAt('/admin/machine', { status: 200, body: { clockMs: Date.now(), files } });
     const said = async (cluster: string, secret = SECRET) =>
-      (await node.run('doctor', { folder: folderWith({ 'cluster.yaml': cluster, 'cluster.secret': secret }) })).out;
+      (await node.run('doctor', { folder: directoryWith({ 'cluster.yaml': cluster, 'cluster.secret': secret }) })).out;
     expect(await said(text)).toContain('all nodes agree with this directory');
     expect(await said(text, `sign-with: ${SECRET}\naccept: ${SECRET}2`)).toContain('the secret in use');
     expect(await said(text.replace('9001', '9002'))).toContain("the cluster's layout differs");

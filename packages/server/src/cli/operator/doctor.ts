@@ -30,7 +30,7 @@ const CHECK_WIDTH = 14;
 
 /** Asks every node, and says what is wrong or missing. Only what is wrong makes it fail. */
 export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Promise<void> {
-  const { stdout, stderr, folder, version } = dependencies;
+  const { stdout, stderr, folder: directory, version } = dependencies;
   const file = localClusterFile(flags, dependencies);
   const client = clientOf(flags, dependencies);
   const examination = await examine(client, typeof file === 'string' ? undefined : file, flags, dependencies);
@@ -49,7 +49,7 @@ export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Pr
   await printLine(stdout, lines.join('\n'));
   if (flags.report !== undefined) {
     writePrivateFile(
-      resolve(folder, flags.report),
+      resolve(directory, flags.report),
       JSON.stringify({ version, findings, ...examination }, undefined, 2),
     );
     await printNotice(

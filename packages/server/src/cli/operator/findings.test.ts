@@ -34,8 +34,16 @@ function complaintsAbout({
     layout: { regions: [{ name: 'us', stores, nodes }] },
     namespaces: [{ name: 'shop', mode: 'strong', placement: { us: 3 } }],
   };
-  const folder = { ...FILES, isApplied: true };
-  const seen = { health: first.health, regions: [], nodes: [first, second], agreed, folder, nowMs: 0, ...cluster };
+  const directory = { ...FILES, isApplied: true };
+  const seen = {
+    health: first.health,
+    regions: [],
+    nodes: [first, second],
+    agreed,
+    folder: directory,
+    nowMs: 0,
+    ...cluster,
+  };
   return findingsIn(seen as unknown as Examination)
     .flatMap(({ check, verdict }) => (verdict === 'ok' ? [] : `${check}: ${verdict}`))
     .join(', ');

@@ -251,15 +251,15 @@ function backupFindings({ nodes }: Examination): readonly CheckResult[] {
   );
 }
 
-function fileFindings({ nodes, folder }: Examination): readonly CheckResult[] {
+function fileFindings({ nodes, folder: directory }: Examination): readonly CheckResult[] {
   const known = nodes.flatMap(({ name, machine }) => (machine?.files ? { name, ...machine.files } : []));
-  if (!folder || known.length === 0) return [];
+  if (!directory || known.length === 0) return [];
   const install = 'Run "meridian render", copy the directories, and run install.sh';
   const differing = (
     part: 'settings' | 'secret' | 'layout',
     find: (names: string) => CheckResult,
   ): readonly CheckResult[] => {
-    const some = known.filter((node) => folder[part] !== undefined && node[part] !== folder[part]);
+    const some = known.filter((node) => directory[part] !== undefined && node[part] !== directory[part]);
     return some.length === 0 ? [] : [find(namesOf(some))];
   };
   const notApplied = advice(
@@ -277,7 +277,7 @@ function fileFindings({ nodes, folder }: Examination): readonly CheckResult[] {
       ...differing('layout', (names) =>
         advice(`the regions in the cluster file at ${names} differ from cluster.yaml`, `${install}.`),
       ),
-      ...(folder.isApplied ? [] : [notApplied]),
+      ...(directory.isApplied ? [] : [notApplied]),
     ],
     `${known.length === nodes.length ? 'all nodes' : namesOf(known)} agree with this directory`,
   );

@@ -17,7 +17,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import manifest from '../../../package.json' with { type: 'json' };
 
 /** Programs and data go here if the server's user may not enter the requested folder. */
-const OPEN_FOLDER = '/var/tmp';
+const SHARED_DIRECTORY = '/var/tmp';
 const OTHERS_MAY_ENTER = 0o001;
 
 export interface PostgresPrograms {
@@ -53,7 +53,7 @@ export async function postgresPrograms(user: ServerUser | undefined): Promise<Po
   if (!user || othersMayEnter(dirname(found.postgres))) return found;
   const native = resolve(dirname(found.postgres), '..');
   const { size, mtimeMs } = statSync(found.postgres);
-  const copy = join(OPEN_FOLDER, `meridian-postgres-${hashOf(`${native} ${size} ${mtimeMs}`)}`);
+  const copy = join(SHARED_DIRECTORY, `meridian-postgres-${hashOf(`${native} ${size} ${mtimeMs}`)}`);
   if (!existsSync(copy)) {
     const partial = `${copy}.${process.pid}`;
     cpSync(native, partial, { recursive: true, verbatimSymlinks: true });
@@ -94,13 +94,13 @@ function makeExecutable(program: string): void {
  * Makes the links to libraries that an npm package of PostgreSQL lists, because npm leaves out links. The package's own install
  * script does the same, but npm 12, pnpm and others run no install scripts.
  */
-export function linkLibraries(folder: string): void {
-  const list = join(folder, 'native/pg-symlinks.json');
+export function linkLibraries(directory: string): void {
+  const list = join(directory, 'native/pg-symlinks.json');
   if (!existsSync(list)) return;
   const links = JSON.parse(readFileSync(list, 'utf8')) as readonly { source: string; target: string }[];
   for (const { source, target } of links) {
     try {
-      symlinkSync(relative(dirname(target), source), join(folder, target));
+      symlinkSync(relative(dirname(target), source), join(directory, target));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
     }
@@ -108,13 +108,13 @@ export function linkLibraries(folder: string): void {
 }
 
 /** Returns `folder`, or a substitute if the server's user may not enter it. */
-export function folderFor(folder: string, user: ServerUser | undefined): string {
-  const path = resolve(folder);
-  return !user || othersMayEnter(dirname(path)) ? path : join(OPEN_FOLDER, `meridian-postgres-${hashOf(path)}`);
+export function directoryFor(directory: string, user: ServerUser | undefined): string {
+  const path = resolve(directory);
+  return !user || othersMayEnter(dirname(path)) ? path : join(SHARED_DIRECTORY, `meridian-postgres-${hashOf(path)}`);
 }
 
-function othersMayEnter(folder: string): boolean {
-  for (let at = resolve(folder); ; at = dirname(at)) {
+function othersMayEnter(directory: string): boolean {
+  for (let at = resolve(directory); ; at = dirname(at)) {
     // Folders that do not exist yet are created with access for others.
     if (existsSync(at) && (statSync(at).mode & OTHERS_MAY_ENTER) === 0) return false;
     if (at === dirname(at)) return true;

@@ -3,7 +3,7 @@
 import { createServer } from 'node:net';
 import { expect, it } from 'vitest';
 import { runCommand } from '../command-line.testing.ts';
-import { folderWith, listening } from '../fixtures.testing.ts';
+import { directoryWith, listening } from '../fixtures.testing.ts';
 
 const bulk = (text: string) => `$${text.length}\r\n${text}`;
 const counted = (command: string) => ({
@@ -58,7 +58,7 @@ it.each([
   ['HOST', ['AUTH variable']],
 ])('redis-check logs in to %s with %j', async (url, login) => {
   const { address, received } = await serverWith();
-  const options = { folder: folderWith({ password: 'filed\n' }), env: { REDISCLI_AUTH: 'variable' } };
+  const options = { folder: directoryWith({ password: 'filed\n' }), env: { REDISCLI_AUTH: 'variable' } };
   await runCommand(['redis-check', url.replace('HOST', address)], options);
   expect(received.slice(0, login.length)).toEqual(login);
 });

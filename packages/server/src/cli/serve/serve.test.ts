@@ -5,12 +5,12 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { hashOfToken } from '../../config/token-file.ts';
 import { runCommand } from '../command-line.testing.ts';
 import type { ServeOptions } from '../dependencies.ts';
-import { clusterFileOf, folderWith } from '../fixtures.testing.ts';
+import { clusterFileOf, directoryWith } from '../fixtures.testing.ts';
 
 const SECRETS = ['a'.repeat(16), 'b'.repeat(16)];
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = folderWith({
+  directory = directoryWith({
     'cluster.yaml': `${clusterFileOf('a.example:1', 'b.example:1')}access: { tokens: [{ name: a, tokenFile: a.token, roles: [admin] }] }\n`,
     'cluster.secret': `sign-with: ${SECRETS[0]}\naccept: ${SECRETS[1]}`,
     'a.token': 'mrd_a',
@@ -37,13 +37,18 @@ async function served(act: (signals: EventEmitter) => void, { at = 'ready', isTe
       stop: async () => record('stop'),
     };
   };
-  await runCommand(['serve', '--node', 'us-east-2', '--console', 'off'], { folder, serve, signals, isTerminal });
+  await runCommand(['serve', '--node', 'us-east-2', '--console', 'off'], {
+    folder: directory,
+    serve,
+    signals,
+    isTerminal,
+  });
   return { events, given };
 }
 
 describe('meridian serve', () => {
   it('gives the node its settings, all secrets and the tokens of files, and warns if others can read those', async () => {
-    for (const file of ['cluster.secret', 'a.token']) chmodSync(join(folder, file), 0o640);
+    for (const file of ['cluster.secret', 'a.token']) chmodSync(join(directory, file), 0o640);
     const { given, events } = await served((signals) => signals.emit('SIGINT'));
     expect(given).toMatchObject({ nodeName: 'us-east-2', settings: { console: 'off' } });
     expect(given?.secrets.map((secret) => String(Buffer.from(secret)))).toEqual(SECRETS);
@@ -64,7 +69,7 @@ describe('meridian serve', () => {
   it('reloads the certificates after SIGHUP without a terminal, and says if that is not enough', async () => {
     const { events } = await served((signals) => {
       signals.emit('SIGHUP');
-      appendFileSync(join(folder, 'cluster.yaml'), 'limits: {}\n');
+      appendFileSync(join(directory, 'cluster.yaml'), 'limits: {}\n');
       signals.emit('SIGHUP');
       signals.emit('SIGTERM');
     });
@@ -79,7 +84,7 @@ describe('meridian serve', () => {
   ])('says why it cannot start with %j', async (flags, code, why) => {
     const serve = () =>
       Promise.reject(Object.assign(new Error(), { code: 'EADDRINUSE', address: 'a.example', port: 1 }));
-    expect(await runCommand(['serve', ...flags], { folder, serve })).toMatchObject({
+    expect(await runCommand(['serve', ...flags], { folder: directory, serve })).toMatchObject({
       code,
       err: expect.stringContaining(why),
     });
@@ -91,7 +96,7 @@ describe('meridian serve', () => {
     [{ code: 'ENOTFOUND', hostname: 'database.example' }, false],
   ])('names the flags for listening only if its own address fails: %j', async (failure, isOwn) => {
     const serve = () => Promise.reject(Object.assign(new Error('failed'), failure));
-    const { err } = await runCommand(['serve', '--node', 'us-east-1'], { folder, serve });
+    const { err } = await runCommand(['serve', '--node', 'us-east-1'], { folder: directory, serve });
     expect(err.includes('--http-listen')).toBe(isOwn);
   });
 });

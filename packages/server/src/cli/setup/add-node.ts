@@ -9,7 +9,7 @@ import { addNodes, textOf } from './cluster-text.ts';
 import { keepOutOfGit, privateOnHosts } from './git-ignore.ts';
 import { addressOf, type HostFlags, nodesOn, splitAddress } from './hosts.ts';
 import { startLines } from './new-cluster.ts';
-import { NAMES, type NewFile, nodeFoldersIn, readerOf, replaceFiles } from './new-files.ts';
+import { NAMES, type NewFile, nodeDirectoriesIn, readerOf, replaceFiles } from './new-files.ts';
 import { readRequired, render } from './render.ts';
 import { editionOf } from './store-editions.ts';
 
@@ -19,18 +19,18 @@ export async function addNode(
   flags: HostFlags & { readonly folder: string; readonly json?: boolean },
   dependencies: Dependencies,
 ): Promise<void> {
-  const folder = resolve(dependencies.folder, flags.folder);
-  const read = readerOf(folder);
+  const directory = resolve(dependencies.folder, flags.folder);
+  const read = readerOf(directory);
   const before = readRequired(read, NAMES.cluster);
-  const file = parseClusterFile(join(folder, NAMES.cluster), before);
+  const file = parseClusterFile(join(directory, NAMES.cluster), before);
   const { regions } = file;
   const present = regions.flatMap(({ nodes }) => nodes);
   const former = regions.flatMap(({ formerStores }) => formerStores);
-  const folders = nodeFoldersIn(folder);
+  const directories = nodeDirectoriesIn(directory);
   const names = [
     ...present.flatMap(({ name, storeName }) => [name, storeName]),
     ...former.map(({ name }) => name),
-    ...folders,
+    ...directories,
   ];
   const presentOn = (region: string, host: string) =>
     (regions.find(({ name }) => name === region)?.nodes ?? []).filter(
@@ -59,17 +59,17 @@ export async function addNode(
   const clusterFile: NewFile = { path: NAMES.cluster, text: textOf(document), mode: 'secret' };
   const { files, nodes: all } = await render(
     (path) => (path === NAMES.cluster ? clusterFile.text : read(path)),
-    folders,
+    directories,
   );
   const kept = `cluster-${version}.yaml`;
-  replaceFiles(folder, [{ path: kept, text: before, mode: 'secret' }, clusterFile, ...files]);
-  keepOutOfGit(folder, privateOnHosts(document.hasIn(['alerts', 'webhook'])));
+  replaceFiles(directory, [{ path: kept, text: before, mode: 'secret' }, clusterFile, ...files]);
+  keepOutOfGit(directory, privateOnHosts(document.hasIn(['alerts', 'webhook'])));
   const beside = nodes.flatMap(({ region, host, zone }) =>
     presentOn(region, host).flatMap((other) => (zone !== undefined && other.zone !== zone ? [other.name] : [])),
   );
   if (beside.length > 0) await printLine(dependencies.stderr, otherZoneWarning([...new Set(beside)]));
   if (flags.json)
-    return printLine(dependencies.stdout, JSON.stringify({ clusterFile: join(folder, NAMES.cluster), nodes }));
+    return printLine(dependencies.stdout, JSON.stringify({ clusterFile: join(directory, NAMES.cluster), nodes }));
   const lines = [
     `Added ${nodes.map(({ name, host, port }) => `${name} (${addressOf(host, port)})`).join(', ')} to ${NAMES.cluster}. The file as it was is ${kept}.`,
     '',

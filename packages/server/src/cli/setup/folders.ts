@@ -3,26 +3,29 @@ import { dirname } from 'node:path';
 import { SettingError } from '../../config/setting-error.ts';
 
 /** Creates a folder and those above it, unless they exist. `where` names the flag or argument in the error. */
-export function makeFolder(folder: string, where: string): void {
+export function makeDirectory(directory: string, where: string): void {
   try {
-    makeFolders(folder);
+    makeDirectories(directory);
   } catch (error) {
-    throw new SettingError(where, `cannot create the directory ${folder} (${(error as NodeJS.ErrnoException).code})`);
+    throw new SettingError(
+      where,
+      `cannot create the directory ${directory} (${(error as NodeJS.ErrnoException).code})`,
+    );
   }
 }
 
 /** `mkdirSync` with `recursive` never returns where the system allows no folders, such as under `/proc`. */
-function makeFolders(folder: string): void {
-  if (isFolder(folder)) return;
-  if (!existsSync(dirname(folder))) makeFolders(dirname(folder));
+function makeDirectories(directory: string): void {
+  if (isDirectory(directory)) return;
+  if (!existsSync(dirname(directory))) makeDirectories(dirname(directory));
   try {
-    mkdirSync(folder);
+    mkdirSync(directory);
   } catch (error) {
     // Another process may have created it in the meantime.
-    if (!isFolder(folder)) throw error;
+    if (!isDirectory(directory)) throw error;
   }
 }
 
-function isFolder(path: string): boolean {
+function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 }

@@ -19,8 +19,8 @@ export function privateOnHosts(hasWebhook: boolean): readonly string[] {
  * Adds those of the patterns to the folder's `.gitignore` that it lacks. The folder need not be in a repository yet.
  * @throws SettingError
  */
-export function keepOutOfGit(folder: string, patterns: readonly string[]): void {
-  const file = join(folder, '.gitignore');
+export function keepOutOfGit(directory: string, patterns: readonly string[]): void {
+  const file = join(directory, '.gitignore');
   try {
     const before = existsSync(file) ? readFileSync(file, 'utf8') : '';
     const lines = before.split(/\r?\n/);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { requireLinux } from '../../../../../test/support/requirements.ts';
 import { runCommand } from '../command-line.testing.ts';
-import { folderWith } from '../fixtures.testing.ts';
+import { directoryWith } from '../fixtures.testing.ts';
 
 /** Stand-ins for the programs that would leave the directory of the test. A unit runs while it has a file in `active`. */
 const PROGRAMS = {
@@ -43,7 +43,7 @@ function paste(command: string | undefined, broken = '') {
 let first: readonly string[];
 beforeEach(async () => {
   requireLinux('install.sh');
-  top = folderWith();
+  top = directoryWith();
   for (const name of ['bin', 'units', 'active']) mkdirSync(join(top, name));
   for (const [name, text] of Object.entries(PROGRAMS))
     writeFileSync(join(top, 'bin', name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });

@@ -29,13 +29,13 @@ export function hostScripts(nodes: readonly HostedNode[]): readonly NewFile[] {
 }
 
 /** Deletes the scripts of machines that no longer have several nodes, which would install nodes that have moved. Returns their paths. */
-export function removeOutdatedScripts(folder: string, nodes: readonly HostedNode[]): readonly string[] {
-  const [read, wanted] = [readerOf(folder), new Set(hostScripts(nodes).map(({ path }) => path))];
-  const outdated = nodesDirectoryEntries(folder)
+export function removeOutdatedScripts(directory: string, nodes: readonly HostedNode[]): readonly string[] {
+  const [read, wanted] = [readerOf(directory), new Set(hostScripts(nodes).map(({ path }) => path))];
+  const outdated = nodesDirectoryEntries(directory)
     .filter((entry) => entry.isFile() && /^install-.+\.sh$/.test(entry.name))
     .map(({ name }) => `${NAMES.nodes}/${name}`)
     .filter((path) => !wanted.has(path) && read(path)?.startsWith(HEADING));
-  for (const path of outdated) rmSync(join(folder, path));
+  for (const path of outdated) rmSync(join(directory, path));
   return outdated;
 }
 
@@ -83,10 +83,10 @@ echo "Installed $installed."
 export function installCommands(
   wanted: readonly HostedNode[],
   all: readonly HostedNode[],
-  folder: string,
+  directory: string,
   flags: readonly string[] = [],
 ): readonly string[] {
-  const [present, nodes] = [namesByHost(all), join(folder, NAMES.nodes)];
+  const [present, nodes] = [namesByHost(all), join(directory, NAMES.nodes)];
   return [...namesByHost(wanted)].map(([host, names]) => {
     const target = addressOf(host, 0).slice(0, -1);
     const onHost = (copied: string, ...command: string[]): string =>

@@ -10,21 +10,21 @@ import { readSecret } from '../../config/secret-file.ts';
 import { runCommand } from '../command-line.testing.ts';
 import type { ServeOptions } from '../dependencies.ts';
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-init-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-init-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 const FILES = ['admin.token', 'cluster.secret', 'cluster.yaml'];
 
 describe('meridian init', () => {
   it('writes a closed cluster of one node, and prints the token of its administrator last', async () => {
-    const { code, out, err } = await runCommand(['init', 'shop'], { folder });
+    const { code, out, err } = await runCommand(['init', 'shop'], { folder: directory });
     expect(code).toBe(0);
     expect(out).toMatch(/^mrd_[\w-]{43}\n$/);
-    expect(readdirSync(join(folder, 'shop'))).toEqual(['.gitignore', ...FILES]);
-    const path = (file: string) => join(folder, 'shop', file);
+    expect(readdirSync(join(directory, 'shop'))).toEqual(['.gitignore', ...FILES]);
+    const path = (file: string) => join(directory, 'shop', file);
     for (const file of ['admin.token', 'cluster.secret']) expect(statSync(path(file)).mode & 0o777).toBe(0o600);
     expect(readFileSync(path('admin.token'), 'utf8')).toBe(out);
     const cluster = readClusterFile(path('cluster.yaml'));
@@ -50,65 +50,65 @@ describe('meridian init', () => {
     'keeps the secrets of a cluster %s out of git, and what git ignored before',
     { tags: 'ci' },
     async (_kind, flags, taken) => {
-      const git = (...words: string[]) => execFileSync('git', words, { cwd: folder, encoding: 'utf8' });
+      const git = (...words: string[]) => execFileSync('git', words, { cwd: directory, encoding: 'utf8' });
       git('init', '--quiet');
-      writeFileSync(join(folder, '.gitignore'), 'notes.txt');
-      expect((await runCommand(['init', ...flags], { folder })).code).toBe(0);
-      for (const file of ['notes.txt', 'cart.token']) writeFileSync(join(folder, file), 'mine');
+      writeFileSync(join(directory, '.gitignore'), 'notes.txt');
+      expect((await runCommand(['init', ...flags], { folder: directory })).code).toBe(0);
+      for (const file of ['notes.txt', 'cart.token']) writeFileSync(join(directory, file), 'mine');
       expect(git('ls-files', '--others', '--exclude-standard').trim().split('\n')).toEqual(['.gitignore', ...taken]);
     },
   );
 
   it('prints JSON for programs', async () => {
-    const { out, err } = await runCommand(['init', '--json'], { folder });
+    const { out, err } = await runCommand(['init', '--json'], { folder: directory });
     expect([JSON.parse(out), err]).toEqual([
       {
-        clusterFile: join(folder, 'cluster.yaml'),
-        secretFile: join(folder, 'cluster.secret'),
-        tokenFile: join(folder, 'admin.token'),
+        clusterFile: join(directory, 'cluster.yaml'),
+        secretFile: join(directory, 'cluster.secret'),
+        tokenFile: join(directory, 'admin.token'),
         node: 'node-1',
         endpoint: 'http://127.0.0.1:8001',
-        token: readFileSync(join(folder, 'admin.token'), 'utf8').trim(),
+        token: readFileSync(join(directory, 'admin.token'), 'utf8').trim(),
       },
       '',
     ]);
   });
 
   it.each(FILES)('overwrites nothing if there is a file %s', async (file) => {
-    writeFileSync(join(folder, file), 'mine');
-    expect(await runCommand(['init'], { folder })).toEqual({
+    writeFileSync(join(directory, file), 'mine');
+    expect(await runCommand(['init'], { folder: directory })).toEqual({
       code: 2,
       out: '',
-      err: `meridian: ${join(folder, file)}: exists already, so nothing was written\n`,
+      err: `meridian: ${join(directory, file)}: exists already, so nothing was written\n`,
     });
-    expect(readdirSync(folder)).toEqual([file]);
-    expect(readFileSync(join(folder, file), 'utf8')).toBe('mine');
+    expect(readdirSync(directory)).toEqual([file]);
+    expect(readFileSync(join(directory, file), 'utf8')).toBe('mine');
   });
 
   it('gives a cluster another name if the folder has one that it cannot have', async () => {
-    mkdirSync(join(folder, 'My shop'));
-    const { err } = await runCommand(['init', 'My shop'], { folder });
+    mkdirSync(join(directory, 'My shop'));
+    const { err } = await runCommand(['init', 'My shop'], { folder: directory });
     expect(err).toContain("  meridian serve --cluster 'My shop/cluster.yaml'\n");
-    expect(readClusterFile(join(folder, 'My shop', 'cluster.yaml')).cluster).toBe('meridian');
+    expect(readClusterFile(join(directory, 'My shop', 'cluster.yaml')).cluster).toBe('meridian');
   });
 
   it('makes a cluster that "meridian serve" starts without flags', async () => {
-    await runCommand(['init'], { folder });
+    await runCommand(['init'], { folder: directory });
     let served: ServeOptions | undefined;
     const serve = (options: ServeOptions) => {
       served = options;
       return Promise.reject(new Error('enough'));
     };
-    await runCommand(['serve'], { folder, serve });
+    await runCommand(['serve'], { folder: directory, serve });
     expect(served?.nodeName).toBe('node-1');
   });
 });
 
 describe('meridian secret --token', () => {
   it('writes a token, and prints what the cluster file needs to know it', async () => {
-    const { code, out } = await runCommand(['secret', '--token'], { folder });
+    const { code, out } = await runCommand(['secret', '--token'], { folder: directory });
     expect(code).toBe(0);
-    const token = readFileSync(join(folder, 'admin.token'), 'utf8').trim();
+    const token = readFileSync(join(directory, 'admin.token'), 'utf8').trim();
     const { access } = parse(out.slice(out.indexOf('access:'))) as { access: unknown };
     const sha256 = createHash('sha256').update(token).digest('hex');
     expect(access).toEqual({ tokens: [{ name: 'admin', sha256, roles: ['admin'] }] });
@@ -116,15 +116,18 @@ describe('meridian secret --token', () => {
 });
 
 it('meridian init makes the folders above its own, and keeps what git ignored before', async () => {
-  expect((await runCommand(['init', 'a/b/c'], { folder })).code).toBe(0);
-  writeFileSync(join(folder, '.gitignore'), 'notes.txt');
-  await runCommand(['init'], { folder });
-  expect(readFileSync(join(folder, '.gitignore'), 'utf8').split('\n')).toEqual(
+  expect((await runCommand(['init', 'a/b/c'], { folder: directory })).code).toBe(0);
+  writeFileSync(join(directory, '.gitignore'), 'notes.txt');
+  await runCommand(['init'], { folder: directory });
+  expect(readFileSync(join(directory, '.gitignore'), 'utf8').split('\n')).toEqual(
     expect.arrayContaining(['notes.txt', '/*.token', '/*.secret', '/meridian-import-*', '/data/']),
   );
 });
 
 it('meridian init writes no secret that it cannot keep out of git', async () => {
-  mkdirSync(join(folder, '.gitignore'));
-  expect([(await runCommand(['init'], { folder })).code, readdirSync(folder)]).toEqual([2, ['.gitignore']]);
+  mkdirSync(join(directory, '.gitignore'));
+  expect([(await runCommand(['init'], { folder: directory })).code, readdirSync(directory)]).toEqual([
+    2,
+    ['.gitignore'],
+  ]);
 });

@@ -10,7 +10,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { printLine, styles } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
 import { table } from '../output/table.ts';
-import { makeFolder } from './folders.ts';
+import { makeDirectory } from './folders.ts';
 import { keepOutOfGit, PRIVATE_ON_THIS_MACHINE, privateOnHosts } from './git-ignore.ts';
 import { PEER_PORT_OFFSET, REDIS_PORT_OFFSET } from './hosts.ts';
 import type { ClusterFlags } from './new-cluster.ts';
@@ -30,26 +30,27 @@ export async function init(given: string, flags: InitFlags, dependencies: Depend
   if (flags.host) return initOnHosts(given, flags, dependencies);
   if (Object.keys(ofHosts).length > 0)
     throw new SettingError('--host', 'the other flags need it, once for each machine');
-  const folder = resolve(dependencies.folder, given);
-  makeFolder(folder, given);
-  const clusterFile = join(folder, CLUSTER_FILE);
-  const secretFile = join(folder, SECRET_FILE);
-  const tokenFile = join(folder, TOKEN_FILE);
+  const directory = resolve(dependencies.folder, given);
+  makeDirectory(directory, given);
+  const clusterFile = join(directory, CLUSTER_FILE);
+  const secretFile = join(directory, SECRET_FILE);
+  const tokenFile = join(directory, TOKEN_FILE);
   const existing = [clusterFile, secretFile, tokenFile].find((file) => existsSync(file));
   if (existing !== undefined) throw new SettingError(existing, 'exists already, so nothing was written');
   const token = newToken();
-  keepOutOfGit(folder, PRIVATE_ON_THIS_MACHINE);
+  keepOutOfGit(directory, PRIVATE_ON_THIS_MACHINE);
   makeSecret(secretFile);
   writePrivateFile(tokenFile, token);
-  writeFileSync(clusterFile, clusterText(nameFor(folder), hashOfToken(token)), { flag: 'wx' });
+  writeFileSync(clusterFile, clusterText(nameFor(directory), hashOfToken(token)), { flag: 'wx' });
   if (json) {
     const written = { clusterFile, secretFile, tokenFile, node: NODE, endpoint: `http://${HTTP}`, token };
     return printLine(dependencies.stdout, JSON.stringify(written));
   }
-  const cluster = folder === resolve(dependencies.folder) ? '' : ` --cluster ${shellWord(join(given, CLUSTER_FILE))}`;
+  const cluster =
+    directory === resolve(dependencies.folder) ? '' : ` --cluster ${shellWord(join(given, CLUSTER_FILE))}`;
   await printLine(
     dependencies.stderr,
-    `Wrote ${CLUSTER_FILE}, ${SECRET_FILE} and ${TOKEN_FILE} to ${folder}.
+    `Wrote ${CLUSTER_FILE}, ${SECRET_FILE} and ${TOKEN_FILE} to ${directory}.
 
 Start the node:
   meridian serve${cluster}
@@ -64,14 +65,14 @@ The token of the administrator. Whoever has it may do everything:`,
 async function initOnHosts(given: string, flags: InitFlags, dependencies: Dependencies): Promise<void> {
   // Loaded here, because the libraries for certificates take a while.
   const { newCluster, startLines } = await import('./new-cluster.ts');
-  const folder = resolve(dependencies.folder, given);
-  const { files, nodes, endpoint, token, notes } = await newCluster(nameFor(folder), flags, dependencies.folder);
-  makeFolder(folder, given);
-  writeNewFiles(folder, files);
-  keepOutOfGit(folder, privateOnHosts(flags.alertWebhook !== undefined));
+  const directory = resolve(dependencies.folder, given);
+  const { files, nodes, endpoint, token, notes } = await newCluster(nameFor(directory), flags, dependencies.folder);
+  makeDirectory(directory, given);
+  writeNewFiles(directory, files);
+  keepOutOfGit(directory, privateOnHosts(flags.alertWebhook !== undefined));
   if (flags.json) {
     const [clusterFile, secretFile, tokenFile, caFile] = [NAMES.cluster, NAMES.secret, NAMES.token, NAMES.root].map(
-      (name) => join(folder, name),
+      (name) => join(directory, name),
     );
     return printLine(
       dependencies.stdout,
@@ -87,7 +88,7 @@ async function initOnHosts(given: string, flags: InitFlags, dependencies: Depend
   const columns = ['NODE', 'ZONE', 'HOST', 'HTTPS', 'PEERS', 'REDIS'].map((title) => ({ title }));
   const secrets = [NAMES.token, NAMES.rootKey, ...(flags.backup === undefined ? [] : [NAMES.backupKey])];
   const lines = [
-    `Wrote a cluster with TLS and access control to ${folder}.`,
+    `Wrote a cluster with TLS and access control to ${directory}.`,
     '',
     ...table(columns, rows, styles(dependencies).err),
     '',
@@ -105,8 +106,8 @@ async function initOnHosts(given: string, flags: InitFlags, dependencies: Depend
 }
 
 /** The name of the folder, if a cluster can have it. */
-function nameFor(folder: string): string {
-  const name = basename(folder).toLowerCase();
+function nameFor(directory: string): string {
+  const name = basename(directory).toLowerCase();
   return new RegExp(NAME_PATTERN).test(name) ? name : 'meridian';
 }
 

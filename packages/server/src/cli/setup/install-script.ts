@@ -24,17 +24,17 @@ const OUT_OF_REACH = /^(?:file:\/\/)?\/(home|root|run\/user|tmp|var\/tmp|usr|boo
 
 /** Why a node that the unit starts cannot write a backup there, if it cannot. */
 export function unreachableByUnit(url: string): string | undefined {
-  const folder = OUT_OF_REACH.exec(url)?.[1];
-  return folder && `the systemd unit keeps a node from writing below /${folder}; use a folder below /mnt or /srv`;
+  const directory = OUT_OF_REACH.exec(url)?.[1];
+  return directory && `the systemd unit keeps a node from writing below /${directory}; use a folder below /mnt or /srv`;
 }
 
 /** The node's user may not create a folder in /srv or /mnt. One that exists keeps its owner and mode. */
-function backupFoldersText(urls: readonly string[]): string {
-  const folders = urls
+function backupDirectoriesText(urls: readonly string[]): string {
+  const directories = urls
     .filter((url) => !unreachableByUnit(url))
     .flatMap((url) => (isAbsolute(url) ? url : (orUndefined(() => fileURLToPath(url)) ?? [])));
-  if (folders.length === 0) return '';
-  return `for folder in ${folders.map(shellWord).join(' ')}; do
+  if (directories.length === 0) return '';
+  return `for folder in ${directories.map(shellWord).join(' ')}; do
   if [ ! -e "$folder" ] && install -d -o meridian -m 700 "$folder"; then
     echo "Created $folder for backups. All machines must share this folder."
   fi
@@ -123,7 +123,7 @@ mkdir -p "$home"
 chown meridian: "$home"
 chmod 700 "$home"
 for file in ${files}; do install -D -o meridian -m 600 "$file" "$home/$file"; done
-${backupFoldersText(installation.backups)}install -m 644 "$unit" /etc/systemd/system
+${backupDirectoriesText(installation.backups)}install -m 644 "$unit" /etc/systemd/system
 systemctl daemon-reload
 outcome="The node runs."
 if systemctl is-active --quiet "$unit"; then

@@ -6,19 +6,19 @@ import { parse } from 'yaml';
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { hashOfToken } from '../../config/token-file.ts';
 import { runCommand } from '../command-line.testing.ts';
-import { folderWith } from '../fixtures.testing.ts';
+import { directoryWith } from '../fixtures.testing.ts';
 import { placeOfRegion } from './region-places.ts';
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = folderWith({ aws: 'credentials' });
+  directory = directoryWith({ aws: 'credentials' });
 });
 
-const run = (line: string) => runCommand(line.split(' '), { folder });
-const read = (name: string) => readFileSync(join(folder, name), 'utf8');
-const cluster = () => readClusterFile(join(folder, 'cluster.yaml'));
+const run = (line: string) => runCommand(line.split(' '), { folder: directory });
+const read = (name: string) => readFileSync(join(directory, name), 'utf8');
+const cluster = () => readClusterFile(join(directory, 'cluster.yaml'));
 const privateFilesIn = (path: string) =>
-  readdirSync(join(folder, path)).filter((name) => (statSync(join(folder, path, name)).mode & 0o777) === 0o600);
+  readdirSync(join(directory, path)).filter((name) => (statSync(join(directory, path, name)).mode & 0o777) === 0o600);
 
 describe('meridian init --host', () => {
   it('keeps secrets private and out of git, and gives a node only those that it needs', async () => {
@@ -29,7 +29,7 @@ describe('meridian init --host', () => {
     const kept = ['admin.token', 'backup.key', 'ca.key'];
     expect(privateFilesIn('.')).toEqual(expect.arrayContaining([...shared, ...kept]));
     expect(privateFilesIn('nodes/us-1')).toEqual(expect.arrayContaining([...shared, 'node.key']));
-    expect(readdirSync(join(folder, 'nodes/us-1')).filter((name) => kept.includes(name))).toEqual([]);
+    expect(readdirSync(join(directory, 'nodes/us-1')).filter((name) => kept.includes(name))).toEqual([]);
     expect(read('.gitignore').split('\n')).toEqual(
       expect.arrayContaining(['/*.key', '/*.credentials', '/nodes/', '/cluster.yaml']),
     );
@@ -52,7 +52,7 @@ describe('meridian init --host', () => {
     const settings = { 'peer-tls': 'require', 'tls-ca-file': 'ca.pem', 'redis-listen': '0.0.0.0:11001' };
     expect(parse(read('nodes/us-1/meridian.yaml'))).toMatchObject(settings);
     expect(read('nodes/us-1/install.sh')).toContain('--endpoint https://localhost:8001');
-    expect(statSync(join(folder, 'nodes/us-1/install.sh')).mode & 0o100).toBe(0o100);
+    expect(statSync(join(directory, 'nodes/us-1/install.sh')).mode & 0o100).toBe(0o100);
   });
 
   it('keeps a node on loopback if its host is, and never replaces the secrets of a cluster', async () => {
@@ -70,7 +70,7 @@ describe('meridian init --host', () => {
     ['--host us=us.example --base-port 62001', 'from 1 to 62000'],
   ])('writes nothing for %s', async (flags, why) => {
     expect(await run(`init ${flags}`)).toMatchObject({ code: 2, err: expect.stringContaining(why) });
-    expect(readdirSync(folder)).toEqual(['aws']);
+    expect(readdirSync(directory)).toEqual(['aws']);
   });
 
   it.each([
@@ -111,9 +111,9 @@ it('meridian add-node wants a zone beside zones, takes the next name and port, a
 
 it('meridian render fixes the copy of a cluster file, but does not overwrite settings that it cannot read', async () => {
   await run('init --host us=us.example');
-  writeFileSync(join(folder, 'nodes/us-1/cluster.yaml'), '[');
+  writeFileSync(join(directory, 'nodes/us-1/cluster.yaml'), '[');
   expect((await run('render')).err).toMatch(/^Wrote into nodes\/us-1: cluster\.yaml\nNo machine has these files yet/);
-  writeFileSync(join(folder, 'nodes/us-1/meridian.yaml'), '[');
+  writeFileSync(join(directory, 'nodes/us-1/meridian.yaml'), '[');
   expect([(await run('render')).code, read('nodes/us-1/meridian.yaml')]).toEqual([2, '[']);
 });
 
@@ -121,7 +121,7 @@ it('a node that was added by mistake leaves no trace in the cluster file, and it
   await run('init shop --host us=us.example');
   const before = read('shop/cluster.yaml');
   await run('add-node us=wrong.example --folder shop');
-  writeFileSync(join(folder, 'shop/cluster.yaml'), before);
+  writeFileSync(join(directory, 'shop/cluster.yaml'), before);
   expect((await run('render --folder shop')).err).toContain('has no node us-2');
   expect(read('shop/cluster.yaml')).toBe(before);
   const { out } = await run('add-node us=right.example --folder shop --json');

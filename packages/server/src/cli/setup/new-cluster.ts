@@ -34,7 +34,7 @@ export interface NewCluster {
 }
 
 /** Makes all files of a cluster with TLS and access control, and checks them. It writes none. @throws SettingError */
-export async function newCluster(cluster: string, flags: ClusterFlags, workingFolder: string): Promise<NewCluster> {
+export async function newCluster(cluster: string, flags: ClusterFlags, workingDirectory: string): Promise<NewCluster> {
   const nodes = nodesOn(flags, { names: [], addresses: [] });
   const problem = unreachableByUnit(flags.backup ?? '');
   // Nodes on this machine are mostly started by hand, to try things.
@@ -60,7 +60,7 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingFo
   ];
   if (flags.backupCredentials !== undefined) {
     const credentials = readNamedFile(
-      resolve(workingFolder, flags.backupCredentials),
+      resolve(workingDirectory, flags.backupCredentials),
       'there is no such file of credentials',
     );
     shared.push({ path: NAMES.backupCredentials, text: credentials.toString(), mode: 'secret' });
@@ -110,11 +110,11 @@ function backupOf(
 export function startLines(
   added: readonly HostedNode[],
   all: readonly HostedNode[],
-  folder: string,
+  directory: string,
 ): readonly string[] {
   return [
     'On each machine, install Meridian. Then copy its nodes there, and start them:',
-    ...installCommands(added, all, folder).map((command) => `  ${command}`),
+    ...installCommands(added, all, directory).map((command) => `  ${command}`),
     'Without systemd, run "meridian serve" in the directory of each node.',
   ];
 }

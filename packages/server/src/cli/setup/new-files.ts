@@ -26,18 +26,18 @@ export interface NewFile {
 }
 
 /** @throws SettingError, before it writes any file, if one of them exists */
-export function writeNewFiles(folder: string, files: readonly NewFile[]): void {
+export function writeNewFiles(directory: string, files: readonly NewFile[]): void {
   const existing = files
-    .map(({ path }) => join(folder, path))
+    .map(({ path }) => join(directory, path))
     .find((path) => lstatSync(path, { throwIfNoEntry: false }));
   if (existing !== undefined) throw new SettingError(existing, 'exists already, so nothing was written');
-  replaceFiles(folder, files);
+  replaceFiles(directory, files);
 }
 
 /** A node may run in its folder, so each file changes in one step. */
-export function replaceFiles(folder: string, files: readonly NewFile[]): void {
+export function replaceFiles(directory: string, files: readonly NewFile[]): void {
   for (const { path, text, mode = 'plain' } of files) {
-    const [file, partial] = [join(folder, path), join(folder, `${path}.partial`)];
+    const [file, partial] = [join(directory, path), join(directory, `${path}.partial`)];
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
     rmSync(partial, { force: true });
     writeFileSync(partial, text, { flag: 'wx', mode: MODES[mode] });
@@ -46,21 +46,23 @@ export function replaceFiles(folder: string, files: readonly NewFile[]): void {
 }
 
 /** Reads a file within the folder of the cluster. `undefined` if there is none. */
-export type ReadInFolder = (path: string) => string | undefined;
+export type ReadInDirectory = (path: string) => string | undefined;
 
-export function readerOf(folder: string): ReadInFolder {
+export function readerOf(directory: string): ReadInDirectory {
   return (path) =>
-    existsSync(join(folder, path)) ? readNamedFile(join(folder, path), 'there is no such file').toString() : undefined;
+    existsSync(join(directory, path))
+      ? readNamedFile(join(directory, path), 'there is no such file').toString()
+      : undefined;
 }
 
-export function nodeFoldersIn(folder: string): readonly string[] {
-  return nodesDirectoryEntries(folder)
+export function nodeDirectoriesIn(directory: string): readonly string[] {
+  return nodesDirectoryEntries(directory)
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => name);
 }
 
 /** What the directory of the nodes has at its top. */
-export function nodesDirectoryEntries(folder: string): readonly Dirent[] {
-  const nodes = join(folder, NAMES.nodes);
+export function nodesDirectoryEntries(directory: string): readonly Dirent[] {
+  const nodes = join(directory, NAMES.nodes);
   return existsSync(nodes) ? readdirSync(nodes, { withFileTypes: true }) : [];
 }

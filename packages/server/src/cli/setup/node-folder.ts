@@ -6,7 +6,7 @@ import { SettingError } from '../../config/setting-error.ts';
 import { databaseOf } from '../../config/store-place.ts';
 import { addressOf, REDIS_PORT_OFFSET, splitAddress } from './hosts.ts';
 import { installText, type NodeInstallation, unitName, unitText } from './install-script.ts';
-import { NAMES, type NewFile, type ReadInFolder } from './new-files.ts';
+import { NAMES, type NewFile, type ReadInDirectory } from './new-files.ts';
 import { certificateFor, type Signer } from './node-certificate.ts';
 
 const [CERTIFICATE, KEY] = ['node.pem', 'node.key'];
@@ -19,7 +19,7 @@ export interface Sources {
   readonly backups: readonly string[];
   /** The files that are the same at all nodes. */
   readonly shared: readonly NewFile[];
-  readonly read: ReadInFolder;
+  readonly read: ReadInDirectory;
   /** Each node's `store` as it is written. A relative path is resolved on the node's machine. */
   readonly stores: ReadonlyMap<string, string>;
 }
@@ -30,12 +30,12 @@ export async function nodeFiles(
   before: ClusterNode | undefined,
   { cluster, signer, backups, shared, read, stores }: Sources,
 ): Promise<readonly NewFile[]> {
-  const inFolder = (path: string): string => `${NAMES.nodes}/${node.name}/${path}`;
-  const present = { certificate: read(inFolder(CERTIFICATE)), key: read(inFolder(KEY)) };
+  const inDirectory = (path: string): string => `${NAMES.nodes}/${node.name}/${path}`;
+  const present = { certificate: read(inDirectory(CERTIFICATE)), key: read(inDirectory(KEY)) };
   const { certificate, key } = await certificateFor(node.name, splitAddress(node.http).host, present, signer);
-  const written = read(inFolder(NAMES.settings));
+  const written = read(inDirectory(NAMES.settings));
   const settings = parseDocument(written ?? FIRST_SETTINGS);
-  if (settings.errors.length > 0) throw new SettingError(inFolder(NAMES.settings), 'is no valid YAML');
+  if (settings.errors.length > 0) throw new SettingError(inDirectory(NAMES.settings), 'is no valid YAML');
   const hasMoved = before !== undefined && (before.http !== node.http || before.peer !== node.peer);
   const isKept = written !== undefined && !hasMoved;
   if (!isKept) setNameAndAddresses(settings, node);
@@ -60,7 +60,7 @@ export async function nodeFiles(
     { path: unitName(installed), text: unitText(installed) },
     { path: 'install.sh', text: installText(installed), mode: 'program' },
   );
-  return files.map((file) => ({ ...file, path: inFolder(file.path) }));
+  return files.map((file) => ({ ...file, path: inDirectory(file.path) }));
 }
 
 /** The files that `install.sh` replaces only with `--replace-secrets`. */

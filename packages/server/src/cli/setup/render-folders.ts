@@ -2,32 +2,32 @@ import { resolve } from 'node:path';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine } from '../output/print.ts';
 import { hostScripts, installCommands, removeOutdatedScripts } from './host-script.ts';
-import { NAMES, nodeFoldersIn, readerOf, replaceFiles } from './new-files.ts';
+import { NAMES, nodeDirectoriesIn, readerOf, replaceFiles } from './new-files.ts';
 import { type RenderResult, render } from './render.ts';
 
 const UP_TO_DATE = 'The directories of all nodes are up to date.';
 
 /** Brings the folders of all nodes up to date with the files at the top of the cluster's folder. */
-export async function renderFolders(
+export async function renderDirectories(
   flags: { readonly folder: string; readonly json?: boolean },
   dependencies: Dependencies,
 ): Promise<void> {
-  const folder = resolve(dependencies.folder, flags.folder);
-  const rendered = await render(readerOf(folder), nodeFoldersIn(folder));
+  const directory = resolve(dependencies.folder, flags.folder);
+  const rendered = await render(readerOf(directory), nodeDirectoriesIn(directory));
   const { files, installFlags, nodes } = rendered;
-  replaceFiles(folder, files);
+  replaceFiles(directory, files);
   const notes = [
     ...rendered.notes,
-    ...removeOutdatedScripts(folder, nodes).map(
+    ...removeOutdatedScripts(directory, nodes).map(
       (path) => `Deleted ${path}, because that machine no longer has several nodes.`,
     ),
   ];
   const written = files.map(({ path }) => path);
   if (flags.json) return printLine(dependencies.stdout, JSON.stringify({ written, notes, installFlags }));
-  const byFolder = Map.groupBy(written, (path) =>
+  const byDirectory = Map.groupBy(written, (path) =>
     path.startsWith(`${NAMES.nodes}/`) && path.split('/').length > 2 ? path.split('/', 2).join('/') : '.',
   );
-  const lines = [...byFolder].map(([at, paths]) =>
+  const lines = [...byDirectory].map(([at, paths]) =>
     at === '.'
       ? `Updated ${paths.join(' and ')}.`
       : `Wrote into ${at}: ${paths.map((path) => path.slice(at.length + 1)).join(', ')}`,
@@ -36,14 +36,14 @@ export async function renderFolders(
 }
 
 /** Where a machine has several nodes, the command that installs them is too long to type, so it is printed even without a change. */
-function nextSteps({ files, installFlags, nodes }: RenderResult, folder: string): readonly string[] {
+function nextSteps({ files, installFlags, nodes }: RenderResult, directory: string): readonly string[] {
   const isUpToDate = files.length === 0;
   if (isUpToDate && hostScripts(nodes).length === 0) return [UP_TO_DATE];
   return [
     isUpToDate
       ? `${UP_TO_DATE} To install and restart them, as for an upgrade, run these one at a time:`
       : 'No machine has these files yet. To install them, run these one at a time:',
-    ...installCommands(nodes, nodes, folder, isUpToDate ? ['--restart'] : installFlags).map(
+    ...installCommands(nodes, nodes, directory, isUpToDate ? ['--restart'] : installFlags).map(
       (command) => `  ${command}`,
     ),
     'Then run "meridian doctor".',

@@ -8,23 +8,23 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { runCommand } from '../command-line.testing.ts';
 
-let folder: string;
-const read = (name: string) => readFileSync(join(folder, name), 'utf8');
+let directory: string;
+const read = (name: string) => readFileSync(join(directory, name), 'utf8');
 const edit = (from: string | RegExp, to: string) =>
-  writeFileSync(join(folder, 'cluster.yaml'), read('cluster.yaml').replace(from, to));
-const run = (...words: string[]) => runCommand(words, { folder });
+  writeFileSync(join(directory, 'cluster.yaml'), read('cluster.yaml').replace(from, to));
+const run = (...words: string[]) => runCommand(words, { folder: directory });
 const render = async () => JSON.parse((await run('render', '--json')).out) as { written: string[]; notes: string[] };
-const regions = () => readClusterFile(join(folder, 'cluster.yaml')).regions;
+const regions = () => readClusterFile(join(directory, 'cluster.yaml')).regions;
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-render-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-render-'));
   await run('init', ...['us=us.example', 'us=us2.example', 'mars=mars.example'].flatMap((host) => ['--host', host]));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 describe('meridian render', () => {
   it('changes nothing in a folder that is up to date, and needs no key of the root for that', async () => {
-    rmSync(join(folder, 'ca.key'));
+    rmSync(join(directory, 'ca.key'));
     expect(await render()).toEqual({ written: [], notes: [], installFlags: [] });
     edit(/us\.example/g, 'new.example');
     expect((await run('render')).err).toContain('ca.key: there is no such file, and us-1 needs a new certificate');
@@ -32,28 +32,28 @@ describe('meridian render', () => {
   });
 
   it('gives every node a new secret, and the files that the cluster file names', async () => {
-    writeFileSync(join(folder, 'cluster.secret'), 'another secret of sixteen bytes');
-    writeFileSync(join(folder, 'cart.token'), 'a token');
+    writeFileSync(join(directory, 'cluster.secret'), 'another secret of sixteen bytes');
+    writeFileSync(join(directory, 'cart.token'), 'a token');
     edit('  tokens:\n', '  tokens:\n    - { name: cart, tokenFile: ./cart.token, roles: [reader] }\n');
     await render();
     for (const file of ['cluster.secret', 'cart.token', 'cluster.yaml']) {
       expect(read(`nodes/mars-1/${file}`)).toBe(read(file));
-      expect(statSync(join(folder, 'nodes/mars-1', file)).mode & 0o777).toBe(0o600);
+      expect(statSync(join(directory, 'nodes/mars-1', file)).mode & 0o777).toBe(0o600);
     }
     expect(read('nodes/mars-1/install.sh')).toContain('cart.token');
   });
 
   it('prints the flags that install.sh needs for the change', async () => {
-    writeFileSync(join(folder, 'cluster.secret'), 'another secret of sixteen bytes');
+    writeFileSync(join(directory, 'cluster.secret'), 'another secret of sixteen bytes');
     expect((await run('render')).err).toContain('us-1/install.sh --restart --replace-secrets &&');
-    writeFileSync(join(folder, 'cart.token'), 'a token');
+    writeFileSync(join(directory, 'cart.token'), 'a token');
     edit('  tokens:\n', '  tokens:\n    - { name: cart, tokenFile: ./cart.token, roles: [reader] }\n');
     expect((await run('render')).err).toContain('us-1/install.sh --restart &&');
   });
 
   it('prints a command for each machine that restarts its node, if an upgrade has changed the unit', async () => {
-    const unit = readdirSync(join(folder, 'nodes/us-1')).find((name) => name.endsWith('.service'));
-    writeFileSync(join(folder, `nodes/us-1/${unit}`), '[Unit]');
+    const unit = readdirSync(join(directory, 'nodes/us-1')).find((name) => name.endsWith('.service'));
+    writeFileSync(join(directory, `nodes/us-1/${unit}`), '[Unit]');
     expect((await run('render')).err.match(/^ {2}scp .*install\.sh --restart /gm)).toHaveLength(3);
   });
 
@@ -61,7 +61,7 @@ describe('meridian render', () => {
     expect(read('nodes/us-1/install.sh')).not.toContain('for folder in');
     const urls = ['file:///srv/our%20backups', '/mnt/b', 's3://bucket/b', 'file:///home/b'];
     const targets = urls.map((url, at) => ({ name: `b${at}`, url }));
-    appendFileSync(join(folder, 'cluster.yaml'), `backup: ${JSON.stringify({ targets })}\n`);
+    appendFileSync(join(directory, 'cluster.yaml'), `backup: ${JSON.stringify({ targets })}\n`);
     await render();
     expect(read('nodes/us-1/install.sh')).toContain("for folder in '/srv/our backups' /mnt/b; do");
   });
@@ -70,7 +70,7 @@ describe('meridian render', () => {
     edit('./data/us-2', '"/mnt/100% ssd"');
     edit('./data/mars-1', 'postgres://app@db.example/shop');
     await render();
-    const { cluster } = readClusterFile(join(folder, 'cluster.yaml'));
+    const { cluster } = readClusterFile(join(directory, 'cluster.yaml'));
     const unitOf = (node: string) => read(`nodes/${node}/meridian-${cluster}-${node}.service`);
     expect(unitOf('us-1')).toContain(`RequiresMountsFor="/var/lib/meridian/${cluster}/us-1/data/us-1"`);
     expect(unitOf('us-2')).toContain('RequiresMountsFor="/mnt/100%% ssd"');
@@ -79,7 +79,7 @@ describe('meridian render', () => {
 
   it('follows a node to a new address, and keeps its key and its own settings', async () => {
     const key = read('nodes/us-1/node.key');
-    appendFileSync(join(folder, 'nodes/us-1/meridian.yaml'), 'log-level: debug\n');
+    appendFileSync(join(directory, 'nodes/us-1/meridian.yaml'), 'log-level: debug\n');
     edit('us.example:8001', '"[2001:db8::1]:8005"');
     edit('us.example:9001', '"[2001:db8::1]:9005"');
     await render();
@@ -109,7 +109,7 @@ describe('meridian render', () => {
     edit(/.*name: us-2.*\n/, '');
     await render();
     expect(read('cluster.yaml')).toContain('formerStores');
-    writeFileSync(join(folder, 'cluster.yaml'), before);
+    writeFileSync(join(directory, 'cluster.yaml'), before);
     await render();
     expect([read('cluster.yaml'), read('nodes/us-1/cluster.yaml')]).toEqual([before, before]);
   });
@@ -118,7 +118,7 @@ describe('meridian render', () => {
     const before = read('cluster.yaml');
     await run('add-node', 'us=us3.example');
     expect(read('nodes/us-1/cluster.yaml')).toContain('us3.example');
-    writeFileSync(join(folder, 'cluster.yaml'), before);
+    writeFileSync(join(directory, 'cluster.yaml'), before);
     await render();
     await render();
     expect([read('cluster.yaml'), read('nodes/us-1/cluster.yaml')]).toEqual([before, before]);

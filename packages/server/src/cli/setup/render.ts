@@ -6,7 +6,7 @@ import { textOf } from './cluster-text.ts';
 import { type HostedNode, hostScripts } from './host-script.ts';
 import { splitAddress } from './hosts.ts';
 import { unitName, unreachableByUnit } from './install-script.ts';
-import { NAMES, type NewFile, type ReadInFolder } from './new-files.ts';
+import { NAMES, type NewFile, type ReadInDirectory } from './new-files.ts';
 import { nodeFiles, secretsOfNode } from './node-folder.ts';
 import { editionOf, recordChanges } from './store-editions.ts';
 
@@ -20,13 +20,13 @@ export interface RenderResult {
   readonly nodes: readonly HostedNode[];
 }
 
-const NO_FOLDER =
+const NO_DIRECTORY =
   'there is no such file; run this in a directory that "meridian init --host ..." has written, or name it with --folder';
 
 /** @throws SettingError */
-export function readRequired(read: ReadInFolder, path: string): string {
+export function readRequired(read: ReadInDirectory, path: string): string {
   const text = read(path);
-  if (text === undefined) throw new SettingError(path, NO_FOLDER);
+  if (text === undefined) throw new SettingError(path, NO_DIRECTORY);
   return text;
 }
 
@@ -34,8 +34,8 @@ export function readRequired(read: ReadInFolder, path: string): string {
  * Makes the folders of all nodes from the files at the top of a cluster's folder. It writes nothing. `folders` are the names of those that
  * there are. @throws SettingError
  */
-export async function render(read: ReadInFolder, folders: readonly string[]): Promise<RenderResult> {
-  const copies = new Map(folders.flatMap((name) => copyIn(read, name)));
+export async function render(read: ReadInDirectory, directories: readonly string[]): Promise<RenderResult> {
+  const copies = new Map(directories.flatMap((name) => copyIn(read, name)));
   const [before] = [...copies.values()].sort((one, other) => editionOf(other) - editionOf(one));
   const written = readRequired(read, NAMES.cluster);
   const [document, asWritten] = [parseDocument(written), parseClusterFile(NAMES.cluster, written)];
@@ -70,7 +70,7 @@ export async function render(read: ReadInFolder, folders: readonly string[]): Pr
     ...hostScripts(nodes),
   ];
   const notes = [
-    ...folders
+    ...directories
       .filter((name) => !findNode(file, name))
       .map(
         (name) => `${NAMES.cluster} has no node ${name}. Delete ${NAMES.nodes}/${name} when it has left the cluster.`,
@@ -83,7 +83,7 @@ export async function render(read: ReadInFolder, folders: readonly string[]): Pr
   const changed = files.filter(({ path, text: wanted }) => read(path) !== wanted);
   const replaces = (name: string): boolean =>
     changed.some(
-      ({ path }) => read(path) !== undefined && folders.some((node) => path === `${NAMES.nodes}/${node}/${name}`),
+      ({ path }) => read(path) !== undefined && directories.some((node) => path === `${NAMES.nodes}/${node}/${name}`),
     );
   const replacesSecret = secretsOfNode(shared).some(replaces);
   const replacesUnit = nodes.some(({ name }) => replaces(unitName({ cluster: file.cluster, node: name })));
@@ -97,7 +97,7 @@ export async function render(read: ReadInFolder, folders: readonly string[]): Pr
 const nodesOf = ({ regions }: ClusterFile) => regions.flatMap(({ nodes }) => nodes);
 
 /** The cluster file that a node was last given. A damaged one counts as none. */
-function copyIn(read: ReadInFolder, node: string): readonly [node: string, ClusterFile][] {
+function copyIn(read: ReadInDirectory, node: string): readonly [node: string, ClusterFile][] {
   try {
     return [[node, parseClusterFile(NAMES.cluster, readRequired(read, `${NAMES.nodes}/${node}/${NAMES.cluster}`))]];
   } catch (error) {
@@ -119,7 +119,7 @@ function filesNamedIn(document: Document): readonly string[] {
 }
 
 /** Commands in the folder go to another node, once theirs has moved or left. */
-function ownSettings(read: ReadInFolder, now: ClusterFile, earlier: readonly ClusterFile[]): readonly NewFile[] {
+function ownSettings(read: ReadInDirectory, now: ClusterFile, earlier: readonly ClusterFile[]): readonly NewFile[] {
   const settings = parseDocument(read(NAMES.settings) ?? '');
   const hasEndpoint = (file: ClusterFile): boolean =>
     nodesOf(file).some(({ http }) => settings.get('endpoint') === `https://${http}`);

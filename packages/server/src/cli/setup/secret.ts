@@ -10,9 +10,9 @@ export async function secret(
   flags: { readonly token?: boolean },
   dependencies: Dependencies,
 ): Promise<void> {
-  const { stdout, folder } = dependencies;
+  const { stdout, folder: directory } = dependencies;
   // A token in the file of the secret would be a mistake, even if somebody asks for it.
-  const path = resolve(folder, flags.token && file === 'cluster.secret' ? 'admin.token' : file);
+  const path = resolve(directory, flags.token && file === 'cluster.secret' ? 'admin.token' : file);
   if (!flags.token) {
     makeSecret(path);
     return printLine(stdout, `Wrote ${path}. Copy it to every node of the cluster, and nowhere else.`);

@@ -44,7 +44,7 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
         'meridian init shop --host us=10.0.1.1 --host eu=10.1.1.1 --host ap=10.2.1.1 --backup s3://shop',
       ),
     )
-    .action(async (folder: string, flags) => (await import('./init.ts')).init(folder, flags, dependencies));
+    .action(async (directory: string, flags) => (await import('./init.ts')).init(directory, flags, dependencies));
 
   root
     .command('add-node')
@@ -72,7 +72,7 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
     .option('--folder <FOLDER>', 'the cluster directory', '.')
     .option('--json', 'print the files that were written as JSON')
     .addHelpText('after', examples('meridian render', 'meridian render --folder shop'))
-    .action(async (flags) => (await import('./render-folders.ts')).renderFolders(flags, dependencies));
+    .action(async (flags) => (await import('./render-folders.ts')).renderDirectories(flags, dependencies));
 
   root
     .command('secret')

@@ -15,8 +15,12 @@ export interface FailedFile {
 const FILES_MAX = 100;
 
 /** The file of `--errors`. @throws SettingError if it is the imported file, which opening it for writing would empty */
-export async function namedFile(name: string, { file }: ImportSource, { folder }: Dependencies): Promise<FailedFile> {
-  const path = resolve(folder, name);
+export async function namedFile(
+  name: string,
+  { file }: ImportSource,
+  { folder: directory }: Dependencies,
+): Promise<FailedFile> {
+  const path = resolve(directory, name);
   const found = statSync(path, { throwIfNoEntry: false });
   if (found && file?.isFile() && found.ino === file.ino && found.dev === file.dev)
     throw new SettingError('--errors', 'expected a file other than the one being imported');
@@ -24,11 +28,14 @@ export async function namedFile(name: string, { file }: ImportSource, { folder }
 }
 
 /** A new file in the working folder, named after the source. `undefined` if the folder takes none. */
-export async function newFile(source: ImportSource, { folder }: Dependencies): Promise<FailedFile | undefined> {
+export async function newFile(
+  source: ImportSource,
+  { folder: directory }: Dependencies,
+): Promise<FailedFile | undefined> {
   const name = `${basename(source.name)}.failed`;
   for (let number = 1; number <= FILES_MAX; number++) {
     const numbered = number === 1 ? name : `${name}-${number}`;
-    const path = resolve(folder, numbered);
+    const path = resolve(directory, numbered);
     if (statSync(path, { throwIfNoEntry: false })) continue;
     try {
       return { name: numbered, stream: await openForWriting(path, numbered, 'wx') };

@@ -11,16 +11,16 @@ import { type Outcome, runCommand } from '../command-line.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
 
 const node = ServedNode.forEachTest();
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-formats-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-formats-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 /** Imports a file with this content. */
 function importing(content: string | Uint8Array, ...flags: readonly string[]): Promise<Outcome> {
-  writeFileSync(join(folder, 'in'), content);
-  return runCommand(['import', 'in', ...flags], { folder, env: { MERIDIAN_ENDPOINT: node.endpoint } });
+  writeFileSync(join(directory, 'in'), content);
+  return runCommand(['import', 'in', ...flags], { folder: directory, env: { MERIDIAN_ENDPOINT: node.endpoint } });
 }
 
 /** The stored values: text as it is, a JSON value in an array. */
@@ -220,7 +220,7 @@ describe('import of CSV', () => {
     const { code } = await importing(rows.join('\n'), '--errors', 'bad');
     expect(code).toBe(1);
     expect(await stored()).toEqual({ a: 'two\r\nlines', i: '5" pipe', j: '"Tea" and "Salt"' });
-    const bad = readFileSync(join(folder, 'bad'), 'utf8').trim().split('\n');
+    const bad = readFileSync(join(directory, 'bad'), 'utf8').trim().split('\n');
     expect(bad.map((line) => JSON.parse(line) as object)).toMatchObject([
       { line: 4, row: 'b', detail: expect.stringContaining('1 cell, but the header has 3') },
       { line: 5, row: 'c,1,2,3', detail: expect.stringContaining('cell 4') },
@@ -328,7 +328,7 @@ describe('import refuses', () => {
     expect(code).toBe(1);
     expect(err).toContain('line 1, item 2: The JSON ends here');
     expect(await stored()).toEqual({ a: [1] });
-    expect(JSON.parse(readFileSync(join(folder, 'bad'), 'utf8'))).toMatchObject({ line: 1, item: 2 });
+    expect(JSON.parse(readFileSync(join(directory, 'bad'), 'utf8'))).toMatchObject({ line: 1, item: 2 });
   });
 
   it('incomplete gzip data', async () => {

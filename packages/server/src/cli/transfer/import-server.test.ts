@@ -5,19 +5,19 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { TWO_REGIONS } from '../../node/simulated-node.testing.ts';
 import type { CommandOptions } from '../command-line.testing.ts';
-import { folderWith } from '../fixtures.testing.ts';
+import { directoryWith } from '../fixtures.testing.ts';
 import { type Reply, ServedNode } from '../served-node.testing.ts';
 import { FakeEtcd } from './servers/etcd.testing.ts';
 
 const node = ServedNode.forEachTest();
 let etcd: FakeEtcd;
-let folder: string;
+let directory: string;
 beforeEach(async () => {
-  [etcd, folder] = [await FakeEtcd.start({ a: 'new' }), folderWith()];
+  [etcd, directory] = [await FakeEtcd.start({ a: 'new' }), directoryWith()];
 });
 
 const importing = (flags = '', options: CommandOptions = {}) =>
-  node.run(`import ${etcd.url} ${flags}`, { folder, ...options });
+  node.run(`import ${etcd.url} ${flags}`, { folder: directory, ...options });
 const stored = async () => [...(await node.values())].map(([key, { bytes }]) => `${key}=${bytes.toString()}`);
 const putOld = (...keys: readonly string[]) => Promise.all(keys.map((key) => node.put(key, 'old', 'text/plain')));
 const failure = (text: string) => ({ code: 1, err: expect.stringContaining(text) });
@@ -48,11 +48,11 @@ describe('an import from a server', () => {
     node.intercept = (_method, _url, body) =>
       body.includes('"key":"i"') ? rowRejected(507, 'QUOTA_EXCEEDED') : undefined;
     expect(await importing()).toMatchObject(failure('QUOTA_EXCEEDED'));
-    await expect.poll(() => readdirSync(folder)).toHaveLength(1);
+    await expect.poll(() => readdirSync(directory)).toHaveLength(1);
     node.intercept = () => undefined;
     expect(JSON.parse((await importing('--prefix p: --json')).out)).toMatchObject({ written: 9 });
     expect(JSON.parse((await importing('--json')).out)).toMatchObject({ written: 1, compared: 9, differing: 0 });
-    expect(readdirSync(folder).filter((name) => name.endsWith('.json'))).toEqual([]);
+    expect(readdirSync(directory).filter((name) => name.endsWith('.json'))).toEqual([]);
   });
 
   it('names the keys that a node refuses', async () => {
@@ -138,7 +138,7 @@ describe('import --prune', () => {
   it('changes nothing with --dry-run, and lists the keys in a private file', async () => {
     await putOld('b', 'c', 'd', 'e');
     const { err } = await importing('--prune --dry-run');
-    const list = join(folder, /All are in (\S+)\./.exec(err)?.[1] ?? '');
+    const list = join(directory, /All are in (\S+)\./.exec(err)?.[1] ?? '');
     expect([readFileSync(list, 'utf8'), statSync(list).mode & 0o777]).toEqual(['"b"\n"c"\n"d"\n"e"\n', 0o600]);
     expect(await stored()).toEqual(['b=old', 'c=old', 'd=old', 'e=old']);
   });

@@ -8,16 +8,16 @@ import { ServedNode } from '../served-node.testing.ts';
 import { sendChunk } from './send-chunk.ts';
 
 const node = ServedNode.forEachTest();
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-interrupted-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-interrupted-'));
 });
 afterEach(() => {
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 const meridian = (...args: readonly string[]) =>
-  runCommand(args, { folder, env: { MERIDIAN_ENDPOINT: node.endpoint } });
+  runCommand(args, { folder: directory, env: { MERIDIAN_ENDPOINT: node.endpoint } });
 const ROWS = Array.from({ length: 2_200 }, (_, at) => `{"id":"k${at}","value":${at}}\n`).join('');
 const limited = (retryAfterSeconds: number) => ({
   status: 429,
@@ -29,7 +29,7 @@ const isBatch = (url: URL) => url.pathname.endsWith('/batch');
 
 describe('an import under a limit on requests', () => {
   it('goes on at the pace of the limit, and says so once', { tags: 'ci' }, async () => {
-    writeFileSync(join(folder, 'in.ndjson'), ROWS);
+    writeFileSync(join(directory, 'in.ndjson'), ROWS);
     let calls = 0;
     node.intercept = (_method, url) => (isBatch(url) && ++calls % 12 > 0 ? limited(0.001) : undefined);
     const { code, err } = await meridian('import', 'in.ndjson', '--key', 'id', '--value', 'value');
@@ -42,7 +42,7 @@ describe('an import under a limit on requests', () => {
   });
 
   it('writes the rows beside one that makes the node refuse its whole batch', { tags: 'ci' }, async () => {
-    writeFileSync(join(folder, 'in.ndjson'), ROWS.replace('"value":7}', '"value":"poison"}'));
+    writeFileSync(join(directory, 'in.ndjson'), ROWS.replace('"value":7}', '"value":"poison"}'));
     let calls = 0;
     node.intercept = (_method, url, body) => {
       if (!isBatch(url)) return undefined;
@@ -91,7 +91,7 @@ describe('an import that has to stop', () => {
     ['the file of --errors', ['--errors', 'later.ndjson'], 'later.ndjson'],
     ['a new file', [], 'in.ndjson.failed'],
   ])('leaves the other rows in %s, which import reads', { tags: 'ci' }, async (_name, flags, name) => {
-    writeFileSync(join(folder, 'in.ndjson'), ROWS);
+    writeFileSync(join(directory, 'in.ndjson'), ROWS);
     const how = ['--key', 'id', '--value', 'value', '--prefix', 'p:'];
     stopsAtThird();
     const { code, err, out } = await meridian('import', 'in.ndjson', ...how, ...flags, '--json');
@@ -119,23 +119,23 @@ describe('an import that has to stop', () => {
   });
 
   it('replaces no earlier file, and lets nobody else read a new one', async () => {
-    writeFileSync(join(folder, 'in.ndjson'), ROWS.replaceAll('"id"', '"key"'));
-    writeFileSync(join(folder, 'in.ndjson.failed'), 'from before');
+    writeFileSync(join(directory, 'in.ndjson'), ROWS.replaceAll('"id"', '"key"'));
+    writeFileSync(join(directory, 'in.ndjson.failed'), 'from before');
     stopsAtThird();
     await meridian('import', 'in.ndjson');
-    expect(readFileSync(join(folder, 'in.ndjson.failed'), 'utf8')).toBe('from before');
-    expect(statSync(join(folder, 'in.ndjson.failed-2')).mode & 0o777).toBe(0o600);
+    expect(readFileSync(join(directory, 'in.ndjson.failed'), 'utf8')).toBe('from before');
+    expect(statSync(join(directory, 'in.ndjson.failed-2')).mode & 0o777).toBe(0o600);
   });
 
   it('makes no file if nothing was written', async () => {
-    writeFileSync(join(folder, 'in.ndjson'), ROWS.replaceAll('"id"', '"key"'));
+    writeFileSync(join(directory, 'in.ndjson'), ROWS.replaceAll('"id"', '"key"'));
     node.intercept = () => ({ status: 401, body: { code: 'UNAUTHENTICATED', detail: 'No.' } });
     expect((await meridian('import', 'in.ndjson')).code).toBe(1);
-    expect(readdirSync(folder)).toEqual(['in.ndjson']);
+    expect(readdirSync(directory)).toEqual(['in.ndjson']);
   });
 
   it('reads a failed row that it could not read before as it was', async () => {
-    writeFileSync(join(folder, 'in.csv'), 'key,value,ttl\na,1,soon\n');
+    writeFileSync(join(directory, 'in.csv'), 'key,value,ttl\na,1,soon\n');
     await meridian('import', 'in.csv', '--errors', 'bad.ndjson');
     const { code, err } = await meridian('import', 'bad.ndjson');
     expect({ code, err }).toEqual({ code: 1, err: expect.stringContaining('The "ttl" must be') });
@@ -144,7 +144,7 @@ describe('an import that has to stop', () => {
 
 it('an import that stops keeps every row that it has not written, for the command that it names', async () => {
   // A key that comes again begins a new batch.
-  writeFileSync(join(folder, 'in'), [1, 2, 3, 4, 5].map((value) => `{"key":"a","value":${value}}\n`).join(''));
+  writeFileSync(join(directory, 'in'), [1, 2, 3, 4, 5].map((value) => `{"key":"a","value":${value}}\n`).join(''));
   node.intercept = (_method, _url, body) =>
     body.includes('"value":2') ? { status: 401, body: { code: 'UNAUTHENTICATED' } } : undefined;
   const { out, err } = await meridian('import', 'in', '--prefix', 'p:', '--errors', 'rest', '--json');
@@ -166,5 +166,5 @@ it.each([
   ['--errors bad', /^(line .*\n){5}imported.*6 failed \(see bad\)\n$/],
 ])('an import with "%s" prints five failures, and says how to see the others', async (flags, printed) => {
   const stdin = `{"key":"a","value":1}\n${'{"key":"b"}\n'.repeat(6)}`;
-  expect((await node.run(`import ${flags}`, { stdin, folder })).err).toMatch(printed);
+  expect((await node.run(`import ${flags}`, { stdin, folder: directory })).err).toMatch(printed);
 });

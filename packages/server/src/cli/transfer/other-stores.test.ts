@@ -9,12 +9,12 @@ import { runCommand } from '../command-line.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
 
 const node = ServedNode.forEachTest();
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-exports-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-exports-'));
 });
 afterEach(() => {
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 const ITEMS = [
@@ -71,8 +71,11 @@ describe('import names the command that converts an export of', () => {
   ];
 
   async function adviceFor(content: string | Buffer) {
-    writeFileSync(join(folder, 'in'), content);
-    const { code, err } = await runCommand(['import', 'in'], { folder, env: { MERIDIAN_ENDPOINT: node.endpoint } });
+    writeFileSync(join(directory, 'in'), content);
+    const { code, err } = await runCommand(['import', 'in'], {
+      folder: directory,
+      env: { MERIDIAN_ENDPOINT: node.endpoint },
+    });
     const [, convert = '', flags = ''] = /Convert it: (.*) \| meridian import(.*)\n$/.exec(err) ?? [];
     return { code, convert, flags };
   }
@@ -88,7 +91,7 @@ describe('import names the command that converts an export of', () => {
     const env = { MERIDIAN_ENDPOINT: node.endpoint };
     for (const content of [text, gzipSync(text)]) {
       const { convert, flags } = await adviceFor(content);
-      const rows = execFileSync('sh', ['-c', convert], { cwd: folder });
+      const rows = execFileSync('sh', ['-c', convert], { cwd: directory });
       const how = key.length > 0 ? key : flags.split(' ').filter(Boolean);
       expect((await runCommand(['import', ...how], { stdin: rows, env })).code).toBe(0);
       const stored = [...(await node.values())].map(([name, { bytes, contentType }]) => {

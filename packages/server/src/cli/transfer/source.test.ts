@@ -6,19 +6,19 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { requireLinux } from '../../../../../test/support/requirements.ts';
 import { sourceOf } from './source.ts';
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-source-'));
-  writeFileSync(join(folder, 'in.ndjson'), 'text');
+  directory = mkdtempSync(join(tmpdir(), 'meridian-source-'));
+  writeFileSync(join(directory, 'in.ndjson'), 'text');
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 /** The files in the folder that this process has open. */
 const openFiles = () =>
   readdirSync('/proc/self/fd').flatMap((descriptor) => {
     try {
       const path = readlinkSync(`/proc/self/fd/${descriptor}`);
-      return path.startsWith(folder) ? [path] : [];
+      return path.startsWith(directory) ? [path] : [];
     } catch {
       return [];
     }
@@ -26,7 +26,7 @@ const openFiles = () =>
 
 it('opens a file when it is read, and closes it afterwards', async () => {
   requireLinux('/proc');
-  const source = await sourceOf('in.ndjson', { folder } as Parameters<typeof sourceOf>[1]);
+  const source = await sourceOf('in.ndjson', { folder: directory } as Parameters<typeof sourceOf>[1]);
   await sleep(50);
   expect(openFiles()).toEqual([]);
   const parts: Uint8Array[] = [];

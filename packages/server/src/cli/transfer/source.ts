@@ -21,9 +21,12 @@ export interface ImportSource {
   readonly file?: Stats;
 }
 
-export async function sourceOf(file: string | undefined, { folder, stdin }: Dependencies): Promise<ImportSource> {
+export async function sourceOf(
+  file: string | undefined,
+  { folder: directory, stdin }: Dependencies,
+): Promise<ImportSource> {
   if (file === undefined || file === '-') return { name: 'stdin', ...read(() => stdin), bytes: undefined };
-  const path = resolve(folder, file);
+  const path = resolve(directory, file);
   const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
     throw new SettingError(file, error.code === 'ENOENT' ? 'there is no such file' : `cannot be read (${error.code})`);
   });

@@ -37,17 +37,17 @@ const HIDE_CURSOR = '\u001b[?25l';
 const SHOW_CURSOR = '\u001b[?25h';
 
 const node = ServedNode.forEachTest();
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'meridian-transfer-'));
+  directory = mkdtempSync(join(tmpdir(), 'meridian-transfer-'));
 });
 afterEach(() => {
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 const meridian = (...args: readonly string[]) =>
-  runCommand(args, { folder, env: { MERIDIAN_ENDPOINT: node.endpoint } });
-const file = (name: string) => readFileSync(join(folder, name), 'utf8');
+  runCommand(args, { folder: directory, env: { MERIDIAN_ENDPOINT: node.endpoint } });
+const file = (name: string) => readFileSync(join(directory, name), 'utf8');
 const forEver = (row: string) => row.replace(/}$/, ',"ttl":null}');
 const batches = () => node.requests.filter(({ path }) => path.includes('/batch'));
 
@@ -57,7 +57,7 @@ describe('import and export', () => {
       JSON.stringify({ key: `k${String(at).padStart(4, '0')}`, value: { at } }),
     );
     rows.push(JSON.stringify({ key: 'z', value: 'AP8=', encoding: 'base64', contentType: 'image/png' }));
-    writeFileSync(join(folder, 'in.ndjson'), rows.join('\n'));
+    writeFileSync(join(directory, 'in.ndjson'), rows.join('\n'));
     const { code, err } = await meridian('import', 'in.ndjson', '--prefix', 'p:');
     expect({ code, err }).toEqual({
       code: 0,
@@ -67,7 +67,7 @@ describe('import and export', () => {
     expect(batches()).toHaveLength(3);
     expect((await meridian('export', 'out.ndjson')).err).toContain('exported 1,235 rows to out.ndjson');
     expect(file('out.ndjson')).toBe(`${rows.map((row) => forEver(row.replace('"key":"', '"key":"p:'))).join('\n')}\n`);
-    expect(existsSync(join(folder, 'out.ndjson.partial'))).toBe(false);
+    expect(existsSync(join(directory, 'out.ndjson.partial'))).toBe(false);
   });
 
   it('keep the exact text of JSON: spaces, escapes, the order of names, duplicate names', async () => {
@@ -93,7 +93,7 @@ describe('import and export', () => {
   it('copy text with its media type, also from nodes of an earlier release', async () => {
     const texts = ['hello "there"\r\n', '\ufeffa;b', '12', ''];
     const rows = texts.map((value, at) => JSON.stringify({ key: `k${at}`, value, contentType: 'text/csv' }));
-    writeFileSync(join(folder, 'in.ndjson'), rows.join('\n'));
+    writeFileSync(join(directory, 'in.ndjson'), rows.join('\n'));
     const kept = texts.map((text) => ({ bytes: Buffer.from(text), contentType: 'text/csv' }));
     expect((await meridian('import', 'in.ndjson')).code).toBe(0);
     expect([...(await node.values()).values()]).toEqual(kept);
@@ -117,7 +117,7 @@ describe('import and export', () => {
     await meridian('put', 'a', '{"n":12345678901234567890}');
     await meridian('put', 'b', 'hello');
     const { out } = await meridian('list', '--values', '--json');
-    writeFileSync(join(folder, 'in.ndjson'), out + (await meridian('get', 'b', '--json')).out);
+    writeFileSync(join(directory, 'in.ndjson'), out + (await meridian('get', 'b', '--json')).out);
     expect((await meridian('import', 'in.ndjson', '--prefix', 'p:')).code).toBe(0);
     expect((await node.values()).get('p:b')).toEqual((await node.values()).get('b'));
     expect(batches()[0]?.body).toContain('"value":{"n":12345678901234567890}');
@@ -126,7 +126,7 @@ describe('import and export', () => {
 
   it('count rows that fail, save them with the reason, and write the others', async () => {
     writeFileSync(
-      join(folder, 'in.ndjson'),
+      join(directory, 'in.ndjson'),
       '{"key":"a","value":1}\nnonsense\n\n{"key":"","value":2}\n{"key":"b"}\n{"key":"c","value":3,"op":"x"}\n{"key":"d","value":4}',
     );
     const { code, err } = await meridian('import', 'in.ndjson', '--errors', 'bad.ndjson');
@@ -152,7 +152,7 @@ describe('import and export', () => {
         status: 200,
         body: { results: [{ status: 400, code: 'INVALID_BODY', detail: 'no' }] },
       });
-      writeFileSync(join(folder, 'in.ndjson'), row);
+      writeFileSync(join(directory, 'in.ndjson'), row);
       await meridian('import', 'in.ndjson', '--errors', 'bad.ndjson', '--prefix', prefix);
       expect(JSON.parse(file('bad.ndjson'))).toMatchObject({ line: 1, row: kept });
     }
@@ -160,7 +160,7 @@ describe('import and export', () => {
 
   it('print how many rows were written before an import failed', async () => {
     const rows = Array.from({ length: 1_200 }, (_, at) => `{"key":"k${at}","value":1}\n`);
-    writeFileSync(join(folder, 'in.ndjson'), rows.join(''));
+    writeFileSync(join(directory, 'in.ndjson'), rows.join(''));
     node.intercept = (_method, url, body) =>
       url.pathname.endsWith('batch') && body.includes('"k1100"')
         ? { status: 404, body: { code: 'NAMESPACE_NOT_FOUND', detail: 'it was dropped' } }
@@ -184,7 +184,7 @@ describe('import and export', () => {
         body: { results: [{ status: 201 }, { status: 503, code: 'QUORUM_UNAVAILABLE', detail: 'x' }] },
       };
     };
-    writeFileSync(join(folder, 'in.ndjson'), '{"key":"a","value":1}\n{"key":"b","value":2}\n');
+    writeFileSync(join(directory, 'in.ndjson'), '{"key":"a","value":1}\n{"key":"b","value":2}\n');
     expect((await meridian('import', 'in.ndjson')).code).toBe(0);
     expect(batches()).toHaveLength(3);
     expect([...(await node.values()).keys()]).toEqual(['b']);
@@ -192,7 +192,7 @@ describe('import and export', () => {
 
   it('store the last row of a key', async () => {
     writeFileSync(
-      join(folder, 'in.ndjson'),
+      join(directory, 'in.ndjson'),
       Array.from({ length: 50 }, (_, at) => `{"key":"k","value":${at}}\n`).join(''),
     );
     expect((await meridian('import', 'in.ndjson')).code).toBe(0);
@@ -205,7 +205,7 @@ describe('import and export', () => {
         ? { status: 400, body: { code: 'INVALID_BODY', detail: 'no' } }
         : undefined;
     writeFileSync(
-      join(folder, 'in.ndjson'),
+      join(directory, 'in.ndjson'),
       Array.from({ length: 9 }, (_, at) => `{"key":"k${at}","value":"${at === 5 ? 'poison' : at}"}\n`).join(''),
     );
     const { code, err } = await meridian('import', 'in.ndjson');
@@ -216,7 +216,7 @@ describe('import and export', () => {
 
   it('stop after one batch if the server is not a Meridian node', async () => {
     writeFileSync(
-      join(folder, 'in.ndjson'),
+      join(directory, 'in.ndjson'),
       Array.from({ length: 9 }, (_, at) => `{"key":"k${at}","value":1}\n`).join(''),
     );
     for (const reply of [
@@ -235,8 +235,8 @@ describe('import and export', () => {
   it('leave no file after a failed export', async () => {
     node.intercept = () => ({ status: 500, body: { code: 'INTERNAL', detail: 'x' } });
     expect((await meridian('export', 'out.ndjson')).code).toBe(1);
-    expect(existsSync(join(folder, 'out.ndjson'))).toBe(false);
-    expect(existsSync(join(folder, 'out.ndjson.partial'))).toBe(false);
+    expect(existsSync(join(directory, 'out.ndjson'))).toBe(false);
+    expect(existsSync(join(directory, 'out.ndjson.partial'))).toBe(false);
   });
 
   it('leave no file after an export that a signal ended', async () => {
@@ -248,13 +248,13 @@ describe('import and export', () => {
         let left: boolean | undefined;
         node.intercept = () => {
           if (left !== undefined) return undefined;
-          expect(existsSync(join(folder, 'out.ndjson.partial'))).toBe(true);
+          expect(existsSync(join(directory, 'out.ndjson.partial'))).toBe(true);
           signals.emit('SIGINT');
-          left = existsSync(join(folder, 'out.ndjson.partial'));
+          left = existsSync(join(directory, 'out.ndjson.partial'));
           return { status: 500, body: { code: 'INTERNAL', detail: 'x' } };
         };
         await runCommand(['export', 'out.ndjson'], {
-          folder,
+          folder: directory,
           isTerminal,
           signals,
           env: { MERIDIAN_ENDPOINT: node.endpoint },
@@ -270,11 +270,11 @@ describe('import and export', () => {
 
   it('write into a pipe, and do not replace it with a file', async () => {
     await meridian('put', 'a', '1');
-    execFileSync('mkfifo', [join(folder, 'pipe')]);
-    const reader = openSync(join(folder, 'pipe'), constants.O_RDONLY | constants.O_NONBLOCK);
+    execFileSync('mkfifo', [join(directory, 'pipe')]);
+    const reader = openSync(join(directory, 'pipe'), constants.O_RDONLY | constants.O_NONBLOCK);
     try {
       expect((await meridian('export', 'pipe')).code).toBe(0);
-      expect(lstatSync(join(folder, 'pipe')).isFIFO()).toBe(true);
+      expect(lstatSync(join(directory, 'pipe')).isFIFO()).toBe(true);
       const bytes = Buffer.alloc(100);
       expect(bytes.toString('utf8', 0, readSync(reader, bytes))).toBe('{"key":"a","value":1,"ttl":null}\n');
     } finally {
@@ -284,35 +284,42 @@ describe('import and export', () => {
 
   it('follow a symbolic link, and keep the link', async () => {
     await meridian('put', 'a', '1');
-    writeFileSync(join(folder, 'real.ndjson'), 'old');
-    symlinkSync('real.ndjson', join(folder, 'link.ndjson'));
+    writeFileSync(join(directory, 'real.ndjson'), 'old');
+    symlinkSync('real.ndjson', join(directory, 'link.ndjson'));
     expect((await meridian('export', 'link.ndjson')).code).toBe(0);
     expect(file('real.ndjson')).toBe('{"key":"a","value":1,"ttl":null}\n');
-    expect(lstatSync(join(folder, 'link.ndjson')).isSymbolicLink()).toBe(true);
+    expect(lstatSync(join(directory, 'link.ndjson')).isSymbolicLink()).toBe(true);
   });
 
   it('write files that only this user can read, and keep the permissions of a file that they replace', async () => {
     const run = (args: readonly string[]) =>
-      runCommand(args, { folder, env: { MERIDIAN_ENDPOINT: node.endpoint }, stdin: '{"key":"a","value":1}\n' });
-    const modeOf = (name: string) => lstatSync(join(folder, name)).mode & 0o777;
+      runCommand(args, {
+        folder: directory,
+        env: { MERIDIAN_ENDPOINT: node.endpoint },
+        stdin: '{"key":"a","value":1}\n',
+      });
+    const modeOf = (name: string) => lstatSync(join(directory, name)).mode & 0o777;
     await run(['import', '-', '--errors', 'failed']);
     await run(['export', 'rows']);
     expect([modeOf('failed'), modeOf('rows')]).toEqual([0o600, 0o600]);
-    chmodSync(join(folder, 'rows'), 0o660);
+    chmodSync(join(directory, 'rows'), 0o660);
     await run(['export', 'rows']);
     expect(modeOf('rows')).toBe(0o660);
   });
 
   it('do not write through a link that has the name of the unfinished file', async () => {
-    writeFileSync(join(folder, 'other'), 'kept');
-    symlinkSync(join(folder, 'other'), join(folder, 'rows.partial'));
-    const { code } = await runCommand(['export', 'rows'], { folder, env: { MERIDIAN_ENDPOINT: node.endpoint } });
-    expect([code, readFileSync(join(folder, 'other'), 'utf8')]).toEqual([0, 'kept']);
+    writeFileSync(join(directory, 'other'), 'kept');
+    symlinkSync(join(directory, 'other'), join(directory, 'rows.partial'));
+    const { code } = await runCommand(['export', 'rows'], {
+      folder: directory,
+      env: { MERIDIAN_ENDPOINT: node.endpoint },
+    });
+    expect([code, readFileSync(join(directory, 'other'), 'utf8')]).toEqual([0, 'kept']);
   });
 
   it('refuse an --errors file that is the imported file', async () => {
-    writeFileSync(join(folder, 'in.ndjson'), '{"key":"a","value":1}\n');
-    linkSync(join(folder, 'in.ndjson'), join(folder, 'same.ndjson'));
+    writeFileSync(join(directory, 'in.ndjson'), '{"key":"a","value":1}\n');
+    linkSync(join(directory, 'in.ndjson'), join(directory, 'same.ndjson'));
     for (const name of ['in.ndjson', 'same.ndjson'])
       expect(await meridian('import', 'in.ndjson', '--errors', name)).toMatchObject({ code: 2, out: '' });
     expect(file('in.ndjson')).toBe('{"key":"a","value":1}\n');

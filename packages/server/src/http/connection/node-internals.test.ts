@@ -51,10 +51,10 @@ async function open(server: NetServer): Promise<{ readonly client: Socket; reado
 
 /** As `open`, with TLS on both ends. */
 async function openTls(): Promise<{ readonly client: Socket; readonly socket: Socket }> {
-  const folder = mkdtempSync(join(tmpdir(), 'meridian-internals-'));
-  const { certificate, key } = new Authority(folder).issue('node', 'IP:127.0.0.1');
+  const directory = mkdtempSync(join(tmpdir(), 'meridian-internals-'));
+  const { certificate, key } = new Authority(directory).issue('node', 'IP:127.0.0.1');
   const tls = createTlsServer({ cert: readFileSync(certificate), key: readFileSync(key) });
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
   const ends = await open(createTcpServer());
   const secured = once(tls, 'secureConnection');
   tls.emit('connection', ends.socket);

@@ -12,8 +12,8 @@ import { TlsPort } from '../../adapters/tls/tls-port.ts';
 import { type Opened, openHttp } from '../http.testing.ts';
 import { closeClients, problem, RawClient, READERS } from '../raw-client.testing.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
-const authority = new Authority(folder);
+const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+const authority = new Authority(directory);
 const own = authority.issue('node', 'IP:127.0.0.1');
 const ca = readFileSync(authority.rootCertificate);
 const failures: object[] = [];
@@ -39,7 +39,7 @@ afterEach(async () => {
   failures.length = 0;
   await opened.http.stop(0);
 });
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('an HTTP port with TLS', () => {
   it.each(READERS)('serves requests, one after the other on a connection: %s', async (_how, put) => {

@@ -24,14 +24,15 @@ export async function clusterNumbersIn(place: BackupTarget): Promise<readonly nu
 /** The part of a place that belongs to the cluster with this number. */
 export function targetOfCluster(place: BackupTarget, number: number): BackupTarget {
   if (number === FIRST_CLUSTER) return place;
-  const folder = `${LATER_CLUSTERS}${number}/`;
+  const directory = `${LATER_CLUSTERS}${number}/`;
   return {
-    write: (name, bytes) => place.write(folder + name, bytes),
-    read: (name) => place.read(folder + name),
-    has: (name) => place.has(folder + name),
-    remove: (name) => place.remove(folder + name),
+    write: (name, bytes) => place.write(directory + name, bytes),
+    read: (name) => place.read(directory + name),
+    has: (name) => place.has(directory + name),
+    remove: (name) => place.remove(directory + name),
     async *list(prefix) {
-      for await (const { name, bytes } of place.list(folder + prefix)) yield { name: name.slice(folder.length), bytes };
+      for await (const { name, bytes } of place.list(directory + prefix))
+        yield { name: name.slice(directory.length), bytes };
     },
   };
 }

@@ -33,10 +33,10 @@ export const forkName = (copy: Copy): string => `${folderOf(copy)}forked`;
 
 /** The numbers of the store's copies that have that note. It counts even if its copy never got a segment. */
 export function forksOf(store: StoreId, { notes: sidecars }: BackupListing): readonly number[] {
-  const folder = segmentsOf(store);
+  const directory = segmentsOf(store);
   return [...sidecars]
-    .filter((name) => name.startsWith(folder) && name.endsWith('/forked'))
-    .map((name) => Number.parseInt(name.slice(folder.length), 10));
+    .filter((name) => name.startsWith(directory) && name.endsWith('/forked'))
+    .map((name) => Number.parseInt(name.slice(directory.length), 10));
 }
 
 /**

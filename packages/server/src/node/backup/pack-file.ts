@@ -31,10 +31,10 @@ export function packOf(blocks: readonly Uint8Array[]): Uint8Array {
 
 /** The segments in a pack. If the pack is damaged, these are fewer than its name says. */
 export function segmentsOfPack(pack: StoredSegment): readonly StoredSegment[] {
-  const folder = folderOf(pack);
+  const directory = folderOf(pack);
   return filesIn(pack.stored).flatMap(({ name: file, data }) => {
-    const name = parseSegmentName(folder + file);
-    return name ? [Object.assign(name, { object: { name: folder + file, bytes: data.length }, stored: data })] : [];
+    const name = parseSegmentName(directory + file);
+    return name ? [Object.assign(name, { object: { name: directory + file, bytes: data.length }, stored: data })] : [];
   });
 }
 

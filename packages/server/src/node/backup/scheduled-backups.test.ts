@@ -60,7 +60,7 @@ async function targetAfter(regions: typeof THREE_REGIONS, story: (cluster: TestC
 
 async function keysIn(backup: TestCluster['simulated']['backups'], more = {}, name = 'default'): Promise<string[]> {
   const { rows, check } = await readBackup(
-    { backup, nowMs: FAR_FUTURE_MS, scratchFolder: tmpdir(), ...more },
+    { backup, nowMs: FAR_FUTURE_MS, scratchDirectory: tmpdir(), ...more },
     () => true,
     SILENT,
   );
@@ -322,7 +322,7 @@ describe('a restore', () => {
     const warned: string[] = [];
     const observer = { ...SILENT, warn: async ({ kind }: { kind: string }) => void warned.push(kind) };
     for (const withRetired of [true, false]) {
-      const source = { backup: target, nowMs: FAR_FUTURE_MS, scratchFolder: tmpdir(), withRetired };
+      const source = { backup: target, nowMs: FAR_FUTURE_MS, scratchDirectory: tmpdir(), withRetired };
       await (await readBackup(source, () => true, observer)).rows.close();
     }
     expect(warned).toEqual(['store-retired']);

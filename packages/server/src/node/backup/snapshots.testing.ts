@@ -9,7 +9,7 @@ const SILENT = { warn: async () => {}, progress: () => ({ update: () => {}, stop
 /** Whether a restore is sure of the keys of `bank` with this prefix. @throws RestoreRefused */
 export async function isSureOf(backup: SimulatedTarget, prefix: string, allowsMissing = false): Promise<boolean> {
   const { rows, check } = await readBackup(
-    { backup, allowsMissing, nowMs: FAR_FUTURE_MS, scratchFolder: tmpdir() },
+    { backup, allowsMissing, nowMs: FAR_FUTURE_MS, scratchDirectory: tmpdir() },
     (_namespace, key) => key.startsWith(prefix),
     SILENT,
   );
@@ -24,7 +24,7 @@ export async function isSureOf(backup: SimulatedTarget, prefix: string, allowsMi
 export async function restored(backup: SimulatedTarget, atMs?: number, prefix = '') {
   const warnings: Warning['kind'][] = [];
   const { rows } = await readBackup(
-    { backup, atMs, nowMs: FAR_FUTURE_MS, scratchFolder: tmpdir() },
+    { backup, atMs, nowMs: FAR_FUTURE_MS, scratchDirectory: tmpdir() },
     (_namespace, key) => key.startsWith(prefix),
     { warn: async ({ kind }) => void warnings.push(kind), progress: () => ({ update: () => {}, stop: () => {} }) },
   );
@@ -37,7 +37,7 @@ export async function restored(backup: SimulatedTarget, atMs?: number, prefix = 
 
 /** The keys of `bank` for which a restore brings back idempotency keys. */
 export async function keysWithRestoredRequests(backup: SimulatedTarget): Promise<readonly string[]> {
-  const { rows } = await readBackup({ backup, nowMs: FAR_FUTURE_MS, scratchFolder: tmpdir() }, () => true, SILENT);
+  const { rows } = await readBackup({ backup, nowMs: FAR_FUTURE_MS, scratchDirectory: tmpdir() }, () => true, SILENT);
   const keys: string[] = [];
   for (const bank of (await rows.namespaces()).filter(({ name }) => name === 'bank'))
     for await (const { key, past } of rows.records(bank)) if (past?.requests.length) keys.push(key);

@@ -108,8 +108,8 @@ export class StoredCuts {
       if (has) this.#add(id, storeName);
       if (text !== STORED_ACK && storeId) earlier.set(storeName, segmentsOf(storeId));
     };
-    const search = async ([store, folder]: readonly [StoreName, string]): Promise<void> => {
-      const { segments } = await listBackup(target, folder);
+    const search = async ([store, directory]: readonly [StoreName, string]): Promise<void> => {
+      const { segments } = await listBackup(target, directory);
       for (const { cut } of segments) if (cut && this.#cuts.has(cut)) this.#add(cut, store);
     };
     await Promise.allSettled(live.map(ask));

@@ -30,7 +30,7 @@ it.each<[string, readonly ReturnedValue[], boolean]>([
   const backup = new SimulatedTarget();
   const order = record([stored('eu.abc', 1, '"open"'), stored('us.abc', 2, '{ "is": "paid" }')]);
   await writeSegment(backup, { atMs: AT_MS }, { order });
-  const source = { backup, nowMs: AT_MS, scratchFolder: tmpdir() };
+  const source = { backup, nowMs: AT_MS, scratchDirectory: tmpdir() };
   const plan = await planRestore(source, { kind: 'all' }, { cluster: undefined, observer });
   const found = await compareReads(plan, { read: async () => [answered], nowMs: () => AT_MS }, observer);
   await plan.rows.close();

@@ -19,18 +19,18 @@ import { areLostIn, type KnownLoss, mayHaveLost, withIntentApplied } from './los
 interface Source {
   readonly backup: Backup;
   readonly segments: readonly Segment[];
-  readonly scratchFolder: string;
+  readonly scratchDirectory: string;
 }
 
 /** Notes the writes of `lost` that `rows` has replaced without having had them. It changes no row. */
 export async function flagOverwritten(
-  { backup, segments, scratchFolder }: Source,
+  { backup, segments, scratchDirectory }: Source,
   rows: MergedRows,
   lost: MergedRows,
   loss: KnownLoss,
 ): Promise<void> {
   const ids = (await rows.namespaces()).map(({ id }) => id).filter((id) => mayHaveLost(loss, id));
-  const unseen = await RowTable.open(scratchFolder);
+  const unseen = await RowTable.open(scratchDirectory);
   try {
     let count = 0;
     for (const id of ids)

@@ -127,8 +127,8 @@ export class MergedRows {
   }
 
   /** It keeps the keys that `wants` selects, and all definitions. */
-  static async open(parentFolder: string, wants: Wants): Promise<MergedRows> {
-    return new MergedRows(await RowTable.open(parentFolder), wants);
+  static async open(parentDirectory: string, wants: Wants): Promise<MergedRows> {
+    return new MergedRows(await RowTable.open(parentDirectory), wants);
   }
 
   /** The copies that were read. */

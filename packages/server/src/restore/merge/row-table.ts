@@ -32,21 +32,21 @@ const holdingKey = (copy: number, key: RecordKey): string => `\u0001${copy} ${ke
 
 /** Rows in a temporary LevelDB, so that a large backup takes no more memory than a small one. `close` removes it. */
 export class RowTable {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #level: LevelHandle;
 
-  private constructor(folder: string, level: LevelHandle) {
-    this.#folder = folder;
+  private constructor(directory: string, level: LevelHandle) {
+    this.#directory = directory;
     this.#level = level;
   }
 
-  static async open(parentFolder: string): Promise<RowTable> {
-    const folder = await mkdtemp(join(parentFolder, 'meridian-restore-'));
-    const level = await LevelHandle.open(folder, LEVEL_OPTIONS).catch(async (error: unknown) => {
-      await rm(folder, { recursive: true, force: true });
+  static async open(parentDirectory: string): Promise<RowTable> {
+    const directory = await mkdtemp(join(parentDirectory, 'meridian-restore-'));
+    const level = await LevelHandle.open(directory, LEVEL_OPTIONS).catch(async (error: unknown) => {
+      await rm(directory, { recursive: true, force: true });
       throw error;
     });
-    return new RowTable(folder, level);
+    return new RowTable(directory, level);
   }
 
   /** Merges rows of the copy with this number into the table, as a replica would. */
@@ -102,7 +102,7 @@ export class RowTable {
 
   async close(): Promise<void> {
     await this.#level.close();
-    await rm(this.#folder, { recursive: true, force: true });
+    await rm(this.#directory, { recursive: true, force: true });
   }
 }
 

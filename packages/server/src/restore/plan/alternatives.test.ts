@@ -109,7 +109,7 @@ it.each([
     await writeSegment(backup, { store: 'us-1.a' as StoreId, atMs: hour(hours) }, {}, catalog);
     await writeSegment(backup, { store: 'eu-1.a' as StoreId, atMs: hour(hours) + 1 }, {}, [...catalog, ...keys]);
   }
-  const source = { backup, atMs: hour(1) + offsetMs, nowMs: hour(5), scratchFolder: tmpdir() };
+  const source = { backup, atMs: hour(1) + offsetMs, nowMs: hour(5), scratchDirectory: tmpdir() };
   await expect(
     planOrAdvise(source, { kind: 'namespace', namespace: 'shop' }, { cluster: undefined, observer: observerOf() }),
   ).rejects.toMatchObject({ refusal: { kind }, alternatives: [{ kind: 'later', atMs: hour(3) + 1 }] });

@@ -37,11 +37,11 @@ async function planOf(
   const backup = new SimulatedTarget();
   const name = await writeSegment(backup, { store: 'us-1.a' as StoreId, atMs: AT_MS }, {}, rows);
   await writeSettings(backup, parseSegmentName(name)!, { region });
-  const scratchFolder = mkdtempSync(join(tmpdir(), 'meridian-plan-'));
-  onTestFinished(() => rmSync(scratchFolder, { recursive: true }));
+  const scratchDirectory = mkdtempSync(join(tmpdir(), 'meridian-plan-'));
+  onTestFinished(() => rmSync(scratchDirectory, { recursive: true }));
   const warnings: Warning[] = [];
   try {
-    const plan = await planRestore({ backup, nowMs: AT_MS, scratchFolder, allowsMissing }, wanted, {
+    const plan = await planRestore({ backup, nowMs: AT_MS, scratchDirectory, allowsMissing }, wanted, {
       cluster,
       observer: observerOf(warnings),
       ...context,
@@ -49,7 +49,7 @@ async function planOf(
     await plan.rows.close();
     return { ...plan, warnings };
   } finally {
-    expect(readdirSync(scratchFolder)).toEqual([]);
+    expect(readdirSync(scratchDirectory)).toEqual([]);
   }
 }
 

@@ -42,7 +42,7 @@ async function damagedBackup(damage: Damage, keepsOriginals = true): Promise<Cod
 }
 
 async function read(backup: CodedBackup, atMs?: number) {
-  const { rows } = await readBackup({ backup, nowMs: AT_MS, atMs, scratchFolder: tmpdir() }, () => true, SILENT);
+  const { rows } = await readBackup({ backup, nowMs: AT_MS, atMs, scratchDirectory: tmpdir() }, () => true, SILENT);
   const keys: string[] = [];
   for (const namespace of await rows.namespaces()) for await (const { key } of rows.keys(namespace)) keys.push(key);
   await rows.close();

@@ -27,7 +27,7 @@ export interface BackupReading {
   /** The store ids that have lost rows, even if that was detected after the wanted time. */
   readonly incomplete: ReadonlySet<StoreId>;
   readonly wants: Wants;
-  readonly scratchFolder: string;
+  readonly scratchDirectory: string;
   readonly observer: Observer;
   /** The operator wants all that is there, even if it does not belong together. */
   readonly allowsMissing?: boolean | undefined;
@@ -42,7 +42,7 @@ export async function withMerged<Result>(
   point: readonly StorePoint[],
   next: (rows: MergedRows) => Promise<Result>,
 ): Promise<Result> {
-  const rows = await MergedRows.open(reading.scratchFolder, reading.wants);
+  const rows = await MergedRows.open(reading.scratchDirectory, reading.wants);
   try {
     await addCopies(reading, rows, point);
     return await next(rows);

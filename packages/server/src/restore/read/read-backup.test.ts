@@ -101,7 +101,7 @@ async function read(
       all,
     );
   }
-  return readBackup({ backup, nowMs: hour(99), scratchFolder: tmpdir(), ...more }, () => true, observerOf());
+  return readBackup({ backup, nowMs: hour(99), scratchDirectory: tmpdir(), ...more }, () => true, observerOf());
 }
 
 /** The restored values and what is left out, or why the restore is refused. */
@@ -134,7 +134,7 @@ describe('a store that was never copied', () => {
     for (const store of [US, EU])
       await writeSegment(backup, { store: store as StoreId, atMs: hour(1) }, {}, [layoutRow(THREE_REGIONS)]);
     const observer = { ...observerOf(), warn: vi.fn() };
-    const { rows } = await readBackup({ backup, nowMs: hour(2), scratchFolder: tmpdir() }, () => true, observer);
+    const { rows } = await readBackup({ backup, nowMs: hour(2), scratchDirectory: tmpdir() }, () => true, observer);
     await rows.close();
     expect(observer.warn.mock.calls).toEqual([[{ kind: 'store-absent', store: 'ap-1', atMs: hour(1) }]]);
   });
@@ -522,7 +522,7 @@ describe('a copy from before a namespace was there', () => {
         defined,
       ]);
     }
-    const { rows } = await readBackup({ backup, nowMs: hour(3), scratchFolder: tmpdir() }, () => true, observerOf());
+    const { rows } = await readBackup({ backup, nowMs: hour(3), scratchDirectory: tmpdir() }, () => true, observerOf());
     await rows.close();
     expect(rows.risks.about(namespaceIdFor('shop', 2)).flatMap((doubt) => [...doubt.stores])).toEqual(stores);
   });

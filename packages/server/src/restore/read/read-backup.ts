@@ -62,7 +62,7 @@ export interface BackupSource {
   /** Whether a single key is read, which needs no cut. */
   readonly isOneKey?: boolean | undefined;
   /** The merged rows are kept in a new folder inside this one. */
-  readonly scratchFolder: string;
+  readonly scratchDirectory: string;
 }
 
 export interface ReadBackup {

@@ -79,7 +79,7 @@ class Scene {
         this.nowMs += ms;
       },
     };
-    const source = { backup: target, nowMs: AT_MS, scratchFolder: tmpdir() };
+    const source = { backup: target, nowMs: AT_MS, scratchDirectory: tmpdir() };
     const plan = await planRestore(source, wanted, { cluster, observer });
     this.steps.push(`plan ${plan.namespaces.map(({ into, keys }) => `${keys} for ${into}`).join()}`);
     const onRestored = async (restored: RestoredNamespace) => void this.restored.push(restored);

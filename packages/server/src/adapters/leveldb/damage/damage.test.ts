@@ -22,7 +22,7 @@ const NEVER = { startBytes: 0, againAfterMs: Number.POSITIVE_INFINITY };
 const SOON = { againAfterMs: 0, listEveryMs: 1 };
 const FAILED = { name: 'StoreFailedError' };
 
-let folder: string;
+let directory: string;
 let path: string;
 let formerId: StoreId;
 const opened: Store[] = [];
@@ -106,8 +106,8 @@ async function storedFormat(): Promise<number | undefined> {
 }
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'meridian-damage-'));
-  path = join(folder, 'whole');
+  directory = await mkdtemp(join(tmpdir(), 'meridian-damage-'));
+  path = join(directory, 'whole');
   const store = await open();
   formerId = store.id;
   await write(store, KEYS, textOf);
@@ -117,14 +117,14 @@ beforeAll(async () => {
   await store.close();
 });
 beforeEach(async () => {
-  path = await mkdtemp(join(folder, 'store-'));
-  await cp(join(folder, 'whole'), path, { recursive: true });
+  path = await mkdtemp(join(directory, 'store-'));
+  await cp(join(directory, 'whole'), path, { recursive: true });
 });
 afterEach(async () => {
   vi.restoreAllMocks();
   for (const store of opened.splice(0)) await store.close();
 });
-afterAll(() => rm(folder, { recursive: true }));
+afterAll(() => rm(directory, { recursive: true }));
 
 const TABLE = /\.ldb$/;
 const endOfBlocks = async (table: string) => {

@@ -2,18 +2,18 @@ import { randomBytes } from 'node:crypto';
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-folder.testing.ts';
 import { LevelHandle } from '../level-handle.ts';
 import { checkTable } from './damaged-file.ts';
 
 /** Has LevelDB write a table with one random value, and returns its path. */
 async function randomTable(bytes: number): Promise<string> {
-  const folder = temporaryFolder();
-  const level = await LevelHandle.open(folder, {});
+  const directory = temporaryDirectory();
+  const level = await LevelHandle.open(directory, {});
   await level.put('a', randomBytes(bytes));
   await level.compact('a', 'b');
   await level.close();
-  return join(folder, (await readdir(folder)).find((name) => name.endsWith('.ldb')) as string);
+  return join(directory, (await readdir(directory)).find((name) => name.endsWith('.ldb')) as string);
 }
 
 async function damageIn(path: string) {

@@ -3,7 +3,7 @@ import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SALVAGE_METADATA, type Store, salvageIn } from '../../../ports/store.ts';
 import { syncDirectories, unusedName } from '../directory/store-directory.ts';
-import { ROWS_FOLDER } from '../stored-form.ts';
+import { ROWS_DIRECTORY } from '../stored-form.ts';
 import { type Salvaged, type SalvageOptions, salvage } from './salvage.ts';
 
 /** The operator creates this file in the store's folder to accept the loss of damaged data that no other replica has. */
@@ -33,17 +33,17 @@ export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Pro
     throw error;
   });
   await renameDurably(to, from + FINISHED);
-  const folder = unusedName(from + DAMAGED);
-  await finishReplacing(from, folder);
-  if (options.hasOtherStores) for (const name of copiedTables) await rm(join(folder, ROWS_FOLDER, name));
-  return { files, records, folder };
+  const directory = unusedName(from + DAMAGED);
+  await finishReplacing(from, directory);
+  if (options.hasOtherStores) for (const name of copiedTables) await rm(join(directory, ROWS_DIRECTORY, name));
+  return { files, records, folder: directory };
 }
 
 /** Moves a finished salvage into the place of `folder`, and the damaged folder to `aside`. It does nothing if there is no such salvage. */
-export async function finishReplacing(folder: string, aside = unusedName(folder + DAMAGED)): Promise<void> {
-  if (!existsSync(folder + FINISHED)) return;
-  if (existsSync(folder)) await renameDurably(folder, aside);
-  await renameDurably(folder + FINISHED, folder);
+export async function finishReplacing(directory: string, aside = unusedName(directory + DAMAGED)): Promise<void> {
+  if (!existsSync(directory + FINISHED)) return;
+  if (existsSync(directory)) await renameDurably(directory, aside);
+  await renameDurably(directory + FINISHED, directory);
 }
 
 async function renameDurably(from: string, to: string): Promise<void> {

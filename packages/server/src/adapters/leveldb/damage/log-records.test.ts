@@ -2,11 +2,11 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { expect, it } from 'vitest';
-import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-folder.testing.ts';
 import { hasIntactRecordAfter, intactChanges } from './log-records.ts';
 
 it('reads changes across the blocks of a log, and tells a torn end from damage before it', async () => {
-  const level = new ClassicLevel(temporaryFolder());
+  const level = new ClassicLevel(temporaryDirectory());
   // The first leaves too few bytes of its block for a header, and the second spans three blocks.
   const values = ['a'.repeat(32_740), 'b'.repeat(70_000), 'c'];
   for (const value of values) await level.put('k', value);

@@ -23,7 +23,7 @@ import {
   ORIGIN_KEY,
   type Origin,
   parse,
-  ROWS_FOLDER,
+  ROWS_DIRECTORY,
   STATE_SPANS,
   type StoredHead,
 } from '../stored-form.ts';
@@ -64,7 +64,7 @@ export interface Salvaged {
  */
 export async function salvage(options: SalvageOptions): Promise<Salvaged> {
   const { from, to, hasRoomFor } = options;
-  const found = await survey(join(from, ROWS_FOLDER), options.known);
+  const found = await survey(join(from, ROWS_DIRECTORY), options.known);
   const source = new CorruptStoreReader(found);
   const state = await source.readState(from);
   const id = options.idAfter(state.formerId);
@@ -73,7 +73,7 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
   const log = await CommitLog.create(to, options.segmentBytes, options.logSalt);
   await log.close();
   await touchAfterCreation(join(to, SEGMENT_FILES[0]));
-  const database = await Database.open(join(to, ROWS_FOLDER), options.limits, true);
+  const database = await Database.open(join(to, ROWS_DIRECTORY), options.limits, true);
   try {
     await database.raiseFormat(state.format ?? formatWithoutHead(state, options));
     const sequence = await copyRows(source, state, new RowWriter(database, hasRoomFor));
@@ -88,7 +88,7 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
     rows.addCommit({ rows: [], removed: [], after: { ...emptyState(id), sequence, notes } });
     await writeRows(database, rows, { logNumber: 0, logSalt: log.salt, logBytes: log.bytesMin }, hasRoomFor, false);
     if (state.isFinal) await database.setFinal();
-    await syncDirectories(join(to, ROWS_FOLDER), to);
+    await syncDirectories(join(to, ROWS_DIRECTORY), to);
     const whole = found.tables.filter(({ path }) => !files.includes(basename(path)));
     const copiedTables = source.hasSkippedEntries ? [] : whole.map(({ path }) => basename(path));
     return { files, records: database.records, copiedTables };
@@ -150,7 +150,7 @@ class CorruptStoreReader {
    * Reads the store's metadata from the SSTables, and updates its sequence and notes from the write-ahead log.
    * @throws UnknownFormat
    */
-  async readState(folder: string): Promise<RecoveredState> {
+  async readState(directory: string): Promise<RecoveredState> {
     const values = new Map<string, Buffer>();
     for (const span of STATE_SPANS) for await (const { key, value } of this.#entries(span)) values.set(key, value);
     const parsed = (key: string) => values.has(key) && parse(values.get(key) as Buffer);
@@ -158,7 +158,7 @@ class CorruptStoreReader {
     if (head && !isKnownFormat(head.format)) throw new UnknownFormat(`format ${head.format}`);
     const origin = (parsed(ORIGIN_KEY) || undefined) as Origin | undefined;
     this.#recordsExpected = values.has(COUNT_KEY) ? Number(values.get(COUNT_KEY)) : undefined;
-    const { entries, damagedLogs } = await commitsAfter(head, folder);
+    const { entries, damagedLogs } = await commitsAfter(head, directory);
     if (!head || damagedLogs.length > 0) this.#isAllInDoubt = true;
     const notes = new Map<string, string>();
     for (const [key, value] of values) if (key.startsWith(KIND.note)) notes.set(textOf(key), value.toString('utf8'));
@@ -217,16 +217,16 @@ function recordKeysIn({ first, last }: TableSpan): KeySpan {
 
 async function commitsAfter(
   head: Head | undefined,
-  folder: string,
+  directory: string,
 ): Promise<Pick<RecoveredState, 'entries' | 'damagedLogs'>> {
-  if (!head) return { entries: await salvageEntriesIn(folder, 0, undefined), damagedLogs: [] };
+  if (!head) return { entries: await salvageEntriesIn(directory, 0, undefined), damagedLogs: [] };
   try {
-    const { log, entries } = await CommitLog.open(folder, head.logNumber, head.logSalt, head.logBytes, true);
+    const { log, entries } = await CommitLog.open(directory, head.logNumber, head.logSalt, head.logBytes, true);
     await log.close();
     return { entries, damagedLogs: [] };
   } catch (error) {
     if (!(error instanceof DamageFound)) throw error;
-    const entries = await salvageEntriesIn(folder, head.logNumber, head.logSalt);
+    const entries = await salvageEntriesIn(directory, head.logNumber, head.logSalt);
     return { entries, damagedLogs: error.files.map(({ name }) => name) };
   }
 }

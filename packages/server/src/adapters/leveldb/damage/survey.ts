@@ -25,10 +25,10 @@ export async function survey(path: string, known: readonly DamagedFile[]): Promi
     for (const { name } of error.files) names.add(name);
     return undefined;
   });
-  const inFolder = (await readdir(path)).filter(isTable).map((name) => Number.parseInt(name, 10));
+  const inDirectory = (await readdir(path)).filter(isTable).map((name) => Number.parseInt(name, 10));
   // Distrust a manifest that names a missing SSTable: it may have lost the record of the compaction that replaced that file.
-  const hasFileList = list !== undefined && [...list.tables.keys()].every((number) => inFolder.includes(number));
-  const numbers = new Set([...(list?.tables.keys() ?? []), ...(hasFileList ? [] : inFolder)]);
+  const hasFileList = list !== undefined && [...list.tables.keys()].every((number) => inDirectory.includes(number));
+  const numbers = new Set([...(list?.tables.keys() ?? []), ...(hasFileList ? [] : inDirectory)]);
   const tables: ReadableTable[] = [];
   const lost: TableSpan[] = [];
   for (const number of numbers) {
@@ -50,12 +50,12 @@ function isTable(name: string): boolean {
 }
 
 async function surveyTable(
-  folder: string,
+  directory: string,
   number: number,
   list: FileList | undefined,
 ): Promise<{ readonly table?: ReadableTable; readonly damaged: DamagedFile | undefined }> {
   const name = tableName(number);
-  const path = join(folder, name);
+  const path = join(directory, name);
   const file = await open(path).catch((error: unknown) => (isUnreadable(error) ? undefined : Promise.reject(error)));
   if (!file) return { damaged: { name } };
   try {

@@ -1,7 +1,7 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-folder.testing.ts';
 import { tableName } from '../sstable/table-file.ts';
 import { TableMonitor } from './table-monitor.ts';
 
@@ -12,12 +12,12 @@ it.each([
   { roomFirst: true, roomLater: false, isHeld: false },
   { roomFirst: false, roomLater: false, isHeld: false },
 ])('keeps a table open only while the disk has room to spare: %j', async ({ roomFirst, roomLater, isHeld }) => {
-  const folder = temporaryFolder();
-  const path = join(folder, tableName(7));
+  const directory = temporaryDirectory();
+  const path = join(directory, tableName(7));
   await writeFile(path, Buffer.alloc(100));
   let hasRoom = roomFirst;
   let sizes = new Map([[7, 100]]);
-  const monitor = new TableMonitor(folder, { hasRoomFor: () => hasRoom }, { againAfterMs: 3_600_000 });
+  const monitor = new TableMonitor(directory, { hasRoomFor: () => hasRoom }, { againAfterMs: 3_600_000 });
   monitor.start({ tables: () => sizes, onDamage: () => {}, onError: () => {} });
   await monitor.checkReplaced();
 
@@ -30,10 +30,10 @@ it.each([
 });
 
 it('expects a table in the page cache for a minute if the start has read it, and also one that is too new to be listed', async () => {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   const numbers = [7, 8];
-  for (const number of numbers) await writeFile(join(folder, tableName(number)), Buffer.alloc(100));
-  const monitor = new TableMonitor(folder, { hasRoomFor: () => false }, { startBytes: 100 });
+  for (const number of numbers) await writeFile(join(directory, tableName(number)), Buffer.alloc(100));
+  const monitor = new TableMonitor(directory, { hasRoomFor: () => false }, { startBytes: 100 });
   await monitor.checkAtStart(new Map(numbers.map((number) => [number, 100])), () => false);
   const freshAfter = (ms: number) => numbers.filter((number) => monitor.isFresh(number, performance.now() + ms));
   expect([freshAfter(0), freshAfter(60_000)]).toEqual([[8], []]);
@@ -41,10 +41,10 @@ it('expects a table in the page cache for a minute if the start has read it, and
 });
 
 it('verifies the tables that the start has left out, but not in the first minute', async () => {
-  const folder = temporaryFolder();
-  await writeFile(join(folder, tableName(7)), Buffer.alloc(100));
+  const directory = temporaryDirectory();
+  await writeFile(join(directory, tableName(7)), Buffer.alloc(100));
   const now = vi.spyOn(performance, 'now').mockReturnValue(1_000);
-  const monitor = new TableMonitor(folder, { hasRoomFor: () => false }, { startBytes: 0, listEveryMs: 1 });
+  const monitor = new TableMonitor(directory, { hasRoomFor: () => false }, { startBytes: 0, listEveryMs: 1 });
   onTestFinished(() => monitor.close(false).finally(() => now.mockRestore()));
   const tables = vi.fn(() => new Map([[7, 100]]));
   await monitor.checkAtStart(tables(), () => false);

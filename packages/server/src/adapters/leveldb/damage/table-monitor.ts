@@ -88,7 +88,7 @@ export interface MonitoredDatabase {
  * and deletes the old file. So files are kept open, up to `HELD_MAX` of them, and closed only after that check.
  */
 export class TableMonitor implements HeldTables {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #space: Pick<DiskSpace, 'hasRoomFor'>;
   readonly #limits: MonitorLimits;
   readonly #tables = new Map<number, Table>();
@@ -102,8 +102,8 @@ export class TableMonitor implements HeldTables {
   #heldMax = HELD_MAX;
   #loops: Promise<unknown> | undefined;
 
-  constructor(folder: string, space: Pick<DiskSpace, 'hasRoomFor'>, limits: Partial<MonitorLimits> = {}) {
-    this.#folder = folder;
+  constructor(directory: string, space: Pick<DiskSpace, 'hasRoomFor'>, limits: Partial<MonitorLimits> = {}) {
+    this.#directory = directory;
     this.#space = space;
     this.#limits = { ...MONITOR_LIMITS, ...limits };
   }
@@ -267,7 +267,7 @@ export class TableMonitor implements HeldTables {
       const isInUse = !this.#database || this.#database.tables()?.has(number);
       // A missing file that LevelDB still uses is damage. But if `CURRENT` is missing too, the whole folder is probably gone, and may be
       // put back intact, so nothing is reported.
-      if (isInUse && existsSync(join(this.#folder, 'CURRENT'))) this.#recordCorruption({ name: tableName(number) });
+      if (isInUse && existsSync(join(this.#directory, 'CURRENT'))) this.#recordCorruption({ name: tableName(number) });
       return;
     }
     try {
@@ -285,7 +285,7 @@ export class TableMonitor implements HeldTables {
   }
 
   #pathOf(number: number): string {
-    return join(this.#folder, tableName(number));
+    return join(this.#directory, tableName(number));
   }
 
   /**

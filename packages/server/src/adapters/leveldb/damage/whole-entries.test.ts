@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { expect, it, onTestFinished } from 'vitest';
 import { requireLinux } from '../../../../../../test/support/requirements.ts';
-import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-folder.testing.ts';
 import { ALL_KEYS } from '../sstable/table-file.ts';
 import { survey } from './survey.ts';
 import { intactEntries } from './whole-entries.ts';
@@ -52,7 +52,7 @@ function isOpen(path: string): boolean {
 
 it('closes its tables if the reader stops early', async () => {
   requireLinux('/proc');
-  const level = new ClassicLevel(temporaryFolder());
+  const level = new ClassicLevel(temporaryDirectory());
   for (const key of ['a', 'b']) await level.put(key, 'value');
   await level.compactRange('a', 'b');
   await level.close();
@@ -65,7 +65,7 @@ it('closes its tables if the reader stops early', async () => {
 });
 
 it('reports a table whose index has become unreadable since the survey', async () => {
-  const level = new ClassicLevel(temporaryFolder());
+  const level = new ClassicLevel(temporaryDirectory());
   await level.put('a', 'value');
   await level.compactRange('a', 'b');
   await level.close();

@@ -1,9 +1,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-folder.testing.ts';
 import { tableName } from '../sstable/table-file.ts';
-import { FolderSize } from './folder-size.ts';
+import { DirectorySize } from './folder-size.ts';
 
 it.each([
   [100, 'at once', 1_500],
@@ -11,13 +11,13 @@ it.each([
 ])('the size of a store with %i tables follows its other files %s', async (count, _when, atOnce) => {
   vi.useFakeTimers({ toFake: ['performance'] });
   onTestFinished(() => void vi.useRealTimers());
-  const folder = temporaryFolder();
-  mkdirSync(join(folder, 'rows'));
-  writeFileSync(join(folder, 'rows', tableName(0)), Buffer.alloc(1_000));
+  const directory = temporaryDirectory();
+  mkdirSync(join(directory, 'rows'));
+  writeFileSync(join(directory, 'rows', tableName(0)), Buffer.alloc(1_000));
   const tables = new Map(Array.from({ length: count }, (_, number) => [number, number === 0 ? 1_000 : 0]));
-  const size = new FolderSize(folder);
+  const size = new DirectorySize(directory);
   expect(await size.bytes(tables)).toBe(1_000);
-  writeFileSync(join(folder, 'commits-0.log'), Buffer.alloc(500));
+  writeFileSync(join(directory, 'commits-0.log'), Buffer.alloc(500));
   expect(await size.bytes(tables)).toBe(atOnce);
   vi.advanceTimersByTime(10_001);
   expect(await size.bytes(tables)).toBe(1_500);

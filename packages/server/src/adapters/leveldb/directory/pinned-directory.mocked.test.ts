@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-folder.testing.ts';
 import { PinnedDirectory } from './pinned-directory.ts';
 
 let failure: { readonly below: string; readonly code: string } | undefined;
@@ -14,7 +14,7 @@ vi.mock('node:fs/promises', async (original) => {
 });
 
 it.each(['EIO', 'ESTALE', 'EACCES', 'ENOMEM'])('takes %s for a fault, and keeps checking', async (code) => {
-  const [path, onReplaced] = [temporaryFolder(), vi.fn()];
+  const [path, onReplaced] = [temporaryDirectory(), vi.fn()];
   const directory = await PinnedDirectory.open(path, onReplaced);
   onTestFinished(() => directory.close());
   failure = { below: path, code };
@@ -27,7 +27,7 @@ it.each(['EIO', 'ESTALE', 'EACCES', 'ENOMEM'])('takes %s for a fault, and keeps 
 
 it('uses the configured path on a system without /proc', async () => {
   failure = { below: '/proc/', code: 'ENOENT' };
-  const path = temporaryFolder();
+  const path = temporaryDirectory();
   const directory = await PinnedDirectory.open(path);
   await directory.close();
   expect(directory.path).toBe(path);

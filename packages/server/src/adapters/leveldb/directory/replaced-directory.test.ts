@@ -9,13 +9,13 @@ import { contentsOf } from '../../../../../../test/support/directory-contents.ts
 import { requireLinux } from '../../../../../../test/support/requirements.ts';
 import type { Store } from '../../../ports/store.ts';
 import { systemRandom } from '../../system/system-random.ts';
-import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-folder.testing.ts';
 import { withStore } from '../embedded-store.testing.ts';
 
 /** `mount` hides the directory at `path`, and puts one with data in its place. */
 async function lateVolume() {
   requireLinux('/proc, through which a store keeps to its directory');
-  const top = temporaryFolder();
+  const top = temporaryDirectory();
   const [path, volume, hidden] = [join(top, 'store'), join(top, 'volume'), join(top, 'hidden')];
   for (const name of ['a', 'b']) await withStore(volume, (store) => put(store, name, 'on the volume'));
   const mount = (): void => {
@@ -79,7 +79,7 @@ describe('a store', () => {
     ['has its log deleted', 'leveldb/commits-1.log', rmSync],
     ['has the files of LevelDB deleted', 'leveldb/rows', empty],
   ])('notices without a request that it %s', async (_title, name, change) => {
-    const [path, onReplaced] = [join(temporaryFolder(), 'store'), vi.fn()];
+    const [path, onReplaced] = [join(temporaryDirectory(), 'store'), vi.fn()];
     const use = async () => {
       change(join(path, name));
       await expect.poll(() => onReplaced).toHaveBeenCalledWith(expect.stringContaining(join(path, name)));
@@ -96,8 +96,8 @@ describe('a store', () => {
   });
 
   it('takes no symbolic link, salvage, erasure or finished upgrade for a replacement', async () => {
-    const [path, onReplaced, onSalvaged] = [join(temporaryFolder(), 'link'), vi.fn(), vi.fn()];
-    symlinkSync(temporaryFolder(), path);
+    const [path, onReplaced, onSalvaged] = [join(temporaryDirectory(), 'link'), vi.fn(), vi.fn()];
+    symlinkSync(temporaryDirectory(), path);
     await withStore(path, (store) => put(store, 'a', 'value'), { onReplaced });
     rmSync(join(path, 'leveldb/commits-0.log'));
     const use = async (store: Store) => {

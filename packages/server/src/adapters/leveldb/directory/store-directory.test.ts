@@ -1,15 +1,15 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-folder.testing.ts';
 import { makeDirectory, unusedName } from './store-directory.ts';
 
 it('names the topmost directory that it has made, so that all new ones are synced', async () => {
-  const top = join(temporaryFolder(), 'data');
+  const top = join(temporaryDirectory(), 'data');
   expect(await makeDirectory(join(top, 'us', 'one'))).toBe(top);
   expect(await makeDirectory(join(top, 'us', 'one'))).toBeUndefined();
 });
 
 it('never puts files aside where earlier ones are', async () => {
-  const name = join(temporaryFolder(), 'damaged');
+  const name = join(temporaryDirectory(), 'damaged');
   for (const end of ['', '-2', '-3']) expect(await makeDirectory(unusedName(name))).toBe(name + end);
 });

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-folder.testing.ts';
 import { lockStore } from './store-lock.ts';
 
 it('names the directory of a store that is in use', () => {
-  const path = temporaryFolder();
+  const path = temporaryDirectory();
   const lock = lockStore(path);
   onTestFinished(() => lock.free());
   expect(() => lockStore(path)).toThrow(`the store at ${path} is in use`);

@@ -20,13 +20,13 @@ const START: StoreState = {
 };
 
 describe('a commit log', () => {
-  let folder: string;
+  let directory: string;
   const writer = new LogEntryWriter(SALT);
 
   beforeEach(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'meridian-log-'));
+    directory = await mkdtemp(join(tmpdir(), 'meridian-log-'));
   });
-  afterEach(() => rm(folder, { recursive: true, force: true }));
+  afterEach(() => rm(directory, { recursive: true, force: true }));
 
   const changesOf = (sequence: number, recordBytes = 20): CommitChanges => ({
     before: { ...START, sequence: (sequence - 1) as Sequence },
@@ -47,18 +47,18 @@ describe('a commit log', () => {
   };
   const numbers = (entries: readonly LogEntry[]) => entries.map(({ number }) => number);
   const reopened = async (after = 0): Promise<readonly LogEntry[]> => {
-    const { log, entries } = await CommitLog.open(folder, after, SALT);
+    const { log, entries } = await CommitLog.open(directory, after, SALT);
     await log.close();
     return entries;
   };
   const overwrite = async (file: string, at: number, bytes: Uint8Array) => {
-    const handle = await open(join(folder, file), constants.O_RDWR);
+    const handle = await open(join(directory, file), constants.O_RDWR);
     await handle.write(bytes, 0, bytes.length, at);
     await handle.close();
   };
 
   it('gives back what was appended, rows, removals and the rest of the state', async () => {
-    const log = await CommitLog.create(folder, SEGMENT_BYTES, SALT);
+    const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
     const before: StoreState = {
       ...START,
       positions: new Map([['eu-1.b' as StoreId, { cursor: 1 as Sequence, applied: 1 as Sequence, isFilled: true }]]),
@@ -98,11 +98,11 @@ describe('a commit log', () => {
   });
 
   it('goes on where it ended, and gives only what the trees lack', async () => {
-    const log = await CommitLog.create(folder, SEGMENT_BYTES, SALT);
+    const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
     await append(log, 1, 3);
     await log.close();
     expect(numbers(await reopened())).toEqual([1, 2, 3]);
-    const next = (await CommitLog.open(folder, 3, SALT)).log;
+    const next = (await CommitLog.open(directory, 3, SALT)).log;
     expect(next.number).toBe(3);
     await append(next, 4, 5);
     await next.close();
@@ -110,7 +110,7 @@ describe('a commit log', () => {
   });
 
   it('reads both segments in order, and nothing of what a segment held before it was reused', async () => {
-    const log = await CommitLog.create(folder, SEGMENT_BYTES, SALT);
+    const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
     await append(log, 1, 6);
     log.rotate();
     await append(log, 7, 8);
@@ -121,18 +121,18 @@ describe('a commit log', () => {
   });
 
   it('syncs what it only reads, because that may come from memory alone', async () => {
-    await (await CommitLog.create(folder, SEGMENT_BYTES, SALT)).close();
-    const handle = await open(join(folder, FIRST), 'r');
+    await (await CommitLog.create(directory, SEGMENT_BYTES, SALT)).close();
+    const handle = await open(join(directory, FIRST), 'r');
     const sync = vi.spyOn(Object.getPrototypeOf(handle) as typeof handle, 'sync');
     await handle.close();
-    const { log } = await CommitLog.open(folder, 0, SALT, SEGMENT_BYTES, true);
+    const { log } = await CommitLog.open(directory, 0, SALT, SEGMENT_BYTES, true);
     expect(sync).toHaveBeenCalledTimes(2);
     sync.mockRestore();
     await log.close();
   });
 
   it('ends before an append that was cut short', async () => {
-    const log = await CommitLog.create(folder, SEGMENT_BYTES, SALT);
+    const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
     await append(log, 1, 2);
     const cut = writer.encode(3, changesOf(3, 2_000));
     await overwrite(FIRST, log.used, cut.subarray(0, SECTOR_BYTES));
@@ -146,14 +146,14 @@ describe('a commit log', () => {
   ])(
     'takes back what is in %s behind its %i entries: a sync that failed may have left more on the disk than is read',
     async (file, entries) => {
-      const log = await CommitLog.create(folder, SEGMENT_BYTES, SALT);
+      const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
       await append(log, 1, 2);
       await log.close();
       const sector = writer.encode(3, changesOf(3)).length;
       const at = entries * sector;
       await overwrite(file, at, writer.encode(3, changesOf(3, 2_000)).subarray(0, SECTOR_BYTES));
       expect(numbers(await reopened())).toEqual([1, 2]);
-      const bytes = await readFile(join(folder, file));
+      const bytes = await readFile(join(directory, file));
       expect(bytes.subarray(at, at + SECTOR_BYTES)).toEqual(Buffer.alloc(SECTOR_BYTES));
       expect(numbers(await reopened())).toEqual([1, 2]);
     },
@@ -162,38 +162,38 @@ describe('a commit log', () => {
   it.each([0, 8, 30, SECTOR_BYTES + 8])(
     'refuses to open where byte %i changed, and whole commits follow',
     async (at) => {
-      const log = await CommitLog.create(folder, SEGMENT_BYTES, SALT);
+      const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
       await append(log, 1, 4);
       await log.close();
-      const bytes = await readFile(join(folder, FIRST));
+      const bytes = await readFile(join(directory, FIRST));
       await overwrite(FIRST, at, Uint8Array.of((bytes[at] as number) ^ 1));
-      await expect(CommitLog.open(folder, 0, SALT)).rejects.toMatchObject({ problem: 'UNREADABLE' });
+      await expect(CommitLog.open(directory, 0, SALT)).rejects.toMatchObject({ problem: 'UNREADABLE' });
     },
   );
 
   it('refuses to open where a whole segment was put back to an older state', async () => {
-    const log = await CommitLog.create(folder, SEGMENT_BYTES, SALT);
+    const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
     await append(log, 1, 2);
-    await copyFile(join(folder, FIRST), join(folder, 'older'));
+    await copyFile(join(directory, FIRST), join(directory, 'older'));
     await append(log, 3, 4);
     log.rotate();
     await append(log, 5, 6);
     await log.close();
-    await copyFile(join(folder, 'older'), join(folder, FIRST));
-    await expect(CommitLog.open(folder, 0, SALT)).rejects.toMatchObject({
+    await copyFile(join(directory, 'older'), join(directory, FIRST));
+    await expect(CommitLog.open(directory, 0, SALT)).rejects.toMatchObject({
       problem: 'UNREADABLE',
       message: expect.stringContaining('lacks commit 3') as string,
     });
   });
 
   it.each([FIRST, SECOND])('refuses to open without %s', async (file) => {
-    await (await CommitLog.create(folder, SEGMENT_BYTES, SALT)).close();
-    await rm(join(folder, file));
-    await expect(CommitLog.open(folder, 0, SALT)).rejects.toMatchObject({ problem: 'UNREADABLE' });
+    await (await CommitLog.create(directory, SEGMENT_BYTES, SALT)).close();
+    await rm(join(directory, file));
+    await expect(CommitLog.open(directory, 0, SALT)).rejects.toMatchObject({ problem: 'UNREADABLE' });
   });
 
   it('takes a commit that is larger than a segment, and gives its room back later', async () => {
-    const log = await CommitLog.create(folder, SEGMENT_BYTES, SALT);
+    const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
     await append(log, 1, 1, 10 * SEGMENT_BYTES);
     expect(log.bytesOnDisk).toBeGreaterThan(10 * SEGMENT_BYTES);
     log.rotate();
@@ -205,7 +205,7 @@ describe('a commit log', () => {
   });
 
   it.each([4, 99])('takes entry %i that lies inside a value for no commit', async (number) => {
-    const log = await CommitLog.create(folder, SEGMENT_BYTES, SALT);
+    const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
     // A writer of values knows the format, and not the salt.
     const forged = Buffer.from(new LogEntryWriter(0).encode(number, changesOf(number)));
     const large = changesOf(1, 4 * SECTOR_BYTES);
@@ -219,12 +219,12 @@ describe('a commit log', () => {
     log.rotate();
     await append(log, 3, 3);
     await log.close();
-    expect((await readFile(join(folder, FIRST))).indexOf(forged)).toBe(SECTOR_BYTES);
+    expect((await readFile(join(directory, FIRST))).indexOf(forged)).toBe(SECTOR_BYTES);
     expect(numbers(await reopened(2))).toEqual([3]);
   });
 
   it('takes an entry that the trees lack also from a segment of which they have the first ones', async () => {
-    const log = await CommitLog.create(folder, SEGMENT_BYTES, SALT);
+    const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
     await append(log, 1, 3);
     log.rotate();
     await append(log, 4, 4);
@@ -233,19 +233,19 @@ describe('a commit log', () => {
   });
 
   it('says of a file that it cannot read what is wrong with it', async () => {
-    await (await CommitLog.create(folder, SEGMENT_BYTES, SALT)).close();
-    await rm(join(folder, SECOND));
-    await mkdir(join(folder, SECOND));
-    await expect(CommitLog.open(folder, 0, SALT)).rejects.toMatchObject({
+    await (await CommitLog.create(directory, SEGMENT_BYTES, SALT)).close();
+    await rm(join(directory, SECOND));
+    await mkdir(join(directory, SECOND));
+    await expect(CommitLog.open(directory, 0, SALT)).rejects.toMatchObject({
       problem: 'NOT_WRITABLE',
       message: expect.stringMatching(/commits-1\.log cannot be read and written \(EISDIR\)$/) as string,
     });
   });
 
   it('finds nothing in files of any bytes that are no log', async () => {
-    await (await CommitLog.create(folder, SEGMENT_BYTES, SALT)).close();
+    await (await CommitLog.create(directory, SEGMENT_BYTES, SALT)).close();
     const noise = Buffer.alloc(SEGMENT_BYTES, 'MML1');
-    await writeFile(join(folder, FIRST), noise);
+    await writeFile(join(directory, FIRST), noise);
     expect(await reopened()).toEqual([]);
   });
 });

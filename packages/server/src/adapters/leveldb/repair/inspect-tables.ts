@@ -56,10 +56,10 @@ const AFTER_INDEX: TableSpan = { first: INDEX.last, last: '\xff' };
  * Reads all tables of a closed LevelDB, and changes nothing. It does not see what is only in LevelDB's own log.
  * @throws DamageFound or DamagedRead, if it finds something that the fault of LevelDB does not explain
  */
-export async function inspectTables(folder: string, onProgress?: OnProgress): Promise<Inspection> {
-  const { tables: sizes, spans, levels } = await readFileList(folder);
+export async function inspectTables(directory: string, onProgress?: OnProgress): Promise<Inspection> {
+  const { tables: sizes, spans, levels } = await readFileList(directory);
   const tables = [...sizes].map(([number, bytes]) => ({
-    path: join(folder, tableName(number)),
+    path: join(directory, tableName(number)),
     bytes,
     span: spans.get(number) as TableSpan,
     damaged: [],

@@ -5,7 +5,7 @@ import { ClassicLevel } from 'classic-level';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ALL, allChanges, FIRST, LAST, put, seen } from '../../../../../../test/conformance/store/moves.ts';
 import { REPAIRED_METADATA } from '../../../ports/store.ts';
-import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-folder.testing.ts';
 import { DiskSpace } from '../directory/disk-space.ts';
 import { withStore } from '../embedded-store.testing.ts';
 import { COUNT_KEY, HEAD_KEY, KIND, numberText } from '../stored-form.ts';
@@ -21,7 +21,7 @@ afterAll(() => rmSync(original, { recursive: true }));
 
 /** A store that is not marked as sound, with these entries of LevelDB changed. `null` deletes one. */
 async function storeWith(entries: Record<string, string | null>): Promise<string> {
-  const path = temporaryFolder();
+  const path = temporaryDirectory();
   cpSync(original, path, { recursive: true });
   const level = new ClassicLevel(join(path, 'leveldb', 'rows'));
   await level.put(HEAD_KEY, JSON.stringify({ ...JSON.parse((await level.get(HEAD_KEY)) ?? ''), isSound: undefined }));

@@ -3,7 +3,7 @@ import { REPAIRED_METADATA } from '../../../ports/store.ts';
 import { DamageFound, isCorruption } from '../damage/damaged-file.ts';
 import type { Database } from '../database.ts';
 import { bytesToWrite, OPEN_BYTES_MIN } from '../directory/disk-space.ts';
-import { COUNT_KEY, isKnownFormat, KIND, ROWS_FOLDER } from '../stored-form.ts';
+import { COUNT_KEY, isKnownFormat, KIND, ROWS_DIRECTORY } from '../stored-form.ts';
 import { NoRoomForRows, type RoomCheck } from '../write-rows.ts';
 import { type Faults, type Inspection, inspectTables, type OnProgress } from './inspect-tables.ts';
 
@@ -36,9 +36,9 @@ export async function repairStore(database: Database, found: Inspection, hasRoom
  * Whether a store that has stopped as damaged, without naming a file, only needs the repair. Earlier releases stopped like that when a lookup
  * found an older row than the index named. LevelDB is not opened, because it could compact real damage out of sight.
  */
-export async function needsOnlyRepair(folder: string, onProgress: OnProgress | undefined): Promise<boolean> {
+export async function needsOnlyRepair(directory: string, onProgress: OnProgress | undefined): Promise<boolean> {
   try {
-    const { head } = await inspectTables(join(folder, ROWS_FOLDER), onProgress);
+    const { head } = await inspectTables(join(directory, ROWS_DIRECTORY), onProgress);
     return head !== undefined && isKnownFormat(head.format) && !head.isSound;
   } catch (error) {
     if (error instanceof DamageFound || isCorruption(error)) return false;

@@ -14,7 +14,7 @@ import {
   text,
 } from '../../../../../../test/conformance/store/moves.ts';
 import type { Store } from '../../../ports/store.ts';
-import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-folder.testing.ts';
 import { TableMonitor } from '../damage/table-monitor.ts';
 import { DiskSpace } from '../directory/disk-space.ts';
 import { withStore } from '../embedded-store.testing.ts';
@@ -61,7 +61,7 @@ async function withColdStore(use: (store: Store) => Promise<void>): Promise<void
   vi.spyOn(performance, 'now').mockImplementation(() => 10 * disk.waits);
   vi.spyOn(process, 'resourceUsage').mockImplementation(() => ({ ...usage, fsRead: disk.waits }));
   vi.spyOn(DiskSpace.prototype, 'bytesFree').mockReturnValue(2 ** 40);
-  const path = temporaryFolder();
+  const path = temporaryDirectory();
   await withStore(path, (store) => Promise.all(KEYS.map((one, at) => put(store, one, VALUES[at] as string))));
   const useCold = (store: Store) => {
     disk.isCold = true;

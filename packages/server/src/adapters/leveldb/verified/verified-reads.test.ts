@@ -19,7 +19,7 @@ const [FROM, TO] = ['a', 'z'] as [RecordKey, RecordKey];
 /** Without the scrubber, only a read can find the damage. */
 const NO_SCRUBBER = { startBytes: 0, againAfterMs: Number.POSITIVE_INFINITY, listEveryMs: 3_600_000 };
 
-let folder: string;
+let directory: string;
 const opened: Store[] = [];
 
 const rowsIn = (path: string, name = '') => join(path, 'leveldb', 'rows', name);
@@ -43,8 +43,8 @@ function write(store: Store, text: (key: RecordKey) => string | undefined): Prom
 }
 
 async function copyOf(version: number): Promise<string> {
-  const path = await mkdtemp(join(folder, 'store-'));
-  await cp(join(folder, String(version)), path, { recursive: true });
+  const path = await mkdtemp(join(directory, 'store-'));
+  await cp(join(directory, String(version)), path, { recursive: true });
   return path;
 }
 
@@ -111,22 +111,22 @@ const WAYS: Readonly<Record<string, (store: Store) => Promise<void>>> = {
 const VERSIONS = [0, PROTOCOL_VERSION_MIN];
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'meridian-verified-'));
+  directory = await mkdtemp(join(tmpdir(), 'meridian-verified-'));
   for (const version of VERSIONS) {
     for (const text of [() => 'an old value', latest]) {
-      const store = await open(join(folder, String(version)));
+      const store = await open(join(directory, String(version)));
       if (version > 0) await store.requireVersion(version);
       await write(store, text);
       await store.close();
     }
     // LevelDB merges the small tables of the openings now, and not during a test.
-    for (let round = 0; round < 2; round++) await (await open(join(folder, String(version)))).close();
+    for (let round = 0; round < 2; round++) await (await open(join(directory, String(version)))).close();
   }
 });
 afterEach(async () => {
   for (const store of opened.splice(0)) await store.close();
 });
-afterAll(() => rm(folder, { recursive: true }));
+afterAll(() => rm(directory, { recursive: true }));
 
 describe.each(VERSIONS)('a store that requires protocol %i', (version) => {
   it('gives the same rows in every way while it is intact', async () => {
@@ -165,7 +165,7 @@ it('finds a wrong row in a table with right checksums, as a compaction just befo
   await level.compactRange(FIRST_KEY, LAST_KEY);
   await level.close();
   for (const read of Object.values(WAYS)) {
-    const copy = await mkdtemp(join(folder, 'store-'));
+    const copy = await mkdtemp(join(directory, 'store-'));
     await cp(path, copy, { recursive: true });
     await expect(read(await open(copy))).rejects.toBeInstanceOf(StoreFailedError);
   }

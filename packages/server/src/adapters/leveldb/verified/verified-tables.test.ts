@@ -11,7 +11,7 @@ import { liveSpans, readFileList } from '../file-list.ts';
 import { type Index, readIndex, tableName } from '../sstable/table-file.ts';
 import { type KnownTables, VerifiedTables } from './verified-tables.ts';
 
-let folder: string;
+let directory: string;
 let level: ClassicLevel<string, Buffer>;
 
 const noise = (seed: string, bytes: number) => createHash('shake128', { outputLength: bytes }).update(seed).digest();
@@ -20,19 +20,19 @@ const flush = () => level.compactRange('', '');
 /** The cache is so small that it is overwritten many times. */
 function reader(known?: KnownTables): VerifiedTables {
   const describe = () => level.getProperty('leveldb.sstables');
-  const tables = new VerifiedTables({ folder, cacheBytes: 32 * 1024, describe, ...known });
+  const tables = new VerifiedTables({ folder: directory, cacheBytes: 32 * 1024, describe, ...known });
   tables.list();
   return tables;
 }
 
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'meridian-tables-'));
-  level = new ClassicLevel(folder, { valueEncoding: 'buffer', blockSize: 1024, maxFileSize: 1 << 20, cacheSize: 0 });
+  directory = await mkdtemp(join(tmpdir(), 'meridian-tables-'));
+  level = new ClassicLevel(directory, { valueEncoding: 'buffer', blockSize: 1024, maxFileSize: 1 << 20, cacheSize: 0 });
   await level.open();
 });
 afterEach(async () => {
   await level.close();
-  await rm(folder, { recursive: true });
+  await rm(directory, { recursive: true });
 });
 
 it('finds what was written last, on all levels and while compactions delete its tables', { tags: 'ci' }, async () => {
@@ -73,7 +73,7 @@ it('reads only the table that has a key, from the first lookup on', async () => 
     await level.batch(keys.map((key) => ({ type: 'put', key, value: Buffer.from(key) })));
     await flush();
   }
-  const spans = liveSpans(await readFileList(folder));
+  const spans = liveSpans(await readFileList(directory));
   expect(spans.size).toBe(groups.length);
   for (const key of groups.flat()) {
     const asked = new Set<number>();
@@ -99,7 +99,7 @@ async function newerTable() {
   }
   const sizes = reader().list();
   const number = Math.max(...sizes.keys());
-  const path = join(folder, tableName(number));
+  const path = join(directory, tableName(number));
   const bytes = readFileSync(path);
   const file = await open(path);
   const { blocks } = (await readIndex(file, bytes.length)) as Index;

@@ -113,9 +113,9 @@ async function start(optionsOf: (node: NodeName) => Partial<TcpOptions> = () => 
 }
 
 function withTls() {
-  const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const authority = new Authority(folder);
+  const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const authority = new Authority(directory);
   return (node: NodeName) => {
     const paths = { ...authority.issue(node, `DNS:${node}`), ca: authority.rootCertificate };
     return { tls: openPeerTls('require', { paths, log: new KeptLog() }) };

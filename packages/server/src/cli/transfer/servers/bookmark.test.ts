@@ -1,21 +1,21 @@
 import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { folderWith } from '../../fixtures.testing.ts';
+import { directoryWith } from '../../fixtures.testing.ts';
 import { Bookmark } from './bookmark.ts';
 
 const REACHED = { place: 'a', written: 1 };
 
 it.each(['{', '{"place":"a"}', '{"written":1}'])('is private, and counts for nothing if it has become %s', (text) => {
-  const folder = folderWith();
-  const bookmark = new Bookmark(folder, []);
-  const file = join(folder, bookmark.name);
+  const directory = directoryWith();
+  const bookmark = new Bookmark(directory, []);
+  const file = join(directory, bookmark.name);
   expect([bookmark.write(REACHED), bookmark.read(), statSync(file).mode & 0o777]).toEqual([true, REACHED, 0o600]);
   writeFileSync(file, text);
   expect(bookmark.read()).toBeUndefined();
 });
 
 it('promises no file in a folder that takes none', () => {
-  const bookmark = new Bookmark(join(folderWith(), 'missing'), []);
+  const bookmark = new Bookmark(join(directoryWith(), 'missing'), []);
   expect([bookmark.write(REACHED), bookmark.writeKeyList(['a'])]).toEqual([false, undefined]);
 });

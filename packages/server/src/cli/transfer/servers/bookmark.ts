@@ -13,9 +13,9 @@ export class Bookmark {
   readonly #path: string;
 
   /** `what` names the source and the target. */
-  constructor(folder: string, what: readonly string[]) {
+  constructor(directory: string, what: readonly string[]) {
     this.name = `meridian-import-${createHash('sha256').update(JSON.stringify(what)).digest('hex').slice(0, 12)}.json`;
-    this.#path = join(folder, this.name);
+    this.#path = join(directory, this.name);
   }
 
   read(): ImportCheckpoint | undefined {

@@ -44,7 +44,7 @@ export class EtcdSource implements ServerSource {
   #leased = 0;
 
   /** @throws CommandFailure */
-  constructor(given: string, rules: ImportRules, { folder }: Pick<Dependencies, 'folder'>) {
+  constructor(given: string, rules: ImportRules, { folder: directory }: Pick<Dependencies, 'folder'>) {
     const url = URL.canParse(given) ? new URL(given) : undefined;
     if (
       !url?.hostname ||
@@ -54,7 +54,7 @@ export class EtcdSource implements ServerSource {
       throw new CommandFailure(EXIT.usage, `The URL of etcd is wrong: ${FORM}.`);
     const [ca, cert, key] = PARAMETERS.slice(1)
       .map((name) => url.searchParams.get(name))
-      .map((file) => (file === null ? undefined : readFileSync(resolve(folder, file))));
+      .map((file) => (file === null ? undefined : readFileSync(resolve(directory, file))));
     url.port ||= '2379';
     this.#url = url;
     this.#agent =

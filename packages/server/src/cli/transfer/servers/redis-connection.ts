@@ -21,15 +21,16 @@ export interface RedisSourceConnection {
 /** @throws CommandFailure */
 export async function connectToRedis(
   server: string,
-  { env, folder }: Pick<Dependencies, 'env' | 'folder'>,
+  { env, folder: directory }: Pick<Dependencies, 'env' | 'folder'>,
 ): Promise<RedisSourceConnection> {
   const settings = settingsOf(server, env.REDISCLI_AUTH);
   const { servers, isCluster, passwordFile, rootCertificate, certificate, key, database } = settings;
   if (isCluster)
     throw new CommandFailure(EXIT.usage, 'Name one primary of the cluster at a time, as redis://HOST:PORT.');
-  const here = (file: string | undefined) => (file === undefined || file === 'system' ? file : resolve(folder, file));
+  const here = (file: string | undefined) =>
+    file === undefined || file === 'system' ? file : resolve(directory, file);
   const { host, port } = servers[0] as RedisSettings['servers'][number];
-  const inFile = passwordFile && readNamedFile(resolve(folder, passwordFile), 'there is no such password file');
+  const inFile = passwordFile && readNamedFile(resolve(directory, passwordFile), 'there is no such password file');
   const password = settings.password ?? inFile?.toString().trim();
   const tls = readTlsFiles({ rootCertificate: here(rootCertificate), certificate: here(certificate), key: here(key) });
   const options = standaloneOptions({ ...settings, password, tls });
