@@ -75,9 +75,9 @@ export async function runPgbench(
   }
   await once(child, 'close');
   clearTimeout(timer);
-  const figureOf = (pattern: RegExp): number => Number(pattern.exec(text)?.[1] ?? Number.NaN);
-  const requestsPerSecond = figureOf(/tps = ([\d.]+)/);
-  const failures = figureOf(/number of failed transactions: (\d+)/) || 0;
+  const measure = (pattern: RegExp): number => Number(pattern.exec(text)?.[1] ?? Number.NaN);
+  const requestsPerSecond = measure(/tps = ([\d.]+)/);
+  const failures = measure(/number of failed transactions: (\d+)/) || 0;
   if (Number.isNaN(requestsPerSecond) || failures > 0) throw new Error(`pgbench did not finish: ${text}`);
-  return { requestsPerSecond, medianMs: figureOf(/latency average = ([\d.]+) ms/), failures };
+  return { requestsPerSecond, medianMs: measure(/latency average = ([\d.]+) ms/), failures };
 }

@@ -53,7 +53,7 @@ async function plainFigures(context: PartContext): Promise<readonly Figure[]> {
     figures.push(...(await compare(context, comparison.hasOthers ? all : [current, baseline], comparison)));
   const what = 'from import to the first result';
   context.say(what);
-  return [...figures, ...figuresOf(what, 'ms', all, await measureStarts(context, all))];
+  return [...figures, ...detailsOf(what, 'ms', all, await measureStarts(context, all))];
 }
 
 async function secureFigures(context: PartContext): Promise<readonly Figure[]> {
@@ -77,12 +77,12 @@ async function compare(
   const samples = Object.entries(await measureLoad(context, contenders, load));
   return MEASURES.flatMap(({ field, suffix, unit }) => {
     const rounds = Object.fromEntries(samples.map(([name, all]) => [name, all.map((one) => one[field])]));
-    return figuresOf(what + suffix, unit, contenders, rounds, targets?.[field]);
+    return detailsOf(what + suffix, unit, contenders, rounds, targets?.[field]);
   });
 }
 
 /** Compares the first contender with each of the others. */
-function figuresOf(
+function detailsOf(
   what: string,
   unit: Unit,
   [current, ...others]: readonly Contender[],

@@ -17,10 +17,10 @@ export const clusterSizePart: Part = async ({ options: { shapes, tableFile, char
     if (tableFile) writeFileSync(tableFile, tableOf(clusters));
     if (chartFile && storesIn(shape) > clusters[0]!.stores) writeFileSync(chartFile, chartOf(clusters));
   }
-  return ROWS.flatMap((row) => clusters.flatMap((costs) => figureOf(row, costs, clusters[0]!) ?? []));
+  return ROWS.flatMap((row) => clusters.flatMap((costs) => measure(row, costs, clusters[0]!) ?? []));
 };
 
-function figureOf({ of, what, unit, target }: Row, costs: Costs, smallest: Costs): Figure | undefined {
+function measure({ of, what, unit, target }: Row, costs: Costs, smallest: Costs): Figure | undefined {
   const measured = costs[of];
   if (measured === undefined) return undefined;
   const common = { part: 'cluster-size', what: `${what}, ${costs.stores} simulated stores`, unit, measured } as const;

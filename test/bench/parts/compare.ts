@@ -201,15 +201,15 @@ export const comparePart: Part = async ({ session, options, say }) => {
     }
     const keys = comparedKeys.toLocaleString('en');
     return [
-      ...figuresOf(keys, 'equal stores', equal, EQUAL_KILOBYTES_MAX),
-      ...figuresOf(keys, `${DIFFERENT} of them different`, differing, 1_000),
+      ...detailsOf(keys, 'equal stores', equal, EQUAL_KILOBYTES_MAX),
+      ...detailsOf(keys, `${DIFFERENT} of them different`, differing, 1_000),
     ];
   } finally {
     for (const { store } of sides) await store.close();
   }
 };
 
-function figuresOf(keys: string, what: string, results: readonly Compared[], kilobytesMax: number): readonly Figure[] {
+function detailsOf(keys: string, what: string, results: readonly Compared[], kilobytesMax: number): readonly Figure[] {
   const common = { part: 'compare', target: { atMost: 1 } } as const;
   return [
     figure({

@@ -44,7 +44,7 @@ export const expiryPart: Part = async ({ session, options, say }) => {
   };
   try {
     await Promise.all([watch(), ...Object.entries(RATES).map(([mode, rate]) => write(mode, rate))]);
-    return figuresOf(samples, `${written} expiring keys and ${failed} failed writes`);
+    return detailsOf(samples, `${written} expiring keys and ${failed} failed writes`);
   } finally {
     http.close();
     await node.stop();
@@ -70,7 +70,7 @@ async function sampleOf(http: HttpClient, node: Server, written: number): Promis
 }
 
 /** In the first quarter, caches and logs still fill up. */
-function figuresOf(samples: readonly Sample[], load: string): Figure[] {
+function detailsOf(samples: readonly Sample[], load: string): Figure[] {
   const peak = (name: string, quarter: number): number => {
     const within = samples.slice(((quarter - 1) * SAMPLES) / 4, (quarter * SAMPLES) / 4);
     return Math.max(...within.map((sample) => sample[name as keyof Sample]));

@@ -31,12 +31,12 @@ export const growthPart: Part = async (context) => {
     const releaseCount = Math.min(count, RELEASE_KEYS_MAX);
     const release = releases.get(releaseCount) ?? (await grow(context, releaseCount, NEWEST));
     releases.set(releaseCount, release);
-    figures.push(...figuresOf(await grow(context, count), release));
+    figures.push(...detailsOf(await grow(context, count), release));
   }
   return figures;
 };
 
-function figuresOf(now: Grown, release: Grown): readonly Figure[] {
+function detailsOf(now: Grown, release: Grown): readonly Figure[] {
   const part = 'growth';
   const keys = `${now.count.toLocaleString('en')} keys`;
   const before = `${NEWEST} with ${release.count.toLocaleString('en')} keys`;

@@ -14,11 +14,11 @@ const WAIT_MS_MAX = 900_000;
 
 /** A second store joins a region, beside a distant one. The time is that of all phases. */
 export const joinPart: Part = async (context) => [
-  ...(await figuresOf(context, 1)),
-  ...(await figuresOf(context, 1_000)),
+  ...(await detailsOf(context, 1)),
+  ...(await detailsOf(context, 1_000)),
 ];
 
-async function figuresOf({ session, options, say }: PartContext, namespaces: number): Promise<readonly Figure[]> {
+async function detailsOf({ session, options, say }: PartContext, namespaces: number): Promise<readonly Figure[]> {
   const what = `a store joins ${options.joinedKeys.toLocaleString('en')} keys in ${namespaces.toLocaleString('en')} namespace${namespaces > 1 ? 's' : ''}`;
   say(what);
   const region = await startGrowingRegion(session, 1, true);

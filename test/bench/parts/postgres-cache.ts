@@ -86,7 +86,7 @@ export const postgresCachePart: Part = async (context) => {
     const figures: Figure[] = [];
     for (const workload of WORKLOADS) {
       say(`${workload.what} (load average ${loadavg()[0]?.toFixed(1)})`);
-      figures.push(...figuresOf(workload, await interleave(options.rounds, sidesOf(context, setup, workload))));
+      figures.push(...detailsOf(workload, await interleave(options.rounds, sidesOf(context, setup, workload))));
     }
     return figures;
   } finally {
@@ -142,7 +142,7 @@ async function empty({ url }: Database): Promise<void> {
   if (reply !== '+OK') throw new Error(`Redis was not emptied: ${JSON.stringify(reply)}`);
 }
 
-function figuresOf({ what, kind }: Workload, rounds: Readonly<Record<Side, readonly Round[]>>): readonly Figure[] {
+function detailsOf({ what, kind }: Workload, rounds: Readonly<Record<Side, readonly Round[]>>): readonly Figure[] {
   const ratesOf = (side: Side): readonly number[] => rounds[side].map(({ requestsPerSecond }) => requestsPerSecond);
   const hitPercent = (100 * median(rounds.cached.map(({ hitShare }) => hitShare))).toFixed(0);
   const of = (side: Side, name: string, first: string, more = ''): Figure => {

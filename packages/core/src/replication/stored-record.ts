@@ -91,9 +91,9 @@ function valuesIn(bytes: Uint8Array): readonly Pick<Sibling, 'body' | 'contentTy
   return [...siblings.map(plainOf), ...ledger.map(({ sibling }) => sibling)];
 }
 
-function ofReadable(bytes: Uint8Array, figureOf: (bytes: Uint8Array) => number | undefined): number | undefined {
+function ofReadable(bytes: Uint8Array, measure: (bytes: Uint8Array) => number | undefined): number | undefined {
   try {
-    return figureOf(bytes);
+    return measure(bytes);
   } catch (error) {
     if (error instanceof MalformedBytes) return undefined;
     throw error;

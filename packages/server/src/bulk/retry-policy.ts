@@ -42,11 +42,11 @@ export class RetryPolicy {
     return backoffMs(this.#attempts - 1, FIRST_PAUSE_MS, PAUSE_MS_MAX);
   }
 
-  #afterLimit({ figures }: MeridianRequestError, written: number): number | undefined {
+  #afterLimit({ figures: details }: MeridianRequestError, written: number): number | undefined {
     if (written > this.#written) this.#limitedMs = 0;
     this.#written = written;
     if (this.#limitedMs >= LIMITED_MS_MAX) return undefined;
-    const { retryAfterSeconds } = figures;
+    const { retryAfterSeconds } = details;
     const pauseMs = typeof retryAfterSeconds === 'number' ? retryAfterSeconds * 1_000 : LIMITED_PAUSE_MS;
     this.#limitedMs += pauseMs;
     return pauseMs;

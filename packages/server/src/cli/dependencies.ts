@@ -15,9 +15,9 @@ export interface ServeOptions {
 
 /** The log of a running node. A `pino` logger fits. */
 export interface EventLog {
-  info(figures: object, message: string): void;
-  warn(figures: object, message: string): void;
-  error(figures: object, message: string): void;
+  info(fields: object, message: string): void;
+  warn(fields: object, message: string): void;
+  error(fields: object, message: string): void;
 }
 
 export interface RunningNode {

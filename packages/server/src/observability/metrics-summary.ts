@@ -1,12 +1,12 @@
 import { cacheUseOf } from '../node/service/status.ts';
-import { knownLagMs, type WatchedFigures } from './history/facts.ts';
+import { knownLagMs, type WatchedMetrics } from './history/facts.ts';
 import { cacheReadsIn, type RecentCounters } from './history/history.ts';
-import { bucketsBetween, figuresBetween, percentileMs } from './history/period.ts';
+import { bucketsBetween, percentileMs, statsBetween } from './history/period.ts';
 
 /** The body of `GET /admin/metrics?format=summary`. The schema in `http/routes/metrics.ts` describes each field. */
 export function metricsSummary(
   labels: { readonly node: string; readonly region: string; readonly engine: string },
-  { peers, namespaces }: Pick<WatchedFigures, 'peers' | 'namespaces'>,
+  { peers, namespaces }: Pick<WatchedMetrics, 'peers' | 'namespaces'>,
   counters: RecentCounters,
 ) {
   const cache = cacheReadsIn(counters);
@@ -25,7 +25,7 @@ export function metricsSummary(
 }
 
 function activityIn({ before, now, lengthMs }: RecentCounters) {
-  const { operations, failed, refused: rejected, meanMs, p99Ms } = figuresBetween(before, now);
+  const { operations, failed, refused: rejected, meanMs, p99Ms } = statsBetween(before, now);
   const buckets = bucketsBetween(before, now);
   const errors = [...now.outcomes]
     .map(([outcome, count]) => [outcome, count - (before.outcomes.get(outcome) ?? 0)] as const)
@@ -41,7 +41,7 @@ function activityIn({ before, now, lengthMs }: RecentCounters) {
   };
 }
 
-function lagByRegion(peers: WatchedFigures['peers']): Record<string, number | null> {
+function lagByRegion(peers: WatchedMetrics['peers']): Record<string, number | null> {
   const regions = [...Map.groupBy(peers, ({ region }) => region)].map(([region, members]) => {
     const lags = members.flatMap((peer) => knownLagMs(peer) ?? []);
     return [region, lags.length === 0 ? null : Math.round(Math.max(...lags))];

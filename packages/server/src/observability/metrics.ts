@@ -28,7 +28,7 @@ export class Metrics {
   watch(
     metrics: () => NodeMetricsSnapshot,
     adapterMetrics: readonly AdapterMetric[],
-    figuresOfEach: readonly LabeledMetric[] = [],
+    labeledMetrics: readonly LabeledMetric[] = [],
   ): void {
     const add = (name: string, help: string, read: (now: NodeMetricsSnapshot) => number): void =>
       this.#readOne(name, help, () => read(metrics()));
@@ -211,7 +211,7 @@ export class Metrics {
     const counted = adapterMetrics.filter(({ counter }) => counter !== undefined);
     for (const [name = '', sources] of Map.groupBy(counted, ({ counter }) => counter))
       this.#readCounters(name, sources);
-    for (const ofEach of figuresOfEach) this.#readEach(ofEach);
+    for (const ofEach of labeledMetrics) this.#readEach(ofEach);
   }
 
   /** Adds the number of requests that were refused, by the name of the limit. */
@@ -240,13 +240,13 @@ export class Metrics {
   }
 
   /** Has no value while the store does not answer, or if it does not know. */
-  #storeGauge(name: string, help: string, metrics: () => NodeMetricsSnapshot, figure: 'bytesUsed' | 'bytesFree'): void {
+  #storeGauge(name: string, help: string, metrics: () => NodeMetricsSnapshot, field: 'bytesUsed' | 'bytesFree'): void {
     const gauge: Gauge = new Gauge({
       name: `meridian_${name}`,
       help,
       registers: [this.#registry],
       collect: async () => {
-        const value = (await metrics().ofStore())?.[figure];
+        const value = (await metrics().ofStore())?.[field];
         if (value === undefined) gauge.remove();
         else gauge.set(value);
       },

@@ -3,7 +3,7 @@ import type { Machine } from './machine.ts';
 /** For a server without a process of its own. */
 export const QUIET_MACHINE: Machine = {
   precautions: () => ({ hasUnencryptedLinks: false, endingTokens: [] }),
-  figures: async () => ({
+  stats: async () => ({
     clockMs: Date.now(),
     syncMs: null,
     cpu: null,

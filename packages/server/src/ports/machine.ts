@@ -13,7 +13,7 @@ export interface Precautions {
 }
 
 /** Averages of about the last minute. */
-export interface CpuFigures {
+export interface CpuStats {
   /** The cores that the node may use. */
   readonly cores: number;
   /** How many of them were idle. */
@@ -41,12 +41,12 @@ export interface CacheReads {
 }
 
 /** What `meridian doctor` asks of each node. A figure is `null` where it does not apply, or the system does not tell it. */
-export interface MachineFigures {
+export interface MachineStats {
   /** The node's own clock, and not the cluster's. */
   readonly clockMs: number;
   /** The median time of a few small writes with a sync, in the folder of an embedded store. */
   readonly syncMs: number | null;
-  readonly cpu: CpuFigures | null;
+  readonly cpu: CpuStats | null;
   readonly openFiles: number | null;
   readonly openFilesMax: number | null;
   /** The earliest end among the node's certificates. */
@@ -61,7 +61,7 @@ export interface MachineFigures {
 /** The surroundings of a node, for operators. */
 export interface Machine {
   precautions(): Precautions;
-  figures(): Promise<MachineFigures>;
+  stats(): Promise<MachineStats>;
   /** Sends an alert and its end to the webhook. Resolves with the reason if that fails. */
   sendTestAlert(): Promise<string | undefined>;
 }

@@ -277,7 +277,7 @@ export async function assembleNode(options: NodeStart) {
     settings,
     tls,
     tokenEnds: () => meridian.tokenEnds(),
-    cpu: () => cpuLoad.figures(),
+    cpu: () => cpuLoad.stats(),
   });
   if (machine.precautions().hasUnencryptedLinks)
     log.warn(

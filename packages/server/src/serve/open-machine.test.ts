@@ -44,18 +44,18 @@ describe('a node tells its operator', () => {
     onTestFinished(() => void vi.useRealTimers());
     const cluster = clusterWith();
     const machine = open(cluster);
-    expect((await machine.figures()).syncMs).toBeNull();
+    expect((await machine.stats()).syncMs).toBeNull();
     mkdirSync(cluster.place.store);
-    expect((await machine.figures()).syncMs).toBeNull();
+    expect((await machine.stats()).syncMs).toBeNull();
     vi.advanceTimersByTime(5_001);
-    expect([(await machine.figures()).syncMs, readdirSync(cluster.place.store)]).toEqual([0, []]);
+    expect([(await machine.stats()).syncMs, readdirSync(cluster.place.store)]).toEqual([0, []]);
   });
 
   it('the first end of a certificate, and the layout that its file has now', async () => {
     const [cluster, { clusterFile: grown }] = [clusterWith(), clusterWith({}, [{}, {}])];
     const machine = open(cluster, { tls: TLS });
     cpSync(grown.path, cluster.clusterFile.path);
-    expect(await machine.figures()).toMatchObject({
+    expect(await machine.stats()).toMatchObject({
       certificateExpiresAtMs: 5,
       hasAlertWebhook: false,
       emptyNodesWait: false,

@@ -1,6 +1,6 @@
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { receiverAt } from '../adapters/alerts/call-receiver.ts';
-import { openFileFigures, syncMsIn } from '../adapters/system/machine-figures.ts';
+import { openFileStats, syncMsIn } from '../adapters/system/machine-figures.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
 import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
 import { splitAddress } from '../adapters/tcp/address.ts';
@@ -9,7 +9,7 @@ import { digestOfSecrets } from '../config/file-digests.ts';
 import { isLoopback } from '../config/loopback.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { alertMessage } from '../observability/alerts/alert-message.ts';
-import type { CpuFigures, Machine, TokenExpiry } from '../ports/machine.ts';
+import type { CpuStats, Machine, TokenExpiry } from '../ports/machine.ts';
 import { EXPIRES_SOON_MS } from './adapter-problems.ts';
 import type { OpenedTls } from './open-tls.ts';
 
@@ -24,7 +24,7 @@ interface Dependencies {
   readonly settings: NodeSettings;
   readonly tls: OpenedTls | undefined;
   readonly tokenEnds: () => readonly TokenExpiry[];
-  readonly cpu: () => CpuFigures | null;
+  readonly cpu: () => CpuStats | null;
 }
 
 export function openMachine({ clusterFile, secrets, place, settings, tls, tokenEnds, cpu }: Dependencies): Machine {
@@ -41,7 +41,7 @@ export function openMachine({ clusterFile, secrets, place, settings, tls, tokenE
         .filter(({ expiresAtMs }) => expiresAtMs - systemClock.wallMs() < EXPIRES_SOON_MS)
         .slice(0, TOKENS_SHOWN),
     }),
-    figures: async () => {
+    stats: async () => {
       const atMs = systemClock.monotonicMs();
       if (!place.store.includes('://') && (!sync || atMs - sync.atMs > SYNC_EVERY_MS))
         sync = { atMs, ms: syncMsIn(place.store) };
@@ -49,7 +49,7 @@ export function openMachine({ clusterFile, secrets, place, settings, tls, tokenE
       return {
         syncMs: (await sync?.ms) ?? null,
         cpu: cpu(),
-        ...(await openFileFigures()),
+        ...(await openFileStats()),
         certificateExpiresAtMs: ends ? Math.min(...ends) : null,
         hasAlertWebhook: webhook !== undefined,
         emptyNodesWait: clusterFile.emptyNodesWaitFromMs !== undefined,

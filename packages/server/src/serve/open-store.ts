@@ -93,15 +93,15 @@ async function openEmbedded(
       log.info({ event: 'upgrade.checking', ...progress }, 'checking the rows from an earlier release'),
     ),
     onRepaired: (faults, records) => {
-      const figures = { records, wrongRows: faults.outdatedRows + faults.returnedRows, ...faults };
-      if (figures.wrongRows + faults.strayIndexEntries === 0)
+      const details = { records, wrongRows: faults.outdatedRows + faults.returnedRows, ...faults };
+      if (details.wrongRows + faults.strayIndexEntries === 0)
         log.info(
-          { event: 'upgrade.check_passed', ...figures },
+          { event: 'upgrade.check_passed', ...details },
           'the check of the rows from an earlier release found no errors',
         );
       else
         log.warn(
-          { event: 'upgrade.rows_repaired', ...figures },
+          { event: 'upgrade.rows_repaired', ...details },
           'repaired incorrect rows or index entries from an earlier release; see the changelog of 0.6.0',
         );
     },

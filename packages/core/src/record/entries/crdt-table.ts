@@ -128,8 +128,8 @@ export function changesIn(pages: readonly CrdtPage[]): readonly CrdtEntry[] {
 }
 
 /** Adds up one figure of the pages' summaries. */
-export function totalOf(pages: readonly CrdtPage[], figure: Exclude<keyof PageSummary, 'finished'>): number {
-  return pages.reduce((sum, { summary }) => sum + summary[figure], 0);
+export function totalOf(pages: readonly CrdtPage[], stat: Exclude<keyof PageSummary, 'finished'>): number {
+  return pages.reduce((sum, { summary }) => sum + summary[stat], 0);
 }
 
 /** Whether a page can stay as it is between the changes before it and the next piece. Two pages always have a border between them. */

@@ -136,14 +136,14 @@ export class ChunkList {
     if (this.#stale.size === this.#chunks.length) return false;
     const chunk = this.#chunks[this.placeOf(key)] as Chunk;
     if (this.#stale.has(chunk)) return false;
-    this.#addFigures(chunk, -1);
+    this.#addStats(chunk, -1);
     const isAdjusted = adjust(chunk);
-    this.#addFigures(chunk, 1);
+    this.#addStats(chunk, 1);
     if (!isAdjusted) this.#stale.add(chunk);
     return isAdjusted;
   }
 
-  #addFigures({ keys, bytes, expiring }: Chunk, sign: 1 | -1): void {
+  #addStats({ keys, bytes, expiring }: Chunk, sign: 1 | -1): void {
     this.#keys += sign * keys;
     this.#bytes += sign * bytes;
     this.#expiring += sign * expiring;
@@ -182,9 +182,9 @@ export class ChunkList {
     for (const chunk of replaced) {
       this.#stale.delete(chunk);
       this.#setGrown(chunk, 0);
-      this.#addFigures(chunk, -1);
+      this.#addStats(chunk, -1);
     }
-    this.#addFigures(scanned, 1);
+    this.#addStats(scanned, 1);
     if (isStale) this.#stale.add(scanned);
     const next = this.#chunks[from + 1];
     // If `scanned` ends inside the next chunk, the figures of that chunk still include keys that now belong to `scanned`.

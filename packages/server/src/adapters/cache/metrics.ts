@@ -76,9 +76,9 @@ export function cacheReadsOf({ hits, misses, staleRejections, bypasses }: CacheM
 }
 
 export function cacheMetrics(metrics: () => CacheMetrics): readonly AdapterMetric[] {
-  const counted = Object.entries(COUNTERS).map(([figure, names]) => ({
+  const counted = Object.entries(COUNTERS).map(([field, names]) => ({
     ...names,
-    read: () => metrics()[figure as Counted],
+    read: () => metrics()[field as Counted],
   }));
   const isClosed: AdapterMetric = {
     gauge: 'cache_breaker_closed',

@@ -15,7 +15,7 @@ import { systemRandom } from '../system/system-random.ts';
 import { Batch } from './batch.ts';
 import { Compactor } from './compactor.ts';
 import { Database } from './database.ts';
-import { FIGURE_MS } from './directory/disk-space.ts';
+import { FREE_SPACE_CACHE_MS } from './directory/disk-space.ts';
 import type { EmbeddedStoreOptions } from './embedded-store.ts';
 import { CommitLog } from './log/commit-log.ts';
 import { type FlushLimits, LoggedDatabase } from './logged-database.ts';
@@ -92,7 +92,7 @@ function tearNextWrite(): () => boolean {
 
 const MEBIBYTE = 1024 * 1024;
 /** After this, a store asks again how much room the disk has. A timer may fire almost a millisecond early. */
-const ASKED_AGAIN_MS = FIGURE_MS + 1;
+const ASKED_AGAIN_MS = FREE_SPACE_CACHE_MS + 1;
 const SMALL: FlushLimits = { rowsMax: 1_000, segmentBytes: 64 * 1024 };
 
 describe('an embedded store', () => {

@@ -36,11 +36,11 @@ const COUNTERS: Readonly<Record<keyof PostgresCounters, readonly [gauge: string,
   poolWaits: ['postgres_pool_waits', 'postgres_delayed_reads_total', 'Reads that had to wait for a connection'],
 };
 
-export function postgresMetrics(figures: PostgresCounters): readonly AdapterMetric[] {
-  return Object.entries(COUNTERS).map(([figure, [gauge, counter, help]]) => ({
+export function postgresMetrics(counters: PostgresCounters): readonly AdapterMetric[] {
+  return Object.entries(COUNTERS).map(([field, [gauge, counter, help]]) => ({
     gauge,
     counter,
     help,
-    read: () => figures[figure as keyof PostgresCounters],
+    read: () => counters[field as keyof PostgresCounters],
   }));
 }

@@ -4,7 +4,7 @@ import { type CpuCounters, CpuLoad } from './cpu-load.ts';
 import { systemClock } from './system-clock.ts';
 
 /** Returns a function that lets time pass, in which the counters grow at the given rates. */
-function measuring(cores: number, read = (load: CpuLoad): unknown => load.figures()) {
+function measuring(cores: number, read = (load: CpuLoad): unknown => load.stats()) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const counters = { cores, loopMs: 500, processMs: 700, idleMs: 9_000 };
@@ -49,6 +49,6 @@ it('sees the work of the real event loop', async () => {
   load.start();
   for (const untilMs = performance.now() + 20; performance.now() < untilMs; );
   ticks[0]?.();
-  expect(load.figures()?.cores).toBe(availableParallelism());
-  expect(load.figures()?.busyShare).toBeGreaterThan(0.5);
+  expect(load.stats()?.cores).toBe(availableParallelism());
+  expect(load.stats()?.busyShare).toBeGreaterThan(0.5);
 });

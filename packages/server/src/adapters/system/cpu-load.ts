@@ -1,6 +1,6 @@
 import { availableParallelism, cpus } from 'node:os';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
-import type { CpuFigures } from '../../ports/machine.ts';
+import type { CpuStats } from '../../ports/machine.ts';
 
 /** Times in milliseconds, which only grow, and the cores that this process may use. */
 export interface CpuCounters {
@@ -56,7 +56,7 @@ export class CpuLoad {
   }
 
   /** `null` in the first ten seconds, in which any node is busy with its start. */
-  figures(): CpuFigures | null {
+  stats(): CpuStats | null {
     const [before] = this.#samples;
     const now = this.#read();
     if (this.#samples.length < 2 || before?.idleMs === undefined || now.idleMs === undefined) return null;
@@ -71,6 +71,6 @@ export class CpuLoad {
   }
 }
 
-function rounded(figure: number): number {
-  return Math.round(100 * figure) / 100;
+function rounded(value: number): number {
+  return Math.round(100 * value) / 100;
 }

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { requireLinux } from '../../../../../test/support/requirements.ts';
-import { openFileFigures, syncMsIn } from './machine-figures.ts';
+import { openFileStats, syncMsIn } from './machine-figures.ts';
 
 it('tells how many files are open, and how many may be', async () => {
   requireLinux('the figures of open files');
-  const { openFiles, openFilesMax } = await openFileFigures();
+  const { openFiles, openFilesMax } = await openFileStats();
   expect(openFiles).toBeGreaterThan(2);
   expect(openFilesMax).toBeGreaterThan(Number(openFiles));
 });

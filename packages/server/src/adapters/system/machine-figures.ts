@@ -27,7 +27,7 @@ export async function syncMsIn(directory: string): Promise<number | null> {
 }
 
 /** Only Linux tells these figures. */
-export async function openFileFigures(): Promise<{
+export async function openFileStats(): Promise<{
   readonly openFiles: number | null;
   readonly openFilesMax: number | null;
 }> {

@@ -37,7 +37,7 @@ const FIELDS = ['split', 'oneWay', 'cut', 'heal', 'rtt', 'mbit', 'loss'];
 /** A minute: far more than any place on Earth needs. */
 const RTT_MS_MAX = 60_000;
 /** The figures that a change can set for each link. A bandwidth of 0 ends the limit. */
-const FIGURES = {
+const LINK_PARAMETERS = {
   rtt: { what: 'round trip', units: 'milliseconds', unit: 'ms', example: 120, max: RTT_MS_MAX },
   mbit: { what: 'bandwidth', units: 'Mbit/s', unit: 'Mbit/s', example: 10, max: 1_000_000 },
 };
@@ -70,8 +70,8 @@ export class WanNetwork {
     const isGone = (pair: Pair): boolean => pair.some((region) => !regions.includes(region));
     for (const links of [this.#split, this.#oneWay, this.#cut])
       for (const [name, pair] of links) if (isGone(pair)) links.delete(name);
-    for (const figures of [this.#rttMs, this.#mbit])
-      for (const name of figures.keys()) if (isGone(name.split('|') as unknown as Pair)) figures.delete(name);
+    for (const valuesByLink of [this.#rttMs, this.#mbit])
+      for (const name of valuesByLink.keys()) if (isGone(name.split('|') as unknown as Pair)) valuesByLink.delete(name);
     for (const region of regions.filter((name) => !this.#regions.includes(name)))
       for (const other of regions)
         if (other !== region) this.#rttMs.set(bothWays([region, other]), rttMs(region, other));
@@ -159,9 +159,9 @@ export class WanNetwork {
     if (typeof pairs === 'string') return pairs;
     const cutPairs = this.#readPairs('cut', cut);
     if (typeof cutPairs === 'string') return cutPairs;
-    const limits = this.#readFigures('mbit', mbit);
+    const limits = this.#readLinkParameter('mbit', mbit);
     if (typeof limits === 'string') return limits;
-    const rttMs = this.#readFigures('rtt', rtt);
+    const rttMs = this.#readLinkParameter('rtt', rtt);
     if (typeof rttMs === 'string') return rttMs;
     return { isHeal: heal, isOneWay, split: pairs, cut: cutPairs, rtt: rttMs, mbit: limits, loss };
   }
@@ -181,12 +181,12 @@ export class WanNetwork {
     return pairs;
   }
 
-  #readFigures(field: keyof typeof FIGURES, figures: unknown): ByLink | string {
-    const { what, units, unit, example, max } = FIGURES[field];
-    if (!isObject(figures))
+  #readLinkParameter(field: keyof typeof LINK_PARAMETERS, valuesByLink: unknown): ByLink | string {
+    const { what, units, unit, example, max } = LINK_PARAMETERS[field];
+    if (!isObject(valuesByLink))
       return `The field "${field}" must contain ${units} for pairs of regions, such as {"us-east|eu-central": ${example}}.`;
     const entries: (readonly [string, number])[] = [];
-    for (const [key, figure] of Object.entries(figures)) {
+    for (const [key, value] of Object.entries(valuesByLink)) {
       const pair = this.#pairIn(key);
       if (!pair) {
         const [from, to, ...more] = key.split('|');
@@ -194,9 +194,9 @@ export class WanNetwork {
           return `${JSON.stringify(key)} is not a pair of regions. Write it as "a|b".`;
         return this.#unknownOf(from, to) as string;
       }
-      if (!isWithin(figure, max))
+      if (!isWithin(value, max))
         return `The ${what} of ${JSON.stringify(key)} must be a number from 0 to ${max} ${unit}.`;
-      entries.push([bothWays(pair), figure]);
+      entries.push([bothWays(pair), value]);
     }
     return entries;
   }

@@ -3,7 +3,7 @@ import { escapeControls } from '@meridian/core/base/control-characters';
 import { placementText } from '../input/placement.ts';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
-import type { BenchFigures, BenchReport, RegionReport, Setup } from './report.ts';
+import type { BenchReport, BenchStats, RegionReport, Setup } from './report.ts';
 import { WORKLOADS, workloadText } from './workloads.ts';
 
 const BAR_COLUMNS = 36;
@@ -55,7 +55,7 @@ function setupLines(setup: Setup, style: Style): readonly string[] {
 
 function regionLines(report: RegionReport, style: Style): readonly string[] {
   const { region, endpoints, operations, errors } = report;
-  const rows = operations.map((figures) => rowOf(figures.operation, figures));
+  const rows = operations.map((stats) => rowOf(stats.operation, stats));
   const lines = [
     ...table(OPERATION_COLUMNS, rows.length > 1 ? [...rows, rowOf('all', report)] : rows, style),
     ...histogramLines(report, style),
@@ -71,7 +71,7 @@ function regionLines(report: RegionReport, style: Style): readonly string[] {
   ];
 }
 
-function rowOf(title: string, { perSecond, latencyMs: { p50, p90, p99, p999, max } }: BenchFigures): readonly string[] {
+function rowOf(title: string, { perSecond, latencyMs: { p50, p90, p99, p999, max } }: BenchStats): readonly string[] {
   return [title, rateText(perSecond), ...[p50, p90, p99, p999, max].map(latencyText)];
 }
 

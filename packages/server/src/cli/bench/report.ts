@@ -21,22 +21,22 @@ export interface Setup {
 }
 
 /** The throughput and latency of the successful operations. */
-export interface BenchFigures {
+export interface BenchStats {
   readonly count: number;
   readonly perSecond: number;
   readonly latencyMs: Readonly<Record<'p50' | 'p90' | 'p99' | 'p999' | 'max', number | null>>;
 }
 
-export interface RegionReport extends BenchFigures {
+export interface RegionReport extends BenchStats {
   readonly region: string;
   readonly endpoints: readonly string[];
-  readonly operations: readonly (BenchFigures & { readonly operation: OperationKind })[];
+  readonly operations: readonly (BenchStats & { readonly operation: OperationKind })[];
   readonly histogram: readonly Bin[];
   readonly errors: readonly CountedError[];
 }
 
 /** What `--json` prints. */
-export interface BenchReport extends Setup, BenchFigures {
+export interface BenchReport extends Setup, BenchStats {
   readonly seconds: number;
   readonly interrupted: boolean;
   readonly failed: number;
@@ -73,7 +73,7 @@ export function reportOf(
     ...setup,
     seconds: Math.round(Math.max(...regions.map(({ tally }) => tally.measuredMs))) / 1_000,
     interrupted,
-    ...figuresOf(latencies, 0),
+    ...statsOf(latencies, 0),
     // Add up the rates of the regions, because their durations differ: a region that falls behind the target rate sends for longer.
     perSecond: rounded(sumOf(reports, ({ perSecond }) => perSecond)),
     failed: sumOf(regions, ({ tally }) => tally.failed),
@@ -88,13 +88,13 @@ function regionReport(workload: WorkloadName, { region, endpoints, tally }: Meas
   const all = Latencies.of([...tally.latencies.values()]);
   const operations = WORKLOADS[workload].mix.map(([operation]) => ({
     operation,
-    ...figuresOf(tally.latencies.get(operation) ?? new Latencies(), tally.measuredMs),
+    ...statsOf(tally.latencies.get(operation) ?? new Latencies(), tally.measuredMs),
   }));
   const { errors } = tally;
-  return { region, endpoints, ...figuresOf(all, tally.measuredMs), operations, histogram: all.histogram(), errors };
+  return { region, endpoints, ...statsOf(all, tally.measuredMs), operations, histogram: all.histogram(), errors };
 }
 
-function figuresOf(latencies: Latencies, ms: number): BenchFigures {
+function statsOf(latencies: Latencies, ms: number): BenchStats {
   const at = (share: number): number | null => latencies.percentile(share);
   return {
     count: latencies.count,

@@ -31,13 +31,13 @@ export function formatLogLine(node: string, line: string, isVerbose: boolean, st
   const level = typeof event.level === 'number' ? event.level : (LEVEL_NUMBERS[String(event.level)] ?? 30);
   if (level < WARNING && !isVerbose) return undefined;
   const [, name, color] = LEVELS.find(([from]) => level >= from) ?? [0, 'info', 'green' as const];
-  const figures = Object.entries(event)
+  const fields = Object.entries(event)
     .filter(([field]) => !HIDDEN.has(field))
-    .map(([field, value]) => style('dim', `${field}=`) + escapeControls(figureText(value)));
-  return [start + style(color, name.padEnd(5)), escapeControls(figureText(event.msg ?? '')), ...figures].join(' ');
+    .map(([field, value]) => style('dim', `${field}=`) + escapeControls(fieldText(value)));
+  return [start + style(color, name.padEnd(5)), escapeControls(fieldText(event.msg ?? '')), ...fields].join(' ');
 }
 
-function figureText(value: unknown): string {
+function fieldText(value: unknown): string {
   if (typeof value !== 'object' || value === null) return String(value);
   const { message } = value as { message?: unknown };
   return typeof message === 'string' ? JSON.stringify(message) : JSON.stringify(value);

@@ -119,7 +119,7 @@ export function adviceOn({ namespaces, lossesSurvived, costs, quickest }: Latenc
   ];
 }
 
-function waitText({ wait, waitMin }: RegionCost, figure: keyof Wait): string {
-  if (wait) return `${countText(wait[figure])} ms`;
-  return waitMin[figure] > 0 ? `at least ${countText(waitMin[figure])} ms` : 'unknown';
+function waitText({ wait, waitMin }: RegionCost, metric: keyof Wait): string {
+  if (wait) return `${countText(wait[metric])} ms`;
+  return waitMin[metric] > 0 ? `at least ${countText(waitMin[metric])} ms` : 'unknown';
 }

@@ -65,7 +65,7 @@ const namesOf = (all: readonly { readonly name: string }[]): string =>
   );
 
 /** The nodes that have this figure. */
-function figures(nodes: readonly ExaminedNode[], read: (node: ExaminedNode) => unknown) {
+function metricByNode(nodes: readonly ExaminedNode[], read: (node: ExaminedNode) => unknown) {
   return nodes.flatMap((node) => {
     const value = read(node);
     return typeof value === 'number' ? { name: node.name, value } : [];
@@ -127,8 +127,8 @@ function linkFindings({ nodes }: Examination): readonly CheckResult[] {
 }
 
 function clockFindings({ nodes }: Examination): readonly CheckResult[] {
-  const [fast] = figures(nodes, ({ aheadMs }) => aheadMs?.[0]).sort((one, other) => other.value - one.value);
-  const [slow] = figures(nodes, ({ aheadMs }) => aheadMs?.[1]).sort((one, other) => one.value - other.value);
+  const [fast] = metricByNode(nodes, ({ aheadMs }) => aheadMs?.[0]).sort((one, other) => other.value - one.value);
+  const [slow] = metricByNode(nodes, ({ aheadMs }) => aheadMs?.[1]).sort((one, other) => one.value - other.value);
   if (!fast || !slow) return [];
   const apartMs = Math.round(fast.value - slow.value);
   if (apartMs < CLOCKS_APART_MS.advice) return [ok('they agree')];
@@ -137,10 +137,12 @@ function clockFindings({ nodes }: Examination): readonly CheckResult[] {
 }
 
 function diskFindings({ nodes }: Examination): readonly CheckResult[] {
-  const syncs = figures(nodes, ({ machine }) => machine?.syncMs);
+  const syncs = metricByNode(nodes, ({ machine }) => machine?.syncMs);
   if (syncs.length === 0) return [];
   const slow = syncs.filter(({ value }) => value > SYNC_MS_MAX);
-  const full = figures(nodes, ({ health }) => health?.store.bytesFree).filter(({ value }) => value < FREE_BYTES_MIN);
+  const full = metricByNode(nodes, ({ health }) => health?.store.bytesFree).filter(
+    ({ value }) => value < FREE_BYTES_MIN,
+  );
   return orElse(
     [
       ...slow.map(({ name, value }) =>
@@ -162,7 +164,7 @@ function databaseFindings({ regions }: Examination): readonly CheckResult[] {
 }
 
 function cpuFindings({ nodes, agreed }: Examination): readonly CheckResult[] {
-  const shares = figures(nodes, ({ machine }) => machine?.cpu?.busyShare).map(({ value }) => value);
+  const shares = metricByNode(nodes, ({ machine }) => machine?.cpu?.busyShare).map(({ value }) => value);
   if (shares.length === 0 || typeof agreed === 'string') return [];
   return orElse(
     adviceOnIdleCores(agreed.layout.regions, nodes).map(({ text, remedy }) => advice(text, remedy)),
@@ -171,7 +173,7 @@ function cpuFindings({ nodes, agreed }: Examination): readonly CheckResult[] {
 }
 
 function openFileFindings({ nodes }: Examination): readonly CheckResult[] {
-  const limits = figures(nodes, ({ machine }) => machine?.openFilesMax);
+  const limits = metricByNode(nodes, ({ machine }) => machine?.openFilesMax);
   if (limits.length === 0) return [];
   const remedy = 'Raise the limit: LimitNOFILE=65536 in its unit, or ulimit -n.';
   const full = limits.flatMap(({ name, value }) => {
@@ -190,7 +192,7 @@ function openFileFindings({ nodes }: Examination): readonly CheckResult[] {
 }
 
 function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination): readonly CheckResult[] {
-  const days = figures(nodes, ({ machine }) => machine?.certificateExpiresAtMs).map(({ name, value }) => ({
+  const days = metricByNode(nodes, ({ machine }) => machine?.certificateExpiresAtMs).map(({ name, value }) => ({
     name,
     value: Math.floor((value - nowMs) / DAY_MS),
   }));

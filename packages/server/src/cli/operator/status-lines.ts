@@ -149,7 +149,7 @@ function regionRow(region: RegionStatus, here: string, style: Style): string[] {
     `${dot} ${region.reachable ? style('bold', region.name) : region.name}`,
     wanPlace(region.name)?.city ?? coordinatesText(region.latitude, region.longitude),
     `${up}/${region.nodes.length}`,
-    ...figures(region, region.name === here, style),
+    ...statCells(region, region.name === here, style),
   ];
 }
 
@@ -157,10 +157,10 @@ function nodeRow(node: NodeStatus, here: string, style: Style): string[] {
   const dot =
     problemsOf(node).length > 0 ? style('yellow', '◐') : node.reachable ? style('green', '●') : style('red', '○');
   const place = node.version ? `${node.http} · ${node.version}` : node.http;
-  return [`    ${dot} ${node.name}`, style('dim', place), '', ...figures(node, node.name === here, style)];
+  return [`    ${dot} ${node.name}`, style('dim', place), '', ...statCells(node, node.name === here, style)];
 }
 
-function figures(standing: Standing, isHere: boolean, style: Style): string[] {
+function statCells(standing: Standing, isHere: boolean, style: Style): string[] {
   const away = (text: string) => (standing.reachable ? text : style('dim', text));
   const rtt = isHere ? style('dim', 'here') : standing.reachable ? durationText(standing.rttMs) : style('red', 'down');
   const keys = isWithoutStore(standing) ? style('red', 'no store') : away(countText(standing.keys));

@@ -102,6 +102,6 @@ export function connectionLost(): MeridianError {
 
 function tooLarge(bytesMax: number, bytes?: number): MeridianError {
   const size = bytes === undefined ? 'is too large' : `has ${bytes} bytes`;
-  const figures = bytes === undefined ? { bytesMax } : { bytes, bytesMax };
-  return new MeridianError('VALUE_TOO_LARGE', `The body ${size}. This call allows at most ${bytesMax} bytes.`, figures);
+  const details = bytes === undefined ? { bytesMax } : { bytes, bytesMax };
+  return new MeridianError('VALUE_TOO_LARGE', `The body ${size}. This call allows at most ${bytesMax} bytes.`, details);
 }

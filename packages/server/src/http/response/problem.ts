@@ -24,7 +24,7 @@ export function renderProblem(error: MeridianError, requestId: string): string {
     code: error.code,
     detail: error.message,
   };
-  for (const [name, figure] of Object.entries(error.figures)) if (!RESERVED.has(name)) problem[name] = figure;
+  for (const [name, value] of Object.entries(error.figures)) if (!RESERVED.has(name)) problem[name] = value;
   if (error instanceof TransactionFailed) problem.failed = error.failed;
   problem.requestId = requestId;
   return JSON.stringify(problem);

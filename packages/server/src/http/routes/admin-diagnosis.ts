@@ -2,10 +2,10 @@ import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
 import { jsonResponse, responses } from './responses.ts';
-import { Figure, model, NoQuery, nullable } from './schemas.ts';
+import { model, NoQuery, NullableNumber, nullable } from './schemas.ts';
 
 const NonAtomic = model('NonAtomicCount', { namespace: Type.String(), command: Type.String(), count: Type.Integer() });
-const CpuFigures = model(
+const CpuMetrics = model(
   'CpuFigures',
   {
     cores: Type.Integer({ description: 'The number of CPU cores available to the node.' }),
@@ -14,14 +14,14 @@ const CpuFigures = model(
   },
   { description: 'Averages of about the last minute.' },
 );
-const MachineFigures = model('MachineFigures', {
+const MachineMetrics = model('MachineFigures', {
   node: Type.String(),
   clockMs: Type.Integer({ description: "The node's own clock." }),
   syncMs: nullable(Type.Number({ description: 'The duration of a disk sync in the directory of an embedded store.' })),
-  cpu: Type.Optional(nullable(CpuFigures)),
-  openFiles: Figure,
-  openFilesMax: Figure,
-  certificateExpiresAtMs: Figure,
+  cpu: Type.Optional(nullable(CpuMetrics)),
+  openFiles: NullableNumber,
+  openFilesMax: NullableNumber,
+  certificateExpiresAtMs: NullableNumber,
   hasAlertWebhook: Type.Boolean(),
   emptyNodesWait: Type.Optional(Type.Boolean({ description: 'Whether the cluster file sets `emptyNodesWait`.' })),
   nonAtomic: Type.Optional(
@@ -49,12 +49,12 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
       operationId: 'getMachine',
       summary: "Measure this node's clock, CPU, disk and open files",
       querystring: NoQuery,
-      response: responses({ 200: jsonResponse('Measurements that do not apply are null.', MachineFigures) }),
+      response: responses({ 200: jsonResponse('Measurements that do not apply are null.', MachineMetrics) }),
     },
     respond: async (service, options) => {
       service.permit('monitor', options);
       const nonAtomic = service.namespaces.nonAtomic(options);
-      return { body: { node: service.node, nonAtomic, ...(await http.machine.figures()) } };
+      return { body: { node: service.node, nonAtomic, ...(await http.machine.stats()) } };
     },
   });
   jsonRoute(app, http, {

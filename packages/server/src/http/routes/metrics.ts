@@ -5,13 +5,13 @@ import { optionsOf, serviceOf } from '../request/call.ts';
 import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
 import { rawRoute } from '../response/typed-route.ts';
 import { jsonResponse, responses } from './responses.ts';
-import { CacheUse, Figure, mapOf, model, NoQuery, nullable, oneOf, strictObject } from './schemas.ts';
+import { CacheUse, mapOf, model, NoQuery, NullableNumber, nullable, oneOf, strictObject } from './schemas.ts';
 
 const tags = ['Administration'];
 
 const LatencySummary = model(
   'LatencySummary',
-  { mean: Figure, p50: Figure, p95: Figure, p99: Figure },
+  { mean: NullableNumber, p50: NullableNumber, p95: NullableNumber, p99: NullableNumber },
   { description: 'Null without operations. Percentiles are rounded up to a histogram bucket, and are at most 10000.' },
 );
 const RecentActivity = model('RecentActivity', {
@@ -34,7 +34,7 @@ export const MetricsSummary = model('MetricsSummary', {
   operationsTotal: Type.Integer({ description: 'Key operations since the node started.' }),
   lastMinute: RecentActivity,
   cache: Type.Optional(nullable(CacheUse)),
-  replicationLagMs: mapOf(Figure, {
+  replicationLagMs: mapOf(NullableNumber, {
     title: 'CurrentLagByRegion',
     description: 'The highest current lag to each region. Null if unknown.',
   }),

@@ -98,9 +98,9 @@ export function* checkRecords(records: readonly PortableRecord[], valueBytesMax:
 }
 
 /** Rewords an error that calls the record at `path` the body, and says where records come from. */
-function errorAtPath(path: string, { code, message, figures }: MeridianError): MeridianError {
+function errorAtPath(path: string, { code, message, figures: details }: MeridianError): MeridianError {
   const detail = message.startsWith('"') ? `"${path}.${message.slice(1)}` : message.replace('The body', `"${path}"`);
-  return new MeridianError(code, `${detail} ${RECORDS_ADVICE}`, figures);
+  return new MeridianError(code, `${detail} ${RECORDS_ADVICE}`, details);
 }
 
 /** Checks what the schema cannot express. */

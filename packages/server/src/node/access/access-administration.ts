@@ -192,11 +192,11 @@ function infoOf({ id, name, roles, expiresAtMs }: StoredToken): TokenInfo {
 }
 
 /** The error for a token that may or may not have been created. Its secret was never returned, so a retry creates a different token. */
-function tokenLost({ id }: StoredToken, { figures }: MeridianError): MeridianError {
+function tokenLost({ id }: StoredToken, { figures: details }: MeridianError): MeridianError {
   return new MeridianError(
     'OUTCOME_UNKNOWN',
     `The token ${id} may have been created, but its text is lost. Create another one, and revoke ${id} if it is in the list of tokens.`,
-    { ...figures, id },
+    { ...details, id },
   );
 }
 

@@ -32,9 +32,9 @@ export class KeyCount {
   }
 
   /** Until every namespace is scanned, as during a layout change, it is estimated from the number of records. */
-  read(figures: StoreMetrics): number {
+  read(metrics: StoreMetrics): number {
     const { catalog, storeChunks } = this.#context;
-    const records = this.records(figures);
+    const records = this.records(metrics);
     const sizes = catalog.held().map(({ id }) => storeChunks.usage(id));
     if (sizes.some(({ isComplete }) => !isComplete)) return Math.max(0, records - this.#otherRecords);
     const keys = sizes.reduce((sum, size) => sum + size.keys, 0);

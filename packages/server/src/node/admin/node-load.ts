@@ -29,7 +29,7 @@ export function decodeStorage(sent: ReportedStorage | undefined): { engine: stri
   return { engine, cache: cacheUseOf({ reads, hits }) };
 }
 
-function rounded(figure: number | null | undefined): number | null {
-  const whole = Math.max(0, Math.round(figure ?? Number.NaN));
+function rounded(value: number | null | undefined): number | null {
+  const whole = Math.max(0, Math.round(value ?? Number.NaN));
   return Number.isSafeInteger(whole) ? whole : null;
 }

@@ -69,7 +69,7 @@ type Dependencies = ProblemSources &
 const RING_TIMEOUT_MS = 5_000;
 const STATUS_TIMEOUT_MS = 1_500;
 /** How long a health check waits for the store's statistics. It is less than the one or two seconds that orchestrators allow a probe. */
-const FIGURES_TIMEOUT_MS = 800;
+const METRICS_TIMEOUT_MS = 800;
 
 /** How many namespaces `/health/` lists, so that its answer stays small in a cluster with thousands. */
 const NAMESPACES_SHOWN = 20;
@@ -175,11 +175,11 @@ export class Status implements StatusService {
     const { isDraining } = this.#context.lifecycle;
     const { self, store, bootstrap, clock, upgrade } = this.#context;
     const { isFinished, waitingFor } = upgrade.status();
-    const figures = await this.storeMetrics();
+    const metrics = await this.storeMetrics();
     const peers = this.peersHealth();
     const { state, isStoreWorking } = this.#context.status;
     const isWell =
-      figures && state === 'serving' && !this.#context.cacheProblem?.() && peers.every(({ reachable }) => reachable);
+      metrics && state === 'serving' && !this.#context.cacheProblem?.() && peers.every(({ reachable }) => reachable);
     return {
       status: isDraining ? 'stopping' : isWell ? 'ok' : 'degraded',
       state,
@@ -193,12 +193,12 @@ export class Status implements StatusService {
         name: self.store,
         engine: this.#engine,
         sequence: store.sequence,
-        keys: figures ? this.#keyCount.read(figures) : null,
-        records: figures ? this.#keyCount.records(figures) : null,
-        bytesUsed: figures?.bytesUsed ?? null,
-        bytesFree: figures?.bytesFree ?? null,
+        keys: metrics ? this.#keyCount.read(metrics) : null,
+        records: metrics ? this.#keyCount.records(metrics) : null,
+        bytesUsed: metrics?.bytesUsed ?? null,
+        bytesFree: metrics?.bytesFree ?? null,
         isFilled: bootstrap.isBootstrapped(),
-        isWritable: isStoreWorking && figures !== undefined,
+        isWritable: isStoreWorking && metrics !== undefined,
       },
       namespaces: this.namespaces().slice(0, NAMESPACES_SHOWN),
       nearQuota: this.#nearQuota().slice(0, NAMESPACES_SHOWN),
@@ -258,9 +258,9 @@ export class Status implements StatusService {
   /** The store's statistics. `undefined` if it does not answer in time, as when its database is down. */
   async storeMetrics(): Promise<StoreMetrics | undefined> {
     const { store, clock } = this.#context;
-    const figures = await within(clock, FIGURES_TIMEOUT_MS, store.metrics(), tooSlow).catch(() => undefined);
-    this.#engine = figures?.engine ?? this.#engine;
-    return figures;
+    const metrics = await within(clock, METRICS_TIMEOUT_MS, store.metrics(), tooSlow).catch(() => undefined);
+    this.#engine = metrics?.engine ?? this.#engine;
+    return metrics;
   }
 
   async regions(): Promise<readonly RegionStatus[]> {
@@ -346,29 +346,29 @@ export class Status implements StatusService {
       this.#lastHeld.set(node.name, { keys, bytes });
       return { keys, bytes, load, storage };
     }
-    const figures = await this.storeMetrics();
-    if (!figures) return undefined;
-    await this.#keyCount.refresh(figures);
-    return this.#ownStats(figures);
+    const metrics = await this.storeMetrics();
+    if (!metrics) return undefined;
+    await this.#keyCount.refresh(metrics);
+    return this.#ownStats(metrics);
   }
 
-  #ownStats(figures: StoreMetrics): Size & { readonly load: ReportedLoad; readonly storage: ReportedStorage } {
+  #ownStats(metrics: StoreMetrics): Size & { readonly load: ReportedLoad; readonly storage: ReportedStorage } {
     const load = this.#context.processLoad?.();
     return {
-      keys: this.#keyCount.read(figures),
-      bytes: bytesOfData(figures),
-      load: encodeLoad(load, figures.bytesFree),
-      storage: encodeStorage(figures.engine, load),
+      keys: this.#keyCount.read(metrics),
+      bytes: bytesOfData(metrics),
+      load: encodeLoad(load, metrics.bytesFree),
+      storage: encodeStorage(metrics.engine, load),
     };
   }
 
   /** The load and the storage are sent only on request, because nodes of 0.8.0 and 0.9.0 reject a longer result than they know. */
   async #onStatus({ wantsLoad, wantsStorage }: Wanted): Promise<ValueOf<typeof storageStatusResult>> {
     const { store } = this.#context;
-    const figures = await store.metrics();
+    const metrics = await store.metrics();
     // An import asks only for the sequence.
-    if (wantsLoad) await this.#keyCount.refresh(figures);
-    const { keys, bytes, load, storage } = this.#ownStats(figures);
+    if (wantsLoad) await this.#keyCount.refresh(metrics);
+    const { keys, bytes, load, storage } = this.#ownStats(metrics);
     const status = [keys, bytes, store.sequence] as const;
     if (!wantsLoad) return status;
     return wantsStorage ? [...status, load, storage] : [...status, load];

@@ -368,16 +368,16 @@ function failureOf(error: unknown): Failure {
   return [error.code, error.message.slice(0, 1000), JSON.stringify(error.figures).slice(0, 4000)];
 }
 
-function errorOf([code, detail, figures]: Failure): MeridianError {
+function errorOf([code, detail, details]: Failure): MeridianError {
   if (!isErrorCode(code))
     return new MeridianError(
       'INTERNAL',
       'A peer returned an error that this version does not know. Upgrade this node.',
     );
-  return new MeridianError(code, detail, figuresOf(figures));
+  return new MeridianError(code, detail, detailsOf(details));
 }
 
-function figuresOf(text: string): Figures {
+function detailsOf(text: string): Figures {
   try {
     return JSON.parse(text) as Figures;
   } catch {

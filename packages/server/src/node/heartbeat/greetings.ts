@@ -53,9 +53,9 @@ export class Greetings {
   #reportMisplaced({ node, storeName }: Peer, theirs: StoreName): void {
     if (this.#misplaced.has(node)) return;
     this.#misplaced.add(node);
-    const figures = { peer: node, theirs, ours: storeName };
+    const details = { peer: node, theirs, ours: storeName };
     this.#context.log.error(
-      { event: 'peer.store_mismatch', ...figures },
+      { event: 'peer.store_mismatch', ...details },
       "a peer uses a different store than this node's cluster file assigns to it; give all nodes the same cluster file",
     );
   }

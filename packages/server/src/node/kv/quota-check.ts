@@ -142,13 +142,13 @@ function bytesOf({ key, valueBytes }: PlannedWrite): number {
 
 function quotaExceeded(
   { name: namespace, mode }: Namespace,
-  figures: { readonly quotaBytes: number; readonly usedBytes: number; readonly neededBytes: number },
+  details: { readonly quotaBytes: number; readonly usedBytes: number; readonly neededBytes: number },
 ): MeridianError {
-  const { quotaBytes, usedBytes, neededBytes } = figures;
+  const { quotaBytes, usedBytes, neededBytes } = details;
   const records = mode === 'strong' ? ' Transactions with an idempotency key count too, for two hours.' : '';
   return new MeridianError(
     'QUOTA_EXCEEDED',
     `The namespace "${namespace}" uses ${usedBytes} bytes of its quota of ${quotaBytes}, and this needs ${neededBytes} more.${records} Nothing was written. Delete keys, or raise the quota: meridian namespace create ${namespace} --update --quota SIZE`,
-    { namespace, ...figures },
+    { namespace, ...details },
   );
 }

@@ -98,10 +98,10 @@ export function isUnknown(error: unknown): error is MeridianError {
   return error instanceof MeridianError && error.code === 'OUTCOME_UNKNOWN';
 }
 
-function undecided({ figures }: MeridianError): MeridianError {
+function undecided({ figures: details }: MeridianError): MeridianError {
   return new MeridianError(
     'OUTCOME_UNKNOWN',
     'Too few stores have confirmed the change in time, and it may still be made. Send the same request again to find out.',
-    figures,
+    details,
   );
 }

@@ -13,13 +13,13 @@ export function invalidName(name: string): MeridianError {
   return new MeridianError(
     'INVALID_NAMESPACE',
     `This cannot be the name of a namespace. ${NAME_RULE}`,
-    figuresOf(name),
+    detailsOf(name),
   );
 }
 
 /** The error for an unknown namespace. Its message says how to create or restore it. `restorable` lists all dropped namespaces. */
 export function namespaceNotFound(name: string, restorable: readonly DroppedNamespace[]): MeridianError {
-  return new MeridianError('NAMESPACE_NOT_FOUND', notFoundDetail(name, restorable), figuresOf(name));
+  return new MeridianError('NAMESPACE_NOT_FOUND', notFoundDetail(name, restorable), detailsOf(name));
 }
 
 function notFoundDetail(name: string, restorable: readonly DroppedNamespace[]): string {
@@ -31,12 +31,12 @@ function notFoundDetail(name: string, restorable: readonly DroppedNamespace[]): 
 
 export function namespaceExists(name: string): MeridianError {
   const detail = `The namespace "${name}" exists already, and was not changed. If this is a retry, the first try may have created it.`;
-  return new MeridianError('CONDITION_FAILED', detail, figuresOf(name));
+  return new MeridianError('CONDITION_FAILED', detail, detailsOf(name));
 }
 
 export function cannotDropDefault(): MeridianError {
   const detail = `The namespace "${DEFAULT_NAMESPACE}" cannot be dropped. Its keys can be deleted, but only a backup could bring them back.`;
-  return new MeridianError('NAMESPACE_CONFLICT', detail, figuresOf(DEFAULT_NAMESPACE));
+  return new MeridianError('NAMESPACE_CONFLICT', detail, detailsOf(DEFAULT_NAMESPACE));
 }
 
 /**
@@ -49,16 +49,16 @@ export function nameIsTaken(name: string, id: string | undefined, keepsDropped: 
     id === undefined
       ? `The namespace "${name}" exists, and there is no dropped namespace with this name to restore.`
       : `A namespace "${name}" was created after this one was dropped. Drop it first ${effect}, then run: meridian namespace restore ${name} --id ${id}`;
-  return new MeridianError('NAMESPACE_CONFLICT', detail, figuresOf(name));
+  return new MeridianError('NAMESPACE_CONFLICT', detail, detailsOf(name));
 }
 
 export function notRestorable(name: string): MeridianError {
   const detail =
     'There is no such namespace to restore. Its data may have been removed. See what can be restored with: meridian namespace list --dropped';
-  return new MeridianError('NAMESPACE_NOT_FOUND', detail, figuresOf(name));
+  return new MeridianError('NAMESPACE_NOT_FOUND', detail, detailsOf(name));
 }
 
-function figuresOf(name: string): { readonly namespace: string } {
+function detailsOf(name: string): { readonly namespace: string } {
   return { namespace: name.slice(0, 64) };
 }
 

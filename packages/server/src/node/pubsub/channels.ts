@@ -61,7 +61,7 @@ export class Channels implements ChannelService {
   }
 
   metrics() {
-    const { subscriptions, delivered, dropped } = this.#subscriptions.figures;
+    const { subscriptions, delivered, dropped } = this.#subscriptions.stats;
     return { subscriptions, published: this.#published, delivered, dropped: dropped + this.#relay.dropped };
   }
 

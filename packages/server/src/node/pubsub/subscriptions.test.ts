@@ -27,7 +27,7 @@ it('takes subscriptions of a full node from the namespace with most, until each 
   quiet.push(subscribe(node, 'quiet', QUARTER), subscribe(node, 'quiet', QUARTER - 1));
   for (const name of ['busy', 'quiet']) expect(() => subscribe(node, name, 1)).toThrow(LIMITED);
   expect([...busy, ...quiet].map(({ mock }) => mock.calls.length)).toEqual([0, 1, 1, 0, 0, 0, 0, 0]);
-  expect(node.figures.subscriptions).toBe(CHANNEL_LIMITS.subscriptionsMax);
+  expect(node.stats.subscriptions).toBe(CHANNEL_LIMITS.subscriptionsMax);
 });
 
 it('limits the subscriptions of one connection', () => {

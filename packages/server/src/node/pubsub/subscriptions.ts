@@ -26,7 +26,7 @@ interface DueRun extends MessageRun {
  * clients that were subscribed when it arrived.
  */
 export class Subscriptions {
-  readonly figures = { subscriptions: 0, delivered: 0, dropped: 0 };
+  readonly stats = { subscriptions: 0, delivered: 0, dropped: 0 };
   readonly #clock: Clock;
   readonly #topics = new Map<NamespaceId, Topics>();
   readonly #topicsOf = new WeakMap<Group, Topics>();
@@ -46,14 +46,14 @@ export class Subscriptions {
   add({ id, name }: Namespace, topic: Topic, sink: ChannelSink, options: RequestOptions): Subscription {
     this.#deliver();
     const subscriber =
-      this.#subscribers.get(sink) ?? new Subscriber(sink, options, { figures: this.figures, onEnd: this.#onEnd });
+      this.#subscribers.get(sink) ?? new Subscriber(sink, options, { figures: this.stats, onEnd: this.#onEnd });
     const { subscriptionsMax, ownSubscriptionsMax } = CHANNEL_LIMITS;
     if (subscriber.groups.size >= ownSubscriptionsMax)
       throw new MeridianError(
         'RATE_LIMITED',
         `A connection may have ${ownSubscriptionsMax} subscriptions. End some, or use another connection.`,
       );
-    if (this.figures.subscriptions >= subscriptionsMax) this.#makeRoomFor(id, subscriber);
+    if (this.stats.subscriptions >= subscriptionsMax) this.#makeRoomFor(id, subscriber);
     const topics = this.#topics.get(id) ?? new Topics(id, name);
     const group = topics.groupOf(topic);
     this.#topics.set(id, topics);
@@ -61,7 +61,7 @@ export class Subscriptions {
     this.#subscribers.set(sink, subscriber);
     subscriber.join(group);
     topics.recordMembership(subscriber, 1);
-    this.figures.subscriptions += 1;
+    this.stats.subscriptions += 1;
     return {
       close: () => {
         this.#deliver();
@@ -96,7 +96,7 @@ export class Subscriptions {
 
   #leave(subscriber: Subscriber, group: Group): void {
     if (!subscriber.leave(group)) return;
-    this.figures.subscriptions -= 1;
+    this.stats.subscriptions -= 1;
     if (subscriber.groups.size === 0) this.#subscribers.delete(subscriber.sink);
     const topics = this.#topicsOf.get(group) as Topics;
     topics.recordMembership(subscriber, -1);

@@ -23,7 +23,7 @@ async function damage(
   await store.update([stored], () => ({ writes: [{ key: stored, record: damaged(record) }], result: undefined }));
 }
 
-const figuresOf = (cluster: TestCluster) => {
+const detailsOf = (cluster: TestCluster) => {
   const { recordsDamaged, recordsReplaced } = cluster.node('eu-1').metrics();
   return [recordsDamaged, recordsReplaced];
 };
@@ -38,7 +38,7 @@ describe('a damaged record', () => {
       expect(await codeOf(cluster.get('eu-1', 'key'))).toBe('REPLICA_UNAVAILABLE');
       await cluster.time.sleep(30_000);
       expect(await cluster.get('eu-1', 'key')).toEqual(['{"a":1}']);
-      expect(figuresOf(cluster)).toEqual([1, 1]);
+      expect(detailsOf(cluster)).toEqual([1, 1]);
     }));
 
   it('holds up nothing else, and is replaced once all other replicas can be reached', () =>
@@ -50,7 +50,7 @@ describe('a damaged record', () => {
       await damage(cluster, 'key');
       await cluster.time.sleep(30_000);
       expect(await cluster.get('eu-1', 'key')).toEqual(['value']);
-      expect(figuresOf(cluster)).toEqual([1, 0]);
+      expect(detailsOf(cluster)).toEqual([1, 0]);
       await cluster.put('us-1', 'key', 'next');
       await cluster.put('us-1', 'other', 'next');
       await cluster.time.sleep(5_000);
@@ -64,7 +64,7 @@ describe('a damaged record', () => {
       await cluster.start('ap-1');
       await cluster.time.sleep(30_000);
       expect(await cluster.get('eu-1', 'key')).toEqual(['next']);
-      expect(figuresOf(cluster)).toEqual([1, 1]);
+      expect(detailsOf(cluster)).toEqual([1, 1]);
       const logged = cluster.simulated.log.filter((line) => line.includes('store.record_corrupt'));
       expect(logged).toEqual([expect.not.stringContaining('key')]);
     }));
@@ -103,10 +103,10 @@ describe('a damaged record', () => {
       await cluster.time.sleep(20_000);
       await damage(cluster, 'key');
       await cluster.time.sleep(60_000);
-      expect(figuresOf(cluster)).toEqual([1, 0]);
+      expect(detailsOf(cluster)).toEqual([1, 0]);
       expect(await clients.get('us-1', 'key')).toBe('value');
       await cluster.time.sleep(300_000);
-      expect(figuresOf(cluster)).toEqual([1, 1]);
+      expect(detailsOf(cluster)).toEqual([1, 1]);
       expect(await clients.relaxed('eu-1', 'key')).toBe('value');
       cluster.crash('ap-1');
       await clients.put('us-1', 'key', 'next');

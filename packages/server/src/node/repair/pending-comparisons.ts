@@ -109,15 +109,15 @@ export class PendingComparisons {
   onStoreReplaced(peer: Peer, former: StoreId): void {
     const { catalog, metrics, log, store } = this.#context;
     metrics.storesReplaced += 1;
-    const figures = { peer: peer.node, former, now: peer.storeId };
+    const details = { peer: peer.node, former, now: peer.storeId };
     log.warn(
-      { event: 'repair.peer_store_replaced', ...figures },
+      { event: 'repair.peer_store_replaced', ...details },
       "a peer's store was replaced; comparing data with the other stores to find missing writes",
     );
     const namespaces = namespacesLostWith(catalog, peer.storeName);
     if (namespaces.length > 0)
       log.error(
-        { event: 'loss.only_replica_replaced', ...figures, namespaces },
+        { event: 'loss.only_replica_replaced', ...details, namespaces },
         'a replaced store was the only replica of some keys; those that are missing from its new disk are lost unless you restore a backup',
       );
     const others = this.#others().map(({ name }) => name);

@@ -42,11 +42,11 @@ export function requiredBeyond({ required }: Quorum, reached: number): number {
   return Math.max(required, reached + 1);
 }
 
-export function outcomeUnknown(reason: string, figures: Figures): MeridianError {
+export function outcomeUnknown(reason: string, details: Figures): MeridianError {
   return new MeridianError(
     'OUTCOME_UNKNOWN',
     `${reason} The write may still be applied: read the key to find out.`,
-    figures,
+    details,
   );
 }
 

@@ -38,8 +38,8 @@ export interface FailedOperation {
 export class TransactionFailed extends MeridianError {
   readonly failed: FailedOperation;
 
-  constructor(why: string, failed: FailedOperation, figures?: Figures) {
-    super('CONDITION_FAILED', `Operation ${failed.index} of the transaction has failed. ${why}`, figures);
+  constructor(why: string, failed: FailedOperation, details?: Figures) {
+    super('CONDITION_FAILED', `Operation ${failed.index} of the transaction has failed. ${why}`, details);
     this.failed = failed;
   }
 }

@@ -1,5 +1,5 @@
 import { regionsOf } from '@meridian/core/cluster/placement/by-distance';
-import type { FiguresSeen } from './figure-memory.ts';
+import type { ObservedMetrics } from './figure-memory.ts';
 
 /**
  * One alert. `deploy/monitoring/rules.yaml` has the same ones for Prometheus, and `docs/operations/alerts.md` says what to do: `test/docs`
@@ -18,14 +18,14 @@ export interface AlertRule {
   /** Who must see it: all nodes of a region, or all nodes. Otherwise one is enough. */
   readonly seenBy?: 'region' | 'all';
   /** What it concerns at the moment, as this node sees it. */
-  readonly find: (now: FiguresSeen) => readonly string[];
+  readonly find: (now: ObservedMetrics) => readonly string[];
 }
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
 /** Rules that concern the node itself. */
 const ofNode =
-  (isTrue: (now: FiguresSeen) => boolean): AlertRule['find'] =>
+  (isTrue: (now: ObservedMetrics) => boolean): AlertRule['find'] =>
   (now) =>
     isTrue(now) ? [now.self.node] : [];
 
@@ -282,7 +282,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
   },
 ];
 
-function unreachableRegions({ node: { peers }, self }: FiguresSeen): readonly string[] {
+function unreachableRegions({ node: { peers }, self }: ObservedMetrics): readonly string[] {
   const regions = Map.groupBy(peers, ({ region }) => region);
   regions.delete(self.region);
   return [...regions].filter(([, nodes]) => nodes.every(({ reachable }) => !reachable)).map(([region]) => region);

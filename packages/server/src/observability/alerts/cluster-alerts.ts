@@ -8,7 +8,7 @@ import { type AlertReport, agreedAlerts } from './agreed-alerts.ts';
 import { type Alert, ruleOf } from './alert.ts';
 import { type AlertChanges, alertMessage } from './alert-message.ts';
 import { AlertReceiver } from './alert-receiver.ts';
-import { type AlertMetrics, FigureMemory } from './figure-memory.ts';
+import { type AlertMetrics, MetricSamples } from './figure-memory.ts';
 import { OwnAlerts } from './own-alerts.ts';
 import { type SentAlert, SentAlerts } from './sent-alerts.ts';
 
@@ -42,7 +42,7 @@ export interface ClusterAlertsOptions {
  */
 export class ClusterAlerts implements AlertNews {
   readonly #options: ClusterAlertsOptions;
-  readonly #memory: FigureMemory;
+  readonly #memory: MetricSamples;
   readonly #own = new OwnAlerts();
   readonly #sent = new SentAlerts();
   readonly #reports = new Map<NodeName, AlertReport & { readonly receivedAtMs: number }>();
@@ -59,7 +59,7 @@ export class ClusterAlerts implements AlertNews {
   constructor(options: ClusterAlertsOptions) {
     const { webhook, heartbeat } = options;
     this.#options = options;
-    this.#memory = new FigureMemory(options);
+    this.#memory = new MetricSamples(options);
     this.#webhook = webhook && new AlertReceiver('alerts.webhook', webhook, options);
     this.#heartbeat = heartbeat && new AlertReceiver('alerts.heartbeat', heartbeat, options);
   }
@@ -134,16 +134,16 @@ export class ClusterAlerts implements AlertNews {
     });
   }
 
-  async #evaluate(figures: AlertMetrics): Promise<void> {
+  async #evaluate(snapshot: AlertMetrics): Promise<void> {
     // The others refuse a node outside the layout, and watch without it.
-    if (!figures.node.isMember) return;
+    if (!snapshot.node.isMember) return;
     const { clock, node, region } = this.#options;
     const nowMs = clock.monotonicMs();
-    this.#wallMs = clock.wallMs() - figures.node.clockAheadMs;
-    const seen = await this.#memory.observe(figures, nowMs, this.#wallMs);
+    this.#wallMs = clock.wallMs() - snapshot.node.clockAheadMs;
+    const seen = await this.#memory.observe(snapshot, nowMs, this.#wallMs);
     const alerts = this.#own.evaluate(seen, nowMs, (alert) => this.#sent.isKnown(alert));
     this.#reports.set(node, { alerts, isFailing: this.#reportOfSelf().isFailing, receivedAtMs: nowMs });
-    const { peers } = figures.node;
+    const { peers } = snapshot.node;
     this.#forgetSilent(peers, nowMs);
     const up = peers.filter((peer) => peer.reachable && this.#reports.has(peer.node));
     const live = new Map([[node, region], ...up.map((peer) => [peer.node, peer.region] as const)]);

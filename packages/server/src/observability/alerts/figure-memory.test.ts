@@ -1,6 +1,6 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { type AlertMetrics, FigureMemory, type FiguresSeen } from './figure-memory.ts';
+import { type AlertMetrics, MetricSamples, type ObservedMetrics } from './figure-memory.ts';
 
 const MINUTE = 60_000;
 
@@ -11,16 +11,16 @@ interface Now {
 }
 
 /** What the memory says after it has seen these figures, one each minute. */
-async function after(minutes: number, at: (minute: number) => Now): Promise<FiguresSeen> {
-  const memory = new FigureMemory({ node: 'eu-1' as NodeName, region: 'eu' as RegionName });
-  let seen: FiguresSeen | undefined;
+async function after(minutes: number, at: (minute: number) => Now): Promise<ObservedMetrics> {
+  const memory = new MetricSamples({ node: 'eu-1' as NodeName, region: 'eu' as RegionName });
+  let seen: ObservedMetrics | undefined;
   for (let minute = 0; minute <= minutes; minute++) {
     const { bytesFree = 90, bytesUsed = 10, outcomes = {} } = at(minute);
     const node = { recordsDamaged: 0, ofStore: async () => ({ bytesFree, bytesUsed }) };
     const figures = { node, outcomes: new Map(Object.entries(outcomes)), secretsRejected: 0 };
     seen = await memory.observe(figures as unknown as AlertMetrics, minute * MINUTE, 0);
   }
-  return seen as FiguresSeen;
+  return seen as ObservedMetrics;
 }
 
 // The same disks as in test/docs/alerts.test.yaml.

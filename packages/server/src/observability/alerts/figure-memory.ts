@@ -26,7 +26,7 @@ export interface NodePlace {
 }
 
 /** The figures of a node now, and what follows from earlier ones. */
-export interface FiguresSeen extends AlertMetrics {
+export interface ObservedMetrics extends AlertMetrics {
   readonly self: NodePlace;
   readonly wallMs: number;
   /** In the last minutes: the share of requests that failed because of the cluster, and how many were not answered with success. */
@@ -48,7 +48,7 @@ const DISK_AHEAD_MS = 24 * 3_600_000;
 const DISK_TREND_MS_MIN = 3_600_000;
 
 /** Remembers earlier figures for some minutes or hours, as the rules for Prometheus do. */
-export class FigureMemory {
+export class MetricSamples {
   readonly #self: NodePlace;
   readonly #rises = new Map<Counter, { readonly value: number; readonly roseAtMs: number }>();
   #requests: readonly Sample[] = [];
@@ -58,8 +58,8 @@ export class FigureMemory {
     this.#self = self;
   }
 
-  async observe(figures: AlertMetrics, nowMs: number, wallMs: number): Promise<FiguresSeen> {
-    const { outcomes, secretsRejected, node } = figures;
+  async observe(metrics: AlertMetrics, nowMs: number, wallMs: number): Promise<ObservedMetrics> {
+    const { outcomes, secretsRejected, node } = metrics;
     const count = (codes: Iterable<string>): number =>
       [...codes].reduce((sum, code) => sum + (outcomes.get(code) ?? 0), 0);
     this.#recordRise('recordsDamaged', node.recordsDamaged, nowMs);
@@ -69,7 +69,7 @@ export class FigureMemory {
     const values = [all, count(COUNTED_FROM_START), all - count(['ok'])];
     this.#requests = [...since(this.#requests, nowMs - REQUESTS_MS), { atMs: nowMs, values }];
     return {
-      ...figures,
+      ...metrics,
       self: this.#self,
       wallMs,
       requests: ratesOf(this.#requests),
@@ -99,7 +99,7 @@ function since(samples: readonly Sample[], fromMs: number): readonly Sample[] {
   return samples.filter(({ atMs }) => atMs >= fromMs);
 }
 
-function ratesOf(samples: readonly Sample[]): FiguresSeen['requests'] {
+function ratesOf(samples: readonly Sample[]): ObservedMetrics['requests'] {
   const [first, last] = [samples[0] as Sample, samples.at(-1) as Sample];
   const [all = 0, failed = 0, rejected = 0] = last.values.map((value, at) => value - (first.values[at] ?? 0));
   const seconds = (last.atMs - first.atMs) / 1_000;

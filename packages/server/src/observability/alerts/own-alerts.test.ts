@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { idOf } from './alert.ts';
-import type { FiguresSeen } from './figure-memory.ts';
+import type { ObservedMetrics } from './figure-memory.ts';
 import { OwnAlerts } from './own-alerts.ts';
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
@@ -39,7 +39,7 @@ const WELL = {
   hasRisen: () => false,
 };
 
-const seen = (change: object) => ({ ...WELL, ...change }) as unknown as FiguresSeen;
+const seen = (change: object) => ({ ...WELL, ...change }) as unknown as ObservedMetrics;
 const node = (change: object) => ({ node: { ...NODE, ...change } });
 const peer = (change: object) => node({ peers: [{ ...PEER, ...change }] });
 const risen = (name: string) => ({ hasRisen: (counter: string) => counter === name });

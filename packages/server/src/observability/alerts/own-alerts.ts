@@ -1,6 +1,6 @@
 import { type Alert, idOf } from './alert.ts';
 import { ALERT_RULES } from './alert-rules.ts';
-import type { FiguresSeen } from './figure-memory.ts';
+import type { ObservedMetrics } from './figure-memory.ts';
 
 interface Pending {
   readonly alert: Alert;
@@ -12,7 +12,7 @@ export class OwnAlerts {
   #pending: ReadonlyMap<string, Pending> = new Map();
 
   /** `isKnown`: whether a receiver knows of the alert. A node that was started again then reports it at once, and not after `forMs`. */
-  evaluate(now: FiguresSeen, nowMs: number, isKnown: (alert: Alert) => boolean): readonly Alert[] {
+  evaluate(now: ObservedMetrics, nowMs: number, isKnown: (alert: Alert) => boolean): readonly Alert[] {
     const found = ALERT_RULES.flatMap((rule) =>
       rule.find(now).map((subject) => {
         const alert = { name: rule.name, subject, sinceMs: now.wallMs };

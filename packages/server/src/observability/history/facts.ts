@@ -1,7 +1,7 @@
 import type { MeridianNode } from '../../node/node.ts';
 import type { HistoryEvent } from '../../ports/history.ts';
 
-export type WatchedFigures = Pick<
+export type WatchedMetrics = Pick<
   ReturnType<MeridianNode['metrics']>,
   'peers' | 'isWritable' | 'isFilled' | 'isDamaged' | 'clockAheadMs' | 'layout' | 'namespaces' | 'quotas' | 'backups'
 >;
@@ -19,8 +19,8 @@ interface Fact extends News {
 /** The current facts, by subject. */
 export type Facts = ReadonlyMap<string, Fact>;
 
-export function factsOf(figures: WatchedFigures): Facts {
-  const { peers, layout, namespaces, quotas, backups } = figures;
+export function factsOf(metrics: WatchedMetrics): Facts {
+  const { peers, layout, namespaces, quotas, backups } = metrics;
   const facts = new Map<string, Fact>();
   const check = (subject: string, isWell: boolean, problem: string, recovery: string): void => {
     facts.set(subject, {
@@ -37,16 +37,16 @@ export function factsOf(figures: WatchedFigures): Facts {
     if (version !== null)
       facts.set(`version ${node}`, { kind: 'change', text: `${node} runs version ${version}.`, isExpected: true });
   }
-  check('writes', figures.isWritable, 'This store cannot accept writes.', 'This store accepts writes again.');
-  check('damage', !figures.isDamaged, 'Store files are corrupt.', 'The corrupt store was repaired.');
+  check('writes', metrics.isWritable, 'This store cannot accept writes.', 'This store accepts writes again.');
+  check('damage', !metrics.isDamaged, 'Store files are corrupt.', 'The corrupt store was repaired.');
   check(
     'clock',
-    figures.clockAheadMs === 0,
+    metrics.clockAheadMs === 0,
     "This node's clock is out of sync.",
     "This node's clock is in sync again.",
   );
-  const filling = figures.isFilled ? 'Bootstrap complete.' : 'Bootstrapping: copying data from other replicas.';
-  facts.set('filling', { kind: 'change', text: filling, isExpected: figures.isFilled });
+  const filling = metrics.isFilled ? 'Bootstrap complete.' : 'Bootstrapping: copying data from other replicas.';
+  facts.set('filling', { kind: 'change', text: filling, isExpected: metrics.isFilled });
   const isStable = layout.phase === 'stable';
   const change = isStable ? 'The layout change has ended.' : 'A layout change is in progress.';
   facts.set('layout', { kind: 'change', text: change, isExpected: isStable });
@@ -85,6 +85,6 @@ export function newsOf(before: Facts | undefined, now: Facts): readonly News[] {
 }
 
 /** A lag of 0 to an unreachable peer counts as unknown: it only means that no change is waiting, and not that the peer is up to date. */
-export function knownLagMs({ reachable, lagMs }: WatchedFigures['peers'][number]): number | null {
+export function knownLagMs({ reachable, lagMs }: WatchedMetrics['peers'][number]): number | null {
   return lagMs === 0 && !reachable ? null : lagMs;
 }

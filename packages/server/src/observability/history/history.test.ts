@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { CacheReads } from '../../ports/machine.ts';
 import { metricsSummary } from '../metrics-summary.ts';
 import { OperationTimes } from '../operation-times.ts';
-import type { WatchedFigures } from './facts.ts';
+import type { WatchedMetrics } from './facts.ts';
 import { HISTORY_EVENTS_MAX, HISTORY_PERIODS_MAX, History } from './history.ts';
 
 const peer = (reachable: boolean, lagMs = 0, version: string | null = '0.4.0') => ({
@@ -37,7 +37,7 @@ function started(cache?: CacheReads) {
   const history = new History({
     clock: { wallMs: () => nowMs, monotonicMs: () => nowMs, timer },
     log: { error: (_fields, event) => expect.unreachable(event) },
-    metrics: () => node.figures as unknown as WatchedFigures,
+    metrics: () => node.figures as unknown as WatchedMetrics,
     counts: () => ({
       buckets: meter.buckets(),
       sumMs: meter.sumMs(),
@@ -61,7 +61,7 @@ function started(cache?: CacheReads) {
   const summary = () =>
     metricsSummary(
       { node: 'us-1', region: 'us', engine: 'postgres' },
-      node.figures as unknown as WatchedFigures,
+      node.figures as unknown as WatchedMetrics,
       history.lastMinute(),
     );
   return { history, meter, node, pass, texts, summary };

@@ -2,8 +2,8 @@ import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { HistoryEvent, HistoryPeriod, HistorySource, NodeHistory } from '../../ports/history.ts';
 import type { Log } from '../../ports/log.ts';
 import type { CacheReads } from '../../ports/machine.ts';
-import { type Facts, factsOf, knownLagMs, type News, newsOf, type WatchedFigures } from './facts.ts';
-import { figuresBetween, type HistoryCounters } from './period.ts';
+import { type Facts, factsOf, knownLagMs, type News, newsOf, type WatchedMetrics } from './facts.ts';
+import { type HistoryCounters, statsBetween } from './period.ts';
 
 /** The interval at which the node's state is polled. A condition that begins and ends between two polls produces no event. */
 const POLL_EVERY_MS = 1_000;
@@ -32,7 +32,7 @@ export function cacheReadsIn({ before, now }: RecentCounters): CacheReads | unde
 export interface HistoryDependencies {
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs' | 'timer'>;
   readonly log: Pick<Log, 'error'>;
-  readonly metrics: () => WatchedFigures;
+  readonly metrics: () => WatchedMetrics;
   readonly counts: () => HistoryCounters;
 }
 
@@ -74,7 +74,7 @@ export class History implements HistorySource {
   /** The average over `lastMinute`. */
   operationsPerSecond(): number {
     const { before, now, lengthMs } = this.lastMinute();
-    return lengthMs === 0 ? 0 : (1_000 * figuresBetween(before, now).operations) / lengthMs;
+    return lengthMs === 0 ? 0 : (1_000 * statsBetween(before, now).operations) / lengthMs;
   }
 
   #schedulePoll(running: RunningPeriod): void {
@@ -93,11 +93,11 @@ export class History implements HistorySource {
   }
 
   #poll(running: RunningPeriod): void {
-    const figures = this.#dependencies.metrics();
-    const facts = factsOf(figures);
+    const snapshot = this.#dependencies.metrics();
+    const facts = factsOf(snapshot);
     for (const news of newsOf(this.#facts, facts)) this.#recordEvent(news);
     this.#facts = facts;
-    for (const peer of figures.peers) {
+    for (const peer of snapshot.peers) {
       const lagMs = knownLagMs(peer);
       if (lagMs !== null) running.lagMs.set(peer.region, Math.max(lagMs, running.lagMs.get(peer.region) ?? 0));
     }
@@ -110,7 +110,7 @@ export class History implements HistorySource {
     this.#periods.push({
       endMs: this.#dependencies.clock.wallMs(),
       lengthMs: Math.round(next.beganAtMs - ended.beganAtMs),
-      ...figuresBetween(ended.counts, next.counts),
+      ...statsBetween(ended.counts, next.counts),
       lagMs: Object.fromEntries(ended.lagMs),
     });
     if (this.#periods.length > HISTORY_PERIODS_MAX) this.#periods.shift();

@@ -21,7 +21,7 @@ export interface HistoryCounters {
 const FAILURES = Object.entries(ERRORS).flatMap(([code, { status }]) => (status >= 500 ? [code] : []));
 
 /** What has happened between two readings of the counters. */
-export function figuresBetween(
+export function statsBetween(
   before: HistoryCounters,
   now: HistoryCounters,
 ): Omit<HistoryPeriod, 'endMs' | 'lengthMs' | 'lagMs'> {

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openFileFigures } from '../../system/machine-figures.ts';
+import { openFileStats } from '../../system/machine-figures.ts';
 import type { DiskSpace } from '../directory/disk-space.ts';
 import { SerialQueue } from '../serial-queue.ts';
 import { isUnreadable, tableName } from '../sstable/table-file.ts';
@@ -131,7 +131,7 @@ export class TableMonitor implements HeldTables {
    * will read (`isRead`). Of the others it checks only the length. Call it before LevelDB is opened, which may compact files at once.
    */
   async checkAtStart(sizes: TableSizes, isRead: (number: number) => boolean): Promise<readonly DamagedFile[]> {
-    const { openFilesMax } = await openFileFigures();
+    const { openFilesMax } = await openFileStats();
     if (openFilesMax !== null) this.#heldMax = Math.min(HELD_MAX, HELD_SHARE_MAX * openFilesMax);
     this.#add(sizes);
     await this.#hold(sizes);

@@ -14,7 +14,7 @@ export const OPEN_BYTES_MIN = 1024 * 1024;
  * The free space is cached for this long while at least `AMPLE_BYTES` are to spare. Asking the system for each commit would take 1 % of the
  * time under load.
  */
-export const FIGURE_MS = 100;
+export const FREE_SPACE_CACHE_MS = 100;
 const AMPLE_BYTES = 1024 * 1024 * 1024;
 
 /** The estimated disk overhead of a row until it is compacted: its keys, its index entry, and the temporary copies of both. */
@@ -29,8 +29,8 @@ export function bytesToWrite(rows: number, bytes: number): number {
 export class DiskSpace {
   readonly #path: string;
   readonly #reserveBytes: number;
-  #figure = 0;
-  #figureAtMs = 0;
+  #cachedBytesFree = 0;
+  #cachedAtMs = 0;
 
   constructor(path: string, reserveBytes: number) {
     this.#path = path;
@@ -40,7 +40,8 @@ export class DiskSpace {
   /** Whether `bytes` can be written without touching the reserve. If much more is free, the answer may be a moment old. */
   hasRoomFor(bytes: number): boolean {
     const needed = bytes + this.#reserveBytes;
-    const isAmple = this.#figure - needed >= AMPLE_BYTES && performance.now() - this.#figureAtMs < FIGURE_MS;
+    const isAmple =
+      this.#cachedBytesFree - needed >= AMPLE_BYTES && performance.now() - this.#cachedAtMs < FREE_SPACE_CACHE_MS;
     return isAmple || this.bytesFree() >= needed;
   }
 
@@ -57,9 +58,9 @@ export class DiskSpace {
   /** Asks the system how many bytes this process may still write, and caches the answer. */
   bytesFree(): number {
     const metrics = this.#metrics();
-    this.#figure = metrics.bavail * blockBytesOf(metrics);
-    this.#figureAtMs = performance.now();
-    return this.#figure;
+    this.#cachedBytesFree = metrics.bavail * blockBytesOf(metrics);
+    this.#cachedAtMs = performance.now();
+    return this.#cachedBytesFree;
   }
 
   /** @throws StoreFailedError */

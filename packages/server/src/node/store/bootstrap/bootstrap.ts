@@ -389,9 +389,9 @@ export class Bootstrap {
     this.#missingSinceMs ??= nowMs;
     if (this.#isMissingReported || nowMs - this.#missingSinceMs < MISSING_UNREPORTED_MS) return;
     this.#isMissingReported = true;
-    const figures = { missing: missing.join(', ') };
+    const details = { missing: missing.join(', ') };
     this.#dependencies.log.warn(
-      { event: 'bootstrap.waiting', ...figures },
+      { event: 'bootstrap.waiting', ...details },
       'bootstrap is waiting for unreachable stores; this store does not count towards quorums until it has copied their data',
     );
   }

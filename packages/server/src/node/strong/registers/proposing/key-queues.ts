@@ -76,13 +76,13 @@ export class KeyQueues {
   ): Promise<Result> {
     const isTooMuch = bytes > SMALL_BYTES && this.#pendingBytes + bytes > CHANGE_BYTES_PENDING_MAX;
     if (this.#pending >= WRITES_PENDING_MAX || isTooMuch) {
-      const figures = { changesPending: this.#pending, bytesPending: this.#pendingBytes };
-      return rateLimited('Too many changes are queued at this node.', figures);
+      const details = { changesPending: this.#pending, bytesPending: this.#pendingBytes };
+      return rateLimited('Too many changes are queued at this node.', details);
     }
     const waiting = this.#waiting.get(key);
     if (waiting && waiting.length >= WAITING_MAX) {
-      const figures = { waiting: waiting.length };
-      return rateLimited('Too many changes of this key are queued at this node.', figures);
+      const details = { waiting: waiting.length };
+      return rateLimited('Too many changes of this key are queued at this node.', details);
     }
     this.#pending += 1;
     this.#pendingBytes += bytes;
@@ -212,7 +212,7 @@ function hasFoundNoQuorum(error: unknown): boolean {
   return error instanceof MeridianError && error.code === 'QUORUM_UNAVAILABLE';
 }
 
-function rateLimited(reason: string, figures: Figures): Promise<never> {
+function rateLimited(reason: string, details: Figures): Promise<never> {
   const detail = `${reason} Nothing was written. Try again later.`;
-  return Promise.reject(new MeridianError('RATE_LIMITED', detail, figures));
+  return Promise.reject(new MeridianError('RATE_LIMITED', detail, details));
 }

@@ -27,17 +27,17 @@ export function operationFailure(operation: FailedOperation): MeridianError {
   const hasQuorumResponded = isEnough(quorum, new Set(responded));
   const missing = hasQuorumResponded ? unreachable : replicas.missing((store) => responded.includes(store));
   const reached = Math.min(replicas.size - missing.length, responded.length);
-  const figures = { required: quorum.required, reached, missingRegions: regionsOf(missing) };
-  if (isDoubtful) return outcomeUnknown('The replicas that responded did not reach consensus on the change.', figures);
+  const details = { required: quorum.required, reached, missingRegions: regionsOf(missing) };
+  if (isDoubtful) return outcomeUnknown('The replicas that responded did not reach consensus on the change.', details);
   const outcome = isRead ? 'Nothing was read.' : 'Nothing was written.';
   if (hasQuorumResponded && isReachable) {
     const detail = `The request timed out because of contention on this key. ${outcome} Try again later.`;
-    return new MeridianError('RATE_LIMITED', detail, figures);
+    return new MeridianError('RATE_LIMITED', detail, details);
   }
   const own = isRead || isWritableHere ? '' : 'The store of this node rejects writes. ';
   if (isReachable && own === '') {
     const detail = `Enough replicas can be reached, but only ${reached} of ${quorum.required} responded before the request timed out. ${outcome} Try again later, or allow more time.`;
-    return new MeridianError('QUORUM_UNAVAILABLE', detail, figures);
+    return new MeridianError('QUORUM_UNAVAILABLE', detail, details);
   }
   return quorumUnavailable(quorum, reached, missing, own + outcome);
 }
