@@ -85,9 +85,9 @@ describe.each(['default', 'exact'])('in the namespace %s', (namespace) => {
 it('resets a damaged cursor, and refuses one of other keys and text that is none', async () => {
   using first = new Watching(client.watch('c/'));
   const cursor = (await first.until('ready')).cursor ?? '';
-  using damaged = new Watching(client.watch('c/', { cursor: `A${cursor}` }));
-  await damaged.until('ready');
-  expect(damaged.resets).toEqual(['cursor']);
+  using corrupt = new Watching(client.watch('c/', { cursor: `A${cursor}` }));
+  await corrupt.until('ready');
+  expect(corrupt.resets).toEqual(['cursor']);
   await expect(client.watch('d/', { cursor }).next()).rejects.toMatchObject({ code: 'INVALID_CURSOR' });
   await expect(client.watch('c/', { cursor: '17' }).next()).rejects.toMatchObject({ code: 'INVALID_CURSOR' });
 });

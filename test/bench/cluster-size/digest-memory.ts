@@ -36,7 +36,7 @@ export function chunksOf(shape: Shape, keys: number): Chunk[] {
     chunkKeys: CHUNK_KEYS,
     replicas: () => table.replicas(placement, held[next++ % held.length]!),
     digests: new PeerDigests(self),
-    onDamaged: () => undefined,
+    onCorrupt: () => undefined,
   };
   const row = encodeRecord(record([sibling(dot('a.1', 1))]));
   const chunks = [emptyChunk(recordKey(NAMESPACE, ''), 0)];

@@ -89,7 +89,7 @@ class Side {
       ...shared,
       placement,
       self: { node: name, store: name },
-      storeChunks: new StoreChunks({ ...shared, storeName: name as StoreName, onDamaged: () => undefined }),
+      storeChunks: new StoreChunks({ ...shared, storeName: name as StoreName, onCorrupt: () => undefined }),
       localStore: new LocalStore(store, catalog, systemClock, NO_COMPRESSION, HOOKS_OF_LONE_STORE),
       peers: { ofStore: () => peer, isLive: () => true },
       calls: { call: (_to: string, _id: string, _timeoutMs: number, call: Call) => this.#call(call) },

@@ -259,7 +259,7 @@ describe('data in Redis', () => {
     await server.command('COPY', placeOf(a), placeOf(b));
     expect((await cache.lookup(STORE, 0 as Sequence, [b]))[0]).toEqual({});
     const whole = String(await server.command('GET', placeOf(a)));
-    const damaged = [
+    const corrupt = [
       '',
       'R',
       'nonsense',
@@ -268,7 +268,7 @@ describe('data in Redis', () => {
       `X${whole.slice(1)}`,
       whole.replace('0005', '00x5'),
     ];
-    for (const value of damaged) {
+    for (const value of corrupt) {
       await server.command('SET', placeOf(a), value);
       expect((await cache.lookup(STORE, 0 as Sequence, [a]))[0]?.entry).toBeUndefined();
       await cache.write(STORE, [{ key: a, entry: row(6) }]);

@@ -52,14 +52,14 @@ describe('a bucket for backups', () => {
   });
 
   it('sends an object again that was damaged on the way', async () => {
-    const damaged: (number | undefined)[] = [];
+    const corrupt: (number | undefined)[] = [];
     const forward = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
       const body = await buffer(request);
-      const isDamaged = request.method === 'PUT' && damaged.length === 0;
-      if (isDamaged) body[0]! ^= 1;
+      const isCorrupt = request.method === 'PUT' && corrupt.length === 0;
+      if (isCorrupt) body[0]! ^= 1;
       const { method = '', url, headers } = request;
       send(`${server.endpoint}${url}`, { method, headers }, (result) => {
-        if (isDamaged) damaged.push(result.statusCode);
+        if (isCorrupt) corrupt.push(result.statusCode);
         result.pipe(response.writeHead(result.statusCode!, result.headers));
       }).end(body);
     };
@@ -68,7 +68,7 @@ describe('a bucket for backups', () => {
     const endpoint = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
     const target = await openBackupTarget('s3://backups/damaged', { endpoint, environment: server.environment });
     await target.write('a', Buffer.from('content'));
-    expect(damaged).toEqual([400]);
+    expect(corrupt).toEqual([400]);
     expect(Buffer.from(await target.read('a')).toString()).toBe('content');
     proxy.closeAllConnections();
     await new Promise((resolve) => proxy.close(resolve));

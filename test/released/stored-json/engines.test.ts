@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { FieldMap } from '@meridian/core/record/legacy/field-map';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import { type DamagedFile, readReport, writeReport } from '@meridian/server/adapters/leveldb/damage/damaged-file';
+import { type CorruptFile, readReport, writeReport } from '@meridian/server/adapters/leveldb/damage/damaged-file';
 import { decodeEntry, LogEntryWriter, stateAfter } from '@meridian/server/adapters/leveldb/log/log-entry';
 import { jsonBytes, type Origin, parse, type StoredHead } from '@meridian/server/adapters/leveldb/stored-form';
 import { Presence } from '@meridian/server/adapters/postgres/presence';
@@ -42,7 +42,7 @@ describe('the embedded engine reads and writes', () => {
   });
 
   it('its report of corrupt files', async () => {
-    const files = [complete<DamagedFile>({ name: '000007.ldb', blocks: [{ first: 'ra', last: 'rm' }] })];
+    const files = [complete<CorruptFile>({ name: '000007.ldb', blocks: [{ first: 'ra', last: 'rm' }] })];
     const [read, written] = [temporaryDirectory(), temporaryDirectory()];
     writeFileSync(join(read, 'damage.json'), textOf('corruption-report'));
     expect(await readReport(read)).toEqual(files);

@@ -130,7 +130,7 @@ class BackupRun {
     const { segments } = this.#random.pick(pointAt((await listBackup(backups)).segments, Number.MAX_SAFE_INTEGER));
     const { object, pack } = this.#random.pick(segments.slice(0, Math.max(1, segments.length - 1)));
     if (pack || (segments.length > 1 && this.#random.chance(0.5))) backups.objects.delete(object.name);
-    else backups.damaged.add(object.name);
+    else backups.corrupt.add(object.name);
     const namespaces = ALL_NAMESPACES.filter(({ placement }) => placement === 'all');
     const before = await inVirtualTime(this.#cluster, this.#responsesOf(namespaces));
     await restoreSimulated(

@@ -1,7 +1,7 @@
 import { type NodeName, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { segmentsOf } from '@meridian/core/protocol/backup-names';
-import { damageName } from '@meridian/server/node/backup/copy-notes';
+import { corruptionName } from '@meridian/server/node/backup/copy-notes';
 import { listBackup } from '@meridian/server/node/backup/listing';
 import { pruneBackup } from '@meridian/server/restore/manage/prune-backup';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
@@ -173,7 +173,7 @@ export async function lostRows(operator: Operator): Promise<void> {
   cluster.withLostRows.add(member.storeName);
   member.disk.loseRows((key) => key.startsWith('default.') && random.chance(0.8));
   for (const segment of (await listBackup(cluster.backups, segmentsOf(id))).segments)
-    cluster.backups.objects.set(damageName(segment), Buffer.from(''));
+    cluster.backups.objects.set(corruptionName(segment), Buffer.from(''));
   await operator.settle();
   await operator.backUpAndCheck(0);
   const undetectedAtMs = operator.nowMs;

@@ -6,7 +6,7 @@ import { SeededRandom } from '../ports/seeded-random.ts';
 import { type SimulatedDisk, SimulatedStore } from '../ports/simulated-store.ts';
 import { ProcessClock } from '../ports/virtual-time.ts';
 
-export const DAMAGED_FILE = '000017.ldb';
+export const CORRUPT_FILE = '000017.ldb';
 
 /**
  * Ends a node, and leaves it a salvaged store that has lost the keys in `lost`. Where an `older` state of the disk has a row of such a key, the
@@ -23,7 +23,7 @@ export async function damageDisk(
   const isLost = (key: RecordKey) => compareKeys(lost.from, key) <= 0 && compareKeys(key, lost.to) < 0;
   const keys = [...new Set([...disk.durableKeys(), ...(older?.durableKeys() ?? [])])].filter(isLost);
   const writes = keys.map((key) => ({ key, record: older?.durableRecord(key) ?? null }));
-  const salvage: Salvage = { stage: 'salvaged', files: [DAMAGED_FILE], lost: [lost] };
+  const salvage: Salvage = { stage: 'salvaged', files: [CORRUPT_FILE], lost: [lost] };
   const notes = new Map([[SALVAGE_METADATA, JSON.stringify(salvage)]]);
   const clock = new ProcessClock(cluster.time, 0);
   const random = new SeededRandom(Math.floor(cluster.time.nowMs));

@@ -292,7 +292,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/restore/merge/merged-rows.ts',
-        find: 'if (!rows) copy.damagedUpTo = Math.max(copy.damagedUpTo, segment.upTo, 1);',
+        find: 'if (!rows) copy.corruptUpTo = Math.max(copy.corruptUpTo, segment.upTo, 1);',
         replacement: 'if (!rows) break;',
       },
     ],

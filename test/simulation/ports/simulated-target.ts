@@ -9,7 +9,7 @@ export class SimulatedTarget implements BackupTarget, Backup {
     store();
 
   /** Objects that a disk has damaged. The checksum of a real segment shows that. */
-  readonly damaged = new Set<string>();
+  readonly corrupt = new Set<string>();
 
   /** The credentials may not list, or may not change, objects with these prefixes. */
   denied: { readonly list?: string; readonly write?: string } = {};
@@ -43,7 +43,7 @@ export class SimulatedTarget implements BackupTarget, Backup {
   }
 
   async decode(name: string, stored: Uint8Array): Promise<Uint8Array> {
-    if (this.damaged.has(name)) throw new BackupTargetError('DAMAGED', `${name} cannot be read.`);
+    if (this.corrupt.has(name)) throw new BackupTargetError('DAMAGED', `${name} cannot be read.`);
     return stored;
   }
 

@@ -11,7 +11,7 @@ export async function restoreReadsPastDamagedObject(): Promise<void> {
   for (const [at, key] of ['before', 'damaged', 'after'].entries()) {
     const segment = { copy: EPOCH_MS, atMs: EPOCH_MS + at, ...range(at, at + 1) };
     const name = await writeSegment(backup, segment, { [key]: textRecord(key) });
-    if (key === 'damaged') backup.damaged.add(name);
+    if (key === 'damaged') backup.corrupt.add(name);
   }
   const source = { backup, nowMs: EPOCH_MS + 1_000, scratchDirectory: tmpdir() };
   const { rows } = await readBackup(source, () => true, observerOf());

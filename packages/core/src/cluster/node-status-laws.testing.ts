@@ -34,7 +34,7 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
     isReady ===
     (isInside(is) &&
       !isInTransit(is) &&
-      !is.hasDamagedFiles &&
+      !is.hasCorruptFiles &&
       (is.isVerified || is.isNewIdOnDemand) &&
       (is.isBootstrapped || is.isBootstrapLate) &&
       !(is.hasStandIn && (is.store === 'stalled' || is.store === 'unreachable'))),
@@ -54,7 +54,7 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
       status.isReady &&
       status.mayVote &&
       status.isStoreWorking &&
-      !status.isDamaged &&
+      !status.isCorrupt &&
       !is.hasOpenLoss &&
       !is.isIncomplete;
     return state === 'serving' ? isWell : !isWell && (rejection === undefined || rejection === reasonFor(state));

@@ -22,7 +22,7 @@ export const WELL: NodeFacts = {
   isBootstrapLate: false,
   isCopyingData: false,
   hasStandIn: false,
-  hasDamagedFiles: false,
+  hasCorruptFiles: false,
   hasLostKeys: false,
   isIncomplete: false,
   hasReadyPeerStore: false,

@@ -48,7 +48,7 @@ export interface NodeFacts {
   readonly lastWrite: 'stored' | 'no-room' | 'failed';
   /** Others can do the work of its store: another node of the same database, or else a majority of the stores. */
   readonly hasStandIn: boolean;
-  readonly hasDamagedFiles: boolean;
+  readonly hasCorruptFiles: boolean;
   /** Damaged files held keys that have no other replica. */
   readonly hasLostKeys: boolean;
   /** A peer has live values that this store claims to have merged, but has no record of. */
@@ -136,7 +136,7 @@ const RULES = {
   },
   // The states of the store forbid nothing. The store itself refuses what it cannot do, and a full one still takes deletes.
   damaged: {
-    when: (facts) => facts.hasDamagedFiles,
+    when: (facts) => facts.hasCorruptFiles,
     forbids: [],
     isReady: false,
     subject: 'store',
@@ -362,8 +362,8 @@ class NodeStatus {
   }
 
   /** Whether damaged files make it refuse requests, in a way that other replicas cannot repair. */
-  get isDamaged(): boolean {
-    return this.#facts.hasDamagedFiles || this.#facts.hasLostKeys;
+  get isCorrupt(): boolean {
+    return this.#facts.hasCorruptFiles || this.#facts.hasLostKeys;
   }
 
   /** Whether load balancers should send it requests. */

@@ -67,8 +67,8 @@ describe('a delta', () => {
     fc.assert(
       fc.property(edited, fc.boolean(), fc.nat(), fc.nat(255), ({ base, target }, isInBase, at, byte) => {
         const [delta, held] = [deltaOf(base, target, hash) as Uint8Array, base.slice()];
-        const damaged = isInBase ? held : delta;
-        damaged[at % damaged.length] = byte;
+        const corrupt = isInBase ? held : delta;
+        corrupt[at % corrupt.length] = byte;
         expect(hash(applyDelta(held, delta, hash, BYTES_MAX) ?? target)).toBe(hash(target));
       }),
     );

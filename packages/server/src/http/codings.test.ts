@@ -119,8 +119,8 @@ describe('compressed bodies', () => {
       expect(bomb.length).toBeLessThan(BOMB_BYTES / 1_000);
       expect((await send(coding, bomb)).json()).toMatchObject({ status: 413, code: 'VALUE_TOO_LARGE' });
       const whole = compressed[coding];
-      for (const damaged of [Buffer.from('plain'), whole.subarray(0, -8), Buffer.concat([whole, Buffer.from('more')])])
-        expect((await send(coding, damaged)).json()).toMatchObject({ status: 400, code: 'INVALID_BODY' });
+      for (const corrupt of [Buffer.from('plain'), whole.subarray(0, -8), Buffer.concat([whole, Buffer.from('more')])])
+        expect((await send(coding, corrupt)).json()).toMatchObject({ status: 400, code: 'INVALID_BODY' });
     }
     const other = await send('br', Buffer.from('x'));
     expect(other.json()).toMatchObject({ status: 415, code: 'UNSUPPORTED_MEDIA_TYPE' });

@@ -102,7 +102,7 @@ export class MeridianNode {
     shareCommits(context);
     await context.upgrade.start();
     identity.start();
-    await repair.damagedStore.beginBootstrap();
+    await repair.corruptStore.beginBootstrap();
     await bootstrap.start();
     // A store that fails takes no client's write either, and the job tries again.
     inBackground(context.log, 'noting that the store is new', this.#components.earlyWrites.recordWriter());
@@ -243,7 +243,7 @@ export class MeridianNode {
         .flatMap(({ id, name, localReads }) => (localReads ? { name, held: strong.heldLeases.in(id).length } : [])),
       isWritable: context.status.isStoreWorking,
       slow: slowComponents(context),
-      isDamaged: context.status.isDamaged,
+      isCorrupt: context.status.isCorrupt,
       isIncomplete: context.incompleteStores.hasOwn,
       openLosses: context.losses.open.length,
       clockAheadMs: context.clusterClock.ownAheadMs(),

@@ -50,7 +50,7 @@ const nodeFigures = {
   storesReplaced: 0,
   comparisons: 0,
   recordsRepaired: 0,
-  recordsDamaged: 0,
+  recordsCorrupt: 0,
   recordsReplaced: 0,
   sender: { rowsSent: 0, inFlightBytes: 0 },
   receiver: { rowsMerged: 0, gaps: 0, inboxBytes: 0 },
@@ -160,7 +160,7 @@ it('has the figures that alerts rest on, in their units, and none that is unknow
   const link = { fullForMs: 0, via: null, isFailing: false, queuedBytes: 0, sentBytes: {} };
   const troubled = {
     ...nodeFigures,
-    isDamaged: true,
+    isCorrupt: true,
     isWritable: false,
     slow: { disk: true, node: false, links: ['ap-1'] },
     removal: { ...nodeFigures.removal, lagMs: 2_000, waitingFor: [{ store: 'ap-1', keys: 4, sinceMs: 7_500 }] },

@@ -62,19 +62,19 @@ export class Metrics {
       'Records that comparisons have changed, on either side',
       (now) => now.recordsRepaired,
     );
-    add('records_damaged_total', 'Records found damaged on the disk', (now) => now.recordsDamaged);
+    add('records_damaged_total', 'Records found damaged on the disk', (now) => now.recordsCorrupt);
     add('records_replaced_total', 'Damaged records replaced from other replicas', (now) => now.recordsReplaced);
     add(
       'store_damaged_files',
       'Corrupted files of this store, until an hour after their repair',
-      (now) => now.filesDamaged,
+      (now) => now.filesCorrupt,
     );
     add('store_incomplete', '1 if the store has lost rows that other replicas still have', (now) =>
       Number(now.isIncomplete),
     );
     add('open_losses', 'Losses of a majority of replicas that no operator has accepted yet', (now) => now.openLosses);
     add('store_damaged', '1 while this store refuses requests because of damaged files', (now) =>
-      now.isDamaged ? 1 : 0,
+      now.isCorrupt ? 1 : 0,
     );
     add('replication_rows_sent_total', 'Records sent to other stores', (now) => now.sender.rowsSent);
     add('replication_rows_merged_total', 'Records merged from other stores', (now) => now.receiver.rowsMerged);

@@ -330,7 +330,7 @@ export interface Store {
    * Set once the open store has found that its files are damaged: their names, as far as they are known. From then on all reads and updates
    * fail. What is whole can be salvaged when the store is opened again.
    */
-  readonly damagedFiles?: readonly string[] | undefined;
+  readonly corruptFiles?: readonly string[] | undefined;
   /** The sequence of the last durable write; 0 for an empty store. The store numbers its writes consecutively. */
   readonly sequence: Sequence;
   /** For each other store, how far this one has durably replicated its writes. */

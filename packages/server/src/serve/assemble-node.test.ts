@@ -30,7 +30,7 @@ async function start(sections: object, flags: object) {
     version: '1.0.0',
     log: pino({ level: 'silent' }),
     spans: undefined,
-    onStoreDamaged() {},
+    onStoreCorrupt() {},
     onStoreLeftOpen() {},
   });
   onTestFinished(() => Promise.all([http.stop(0), redis?.stop(0)]).then(() => meridian.stop()));

@@ -90,7 +90,7 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
     process.exit(1);
   };
   const running = await restartingNode({
-    start: (onStoreDamaged) => startOnce({ ...options, ...own, log, spans: spans?.sink, onStoreDamaged, onReplaced }),
+    start: (onStoreCorrupt) => startOnce({ ...options, ...own, log, spans: spans?.sink, onStoreCorrupt, onReplaced }),
     waitFor: (starting) => closesInTime(starting, log, options),
     onFailed: (error) => {
       log.error(
@@ -114,7 +114,7 @@ interface NodeStart extends StartOptions {
   readonly inFile: ClusterFile['regions'][number];
   readonly log: ReturnType<typeof openLog>;
   readonly spans: SpanSink | undefined;
-  readonly onStoreDamaged: () => void;
+  readonly onStoreCorrupt: () => void;
   readonly onReplaced?: (reason: string) => void;
 }
 
@@ -146,7 +146,7 @@ async function startOnce(options: NodeStart): Promise<StartedNode> {
  * Gives the node the adapters that its settings ask for, and its front ends. `node/wiring/connect-parts.ts` builds what is inside the node.
  */
 export async function assembleNode(options: NodeStart) {
-  const { clusterFile, secrets, nodeName, settings, version, place, inFile, log, onStoreDamaged } = options;
+  const { clusterFile, secrets, nodeName, settings, version, place, inFile, log, onStoreCorrupt } = options;
   const node = nodeName as NodeName;
   const region = inFile.name as RegionName;
   const nodes = nodesWithDifferentCache(inFile, place);
@@ -200,7 +200,7 @@ export async function assembleNode(options: NodeStart) {
     shedding,
     jwtVerifier,
     alertNews: alerts,
-    onStoreDamaged,
+    onStoreCorrupt,
     adapterProblems: adapterProblems({
       certificates: tls?.files,
       jwtVerifier,

@@ -44,11 +44,11 @@ describe('markers and requests that are not decoded', () => {
       const bytes = encodeRegisterValue(one);
       expect(decodeEncodedValue(bytes)?.markers).toEqual(one.markers);
       expect(decodeEncodedValue(bytes)?.body).toEqual(one.body);
-      const damaged = [...bytes.keys()].flatMap((at) => [
+      const corrupt = [...bytes.keys()].flatMap((at) => [
         bytes.subarray(0, at),
         ...[0, 1, 2, 3, 0x10, 0x30, 0x41, 0x42, 0x81, 0xc1, 0xff].map((byte) => bytes.with(at, byte)),
       ]);
-      const differing = damaged.filter(
+      const differing = corrupt.filter(
         (some) => isRejected(decodeEncodedValue, some) !== isRejected(decodeRegisterValue, some),
       );
       expect(differing).toEqual([]);

@@ -97,10 +97,10 @@ describe('questions to a replica', () => {
     let read = 0;
     fc.assert(
       fc.property(fc.nat({ max: whole.length - 1 }), fc.nat({ max: 255 }), (at, byte) => {
-        const damaged = whole.slice();
-        damaged[at] = byte;
+        const corrupt = whole.slice();
+        corrupt[at] = byte;
         try {
-          const back = decodeQuestions(damaged, questions.length);
+          const back = decodeQuestions(corrupt, questions.length);
           expect(decodeQuestions(encodeQuestions(back), back.length)).toHaveLength(back.length);
           read += 1;
         } catch (error) {

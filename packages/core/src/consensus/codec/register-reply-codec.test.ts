@@ -111,10 +111,10 @@ describe('replies of a replica', () => {
     let read = 0;
     fc.assert(
       fc.property(fc.nat({ max: whole.length - 1 }), fc.nat({ max: 255 }), (at, byte) => {
-        const damaged = whole.slice();
-        damaged[at] = byte;
+        const corrupt = whole.slice();
+        corrupt[at] = byte;
         try {
-          expect(decodeReplies(damaged, asked)).toHaveLength(asked.length);
+          expect(decodeReplies(corrupt, asked)).toHaveLength(asked.length);
           read += 1;
         } catch (error) {
           if (!(error instanceof MalformedBytes)) throw error;

@@ -123,7 +123,7 @@ class FoundEntries {
           typeof name !== 'string' ||
           typeof value !== 'string' ||
           (isCount && !WHOLE.test(value)) ||
-          isDamaged(write)
+          isCorrupt(write)
         )
           throw new TypeError('a field is corrupt');
         const compared = this.#recordEntry(name, { value, isCount, write, keptBy: 0, lastIn: 0 });
@@ -156,7 +156,7 @@ class FoundEntries {
 /** A store id longer than this shows that a version is damaged. Real ids are far shorter. */
 const STORE_LENGTH_MAX = 256;
 
-function isDamaged(write: LegacyFieldWrite | undefined): boolean {
+function isCorrupt(write: LegacyFieldWrite | undefined): boolean {
   if (!write) return false;
   const { store, sequence, timeMs } = write;
   return (

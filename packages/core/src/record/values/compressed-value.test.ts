@@ -35,7 +35,7 @@ function registerBytes(value: TypedBytes): Uint8Array {
 }
 
 /** Each form of the compressed value with one bit changed. */
-function* damagedForms(): Generator<TypedBytes> {
+function* corruptForms(): Generator<TypedBytes> {
   for (let bit = 0; bit < 8 * COMPRESSED.body.length; bit++)
     yield {
       ...COMPRESSED,
@@ -52,8 +52,8 @@ describe.each(Object.entries(PLACES))('a packed value %s', (_name, holding) => {
   });
 
   it('makes its record unreadable if any bit has changed', () => {
-    for (const damaged of damagedForms())
-      expect(() => decodeRecord(encodeRecord(holding(damaged)))).toThrow(MalformedBytes);
+    for (const corrupt of corruptForms())
+      expect(() => decodeRecord(encodeRecord(holding(corrupt)))).toThrow(MalformedBytes);
   });
 
   it('replaces the plain form of the same write, and is not replaced by it', () => {
@@ -73,7 +73,7 @@ describe('a compressed value', () => {
   it('is read from a register, unless any bit has changed', () => {
     const read = (value: TypedBytes) => readEncodedValue(new ByteReader(registerBytes(value))) as RegisterValue;
     expect(read(COMPRESSED)).toMatchObject(COMPRESSED);
-    for (const damaged of damagedForms()) expect(() => read(damaged)).toThrow(MalformedBytes);
+    for (const corrupt of corruptForms()) expect(() => read(corrupt)).toThrow(MalformedBytes);
   });
 
   it('gives back any bytes with their type', () => {

@@ -32,7 +32,7 @@ export interface ScanRules {
   /** Returns the stores that hold a key. */
   readonly replicas: (key: RecordKey) => readonly Replica[];
   readonly digests: PeerDigests;
-  readonly onDamaged: (key: RecordKey) => void;
+  readonly onCorrupt: (key: RecordKey) => void;
 }
 
 /**

@@ -29,7 +29,7 @@ const rules: Omit<ScanRules, 'digests'> = {
   hashes,
   chunkKeys: 4,
   replicas: (key) => LISTS[Number(testHash(key) >> 60n) % LISTS.length] as readonly Replica[],
-  onDamaged: () => expect.fail('no row is damaged'),
+  onCorrupt: () => expect.fail('no row is damaged'),
 };
 const isOn = (key: RecordKey, store: StoreName) => rules.replicas(key).some((replica) => replica.store === store);
 const DIGESTS = new Map([LEFT, RIGHT].map((store) => [store, new PeerDigests(store)]));

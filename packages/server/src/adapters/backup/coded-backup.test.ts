@@ -69,8 +69,8 @@ describe('a coded segment', () => {
       return changed;
     });
     const cuts = [20, 100, 216, 300, CHUNK + 16, 2 * CHUNK, stored.length - 1].map((at) => stored.subarray(0, at));
-    for (const damaged of [...changes, ...cuts]) {
-      await expect(read(damaged, identity)).rejects.toMatchObject({
+    for (const corrupt of [...changes, ...cuts]) {
+      await expect(read(corrupt, identity)).rejects.toMatchObject({
         problem: expect.stringMatching(/DAMAGED|LOCKED/),
         message: expect.not.stringContaining(identity),
       });

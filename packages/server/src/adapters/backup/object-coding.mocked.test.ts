@@ -28,8 +28,8 @@ describe.each(NODES)('an object of a Node %s', (_writer, { compressObject }) => 
       expect(CONTENT.equals(expandObject(object) as Uint8Array)).toBe(true);
       const changed = (place: number) => object.map((byte, at) => (at === place ? byte ^ 1 : byte));
       const cut = [0, 3, object.length >> 1, object.length - 1].map((length) => object.subarray(0, length));
-      for (const damaged of [...[0, 999, object.length - 6].map(changed), ...cut])
-        expect(expandObject(damaged)?.length).toBeUndefined();
+      for (const corrupt of [...[0, 999, object.length - 6].map(changed), ...cut])
+        expect(expandObject(corrupt)?.length).toBeUndefined();
     },
   );
 });

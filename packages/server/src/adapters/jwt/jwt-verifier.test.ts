@@ -84,15 +84,15 @@ describe('a JWT', () => {
       JSON.stringify({ ...JSON.parse(Buffer.from(payload, 'base64url').toString()), roles: ['admins'] }),
     ).toString('base64url');
     const { verifier } = open();
-    for (const damaged of [
+    for (const corrupt of [
       `${header}.${admin}.${signature}`,
       `${header}.${payload}.`,
       `${header}.${payload}.${signature.slice(0, -4)}`,
       `${header}.${payload}.${signature[0] === 'A' ? 'B' : 'A'}${signature.slice(1)}`,
     ])
-      expect(await verifier.verify(damaged, Date.now()), damaged).toEqual({ problem: 'wrong signature' });
-    for (const damaged of ['a.b.c', `${header}..${signature}`, `e30.${payload}.${signature}`, `x${token}`])
-      expect(await verifier.verify(damaged, Date.now()), damaged).toHaveProperty('problem');
+      expect(await verifier.verify(corrupt, Date.now()), corrupt).toEqual({ problem: 'wrong signature' });
+    for (const corrupt of ['a.b.c', `${header}..${signature}`, `e30.${payload}.${signature}`, `x${token}`])
+      expect(await verifier.verify(corrupt, Date.now()), corrupt).toHaveProperty('problem');
   });
 
   it('is refused without a signature', async () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Database } from './database.ts';
-import { cutDamagedLogs, readFileList } from './file-list.ts';
+import { cutCorruptLogs, readFileList } from './file-list.ts';
 
 const LIMITS = { cacheBytes: 1024 * 1024, bufferBytes: 1024 * 1024, fileBytes: 1024 * 1024 };
 const KEY = 'key' as RecordKey;
@@ -69,6 +69,6 @@ it('does not cut off a damaged flush, whose log is gone', async () => {
 it('leaves LevelDB only one log to replay, so that it cannot skip one and apply the next', async () => {
   const logs = ['000100.log', '000101.log'].map((name) => join(path, name));
   for (const log of logs) await writeFile(log, change);
-  await cutDamagedLogs(path, { ...(await readFileList(path)), logNumber: 100 });
+  await cutCorruptLogs(path, { ...(await readFileList(path)), logNumber: 100 });
   expect(await Promise.all(logs.map((log) => readFile(log)))).toEqual([change, Buffer.alloc(0)]);
 });

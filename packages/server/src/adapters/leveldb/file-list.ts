@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DamageFound } from './damage/damaged-file.ts';
+import { CorruptStoreError } from './damage/damaged-file.ts';
 import { hasIntactRecordAfter, intactChanges } from './damage/log-records.ts';
 import type { TableSizes } from './damage/table-monitor.ts';
 import { LevelByteReader } from './sstable/byte-reader.ts';
@@ -26,20 +26,20 @@ const FIELD = { comparator: 1, logNumber: 2, compactedUpTo: 5, removed: 6, added
  * @throws DamageFound
  */
 export async function readFileList(path: string): Promise<FileList> {
-  const damaged = (name: string) =>
-    new DamageFound([{ name }], `the store cannot be opened: ${join(path, name)} is damaged or missing`);
+  const corrupt = (name: string) =>
+    new CorruptStoreError([{ name }], `the store cannot be opened: ${join(path, name)} is damaged or missing`);
   const name = /^(MANIFEST-\d+)\n$/.exec(String(await readIfReadable(join(path, 'CURRENT'))))?.[1];
-  if (name === undefined) throw damaged('CURRENT');
+  if (name === undefined) throw corrupt('CURRENT');
   const bytes = (await readIfReadable(join(path, name))) ?? Buffer.alloc(0);
   const { changes, end } = intactChanges(bytes);
   const list = listOf(changes);
-  if (!list || !isSafeToTruncate(path, bytes, end, list)) throw damaged(name);
+  if (!list || !isSafeToTruncate(path, bytes, end, list)) throw corrupt(name);
   // Detect a manifest that has lost a record, because LevelDB would open without an error and delete the SSTables that are not listed. The
   // sign is that the log file named in the manifest is gone, while a later one exists. That cannot happen otherwise: LevelDB deletes a log
   // file only after it has synced a manifest record that names a later one.
   const logs = (await logsIn(path)).map((log) => Number.parseInt(log, 10));
   const { logNumber } = list;
-  if (logNumber > 0 && !logs.includes(logNumber) && logs.some((log) => log > logNumber)) throw damaged(name);
+  if (logNumber > 0 && !logs.includes(logNumber) && logs.some((log) => log > logNumber)) throw corrupt(name);
   return list;
 }
 
@@ -104,7 +104,7 @@ export async function cutTornFileList(path: string): Promise<boolean> {
  *
  * That loses nothing, because our write-ahead log has whatever is not in SSTables yet.
  */
-export async function cutDamagedLogs(path: string, { logNumber }: FileList): Promise<void> {
+export async function cutCorruptLogs(path: string, { logNumber }: FileList): Promise<void> {
   const [oldest, ...later] = (await logsIn(path)).filter((name) => Number.parseInt(name, 10) >= logNumber);
   if (oldest === undefined) return;
   for (const name of later) await truncate(join(path, name));

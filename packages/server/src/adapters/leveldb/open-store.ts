@@ -7,8 +7,8 @@ import type { StoreState } from '../commit-batch.ts';
 import { LegacyLmdbStore, lastWriteOf } from '../lmdb/released-store.ts';
 import type { FileLock } from '../system/file-lock.ts';
 import {
-  type DamagedFile,
-  DamageFound,
+  type CorruptFile,
+  CorruptStoreError,
   isCorruption,
   readReport,
   removeReport,
@@ -28,7 +28,7 @@ import {
 } from './directory/store-directory.ts';
 import { lockStore } from './directory/store-lock.ts';
 import { EmbeddedStore, type EmbeddedStoreOptions, FULL_CODES, ID_LENGTH } from './embedded-store.ts';
-import { cutDamagedLogs, liveSpans, readFileList } from './file-list.ts';
+import { cutCorruptLogs, liveSpans, readFileList } from './file-list.ts';
 import { CommitLog, removeEmptyLog, SEGMENT_FILES } from './log/commit-log.ts';
 import { FLUSH_LIMITS } from './logged-database.ts';
 import { PendingRows } from './memtable/pending-rows.ts';
@@ -134,8 +134,8 @@ async function openOrSalvage(options: OpenOptions, space: DiskSpace, lock: FileL
   try {
     return await openMonitored(options, space, lock);
   } catch (error) {
-    if (!(error instanceof DamageFound)) throw error;
-    await salvageDamaged(error, options, space);
+    if (!(error instanceof CorruptStoreError)) throw error;
+    await salvageCorrupt(error, options, space);
     return openMonitored(options, space, lock);
   }
 }
@@ -145,13 +145,13 @@ async function openOrSalvage(options: OpenOptions, space: DiskSpace, lock: FileL
  * operator has accepted the loss.
  * @throws StoreOpenError, which names the damaged files
  */
-async function salvageDamaged(damage: DamageFound, options: OpenOptions, space: DiskSpace): Promise<void> {
+async function salvageCorrupt(corruption: CorruptStoreError, options: OpenOptions, space: DiskSpace): Promise<void> {
   const { path, folder: directory, storeName, random, hasOtherStores = false, limits = FLUSH_LIMITS } = options;
   if (!hasOtherStores && !isLossAccepted(path)) {
     const advice = `No other store has its data: restore a backup, or create the file ${join(path, ACCEPT_FILE)} to continue with the undamaged rows`;
-    throw new StoreOpenError('UNREADABLE', `${damage.message}. ${advice}`, damage);
+    throw new StoreOpenError('UNREADABLE', `${corruption.message}. ${advice}`, corruption);
   }
-  options.onSalvaging?.(damage.message);
+  options.onSalvaging?.(corruption.message);
   const idAfter = (former: StoreId | undefined): StoreId => {
     ensureOwn(former, options);
     return storeIdFor(storeName, random.id(ID_LENGTH));
@@ -159,7 +159,7 @@ async function salvageDamaged(damage: DamageFound, options: OpenOptions, space: 
   try {
     const replaced = await replaceBySalvage({
       from: directory,
-      known: damage.files,
+      known: corruption.files,
       idAfter,
       hasOtherStores,
       logSalt: random.uint32(),
@@ -169,7 +169,7 @@ async function salvageDamaged(damage: DamageFound, options: OpenOptions, space: 
     });
     options.onSalvaged?.(replaced);
   } catch (error) {
-    throw failedOpening(`${damage.message}, and the undamaged rows cannot be copied`, error);
+    throw failedOpening(`${corruption.message}, and the undamaged rows cannot be copied`, error);
   }
 }
 
@@ -181,7 +181,7 @@ async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileL
   const { folder: directory } = options;
   const reported = await readReport(directory);
   if (reported?.length === 0 && (await needsOnlyRepair(directory, options.onInspecting))) await removeReport(directory);
-  else if (reported) throw damageIn(directory, reported);
+  else if (reported) throw corruptionIn(directory, reported);
   const monitor = new TableMonitor(join(directory, ROWS_DIRECTORY), space, options.monitorLimits);
   try {
     return await openLocked(options, space, lock, monitor);
@@ -190,16 +190,16 @@ async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileL
     await monitor.close(isCorruption(cause));
     if (monitor.found.length === 0 && !isCorruption(cause)) throw error;
     // If LevelDB has been open, it may have compacted the damaged files away. Save a report, so that the next start knows of the damage.
-    const mayBeCompacted = !(error instanceof DamageFound) && monitor.found.some(({ blocks }) => blocks);
+    const mayBeCompacted = !(error instanceof CorruptStoreError) && monitor.found.some(({ blocks }) => blocks);
     if (mayBeCompacted) await writeReport(directory, monitor.found).catch(() => undefined);
-    throw damageIn(directory, monitor.found, cause);
+    throw corruptionIn(directory, monitor.found, cause);
   }
 }
 
-function damageIn(directory: string, files: readonly DamagedFile[], cause?: unknown): DamageFound {
+function corruptionIn(directory: string, files: readonly CorruptFile[], cause?: unknown): CorruptStoreError {
   const names = files.map(({ name }) => name).join(', ');
   const why = names ? `these files are damaged or missing: ${names}` : 'LevelDB has found damage in its files';
-  return new DamageFound(files, `the store cannot be opened: ${join(directory, ROWS_DIRECTORY)}: ${why}`, cause);
+  return new CorruptStoreError(files, `the store cannot be opened: ${join(directory, ROWS_DIRECTORY)}: ${why}`, cause);
 }
 
 async function openLocked(
@@ -290,7 +290,7 @@ async function openRepaired(
     return database;
   } catch (error) {
     await database?.close();
-    if (error instanceof DamageFound) throw error;
+    if (error instanceof CorruptStoreError) throw error;
     throw failedOpening(`the store at ${path} cannot be repaired now, and the next start tries again`, error);
   }
 }
@@ -328,7 +328,7 @@ async function openLmdbStoreAt(path: string, found: StoredMetadata | undefined):
     const lastWrite = await lastWriteOf(path);
     if (found && (lastWrite === undefined || lastWrite === found.origin?.lastWrite)) return undefined;
     // Do not pass on `DamageFound`: damage in the old store must not trigger a salvage of the one in LevelDB.
-    throw error instanceof DamageFound ? new StoreOpenError('UNREADABLE', error.message, error) : error;
+    throw error instanceof CorruptStoreError ? new StoreOpenError('UNREADABLE', error.message, error) : error;
   }
 }
 
@@ -382,12 +382,12 @@ async function openDatabase(
     const isNew = !files.some((file) => file === 'CURRENT' || /\.(ldb|log)$/.test(file));
     if (isNew) await makeDatabase(rows, limits);
     const list = await readFileList(rows);
-    const damaged = await monitor.checkAtStart(list.tables, (number) => holdsState(list.spans.get(number)));
-    if (damaged.length > 0) throw damageIn(directory, damaged);
-    await cutDamagedLogs(rows, list);
+    const corrupt = await monitor.checkAtStart(list.tables, (number) => holdsState(list.spans.get(number)));
+    if (corrupt.length > 0) throw corruptionIn(directory, corrupt);
+    await cutCorruptLogs(rows, list);
     return { database: await Database.open(rows, limits, false, { held: monitor, spans: liveSpans(list) }), isNew };
   } catch (error) {
-    if (error instanceof DamageFound) throw error;
+    if (error instanceof CorruptStoreError) throw error;
     throw new StoreOpenError('UNREADABLE', `the store at ${directory} cannot be opened: ${messageOf(error)}`, error);
   }
 }
@@ -398,7 +398,7 @@ async function openDatabase(
  */
 async function reopenDatabase(rows: string, limits: DatabaseLimits, monitor: TableMonitor): Promise<Database> {
   const list = existsSync(join(rows, 'CURRENT')) ? await readFileList(rows) : undefined;
-  if (list) await cutDamagedLogs(rows, list);
+  if (list) await cutCorruptLogs(rows, list);
   return Database.open(rows, limits, false, { held: monitor, spans: list && liveSpans(list) });
 }
 

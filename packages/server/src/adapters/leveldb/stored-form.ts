@@ -2,7 +2,7 @@ import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { xxh32 } from '@node-rs/xxhash';
 import type { StoredRow } from '../../ports/store.ts';
 import type { KeylessRow } from '../commit-batch.ts';
-import { DamagedRead } from './damage/damaged-file.ts';
+import { CorruptReadError } from './damage/damaged-file.ts';
 import { SEQUENCE_BYTES, writeSequence } from './key-codec.ts';
 import { ALL_KEYS, overlap, type TableSpan } from './sstable/table-file.ts';
 
@@ -143,7 +143,7 @@ export function intactRowOf(key: RecordKey, value: Buffer): StoredRow | undefine
 /** @throws DamagedRead */
 export function rowOf(key: RecordKey, value: Buffer): StoredRow {
   const row = intactRowOf(key, value);
-  if (!row) throw new DamagedRead();
+  if (!row) throw new CorruptReadError();
   return row;
 }
 

@@ -77,14 +77,14 @@ it('closes the connection if a compressed message is damaged, or expands to more
   const intact = await send(whole);
   await until(() => b.listener.messages.length === 1);
   intact.socket.destroy();
-  const damaged = Array.from({ length: 20 }, (_none, part) => {
+  const corrupt = Array.from({ length: 20 }, (_none, part) => {
     const bytes = Buffer.from(whole);
     const place = Math.floor((part * whole.length) / 20);
     bytes[place] = (bytes[place] as number) ^ 1;
     return bytes;
   });
   const others = [whole.subarray(0, -6), Buffer.concat([whole, Buffer.of(0)]), zstdCompressSync(Buffer.alloc(2 ** 28))];
-  for (const block of [...damaged, ...others]) {
+  for (const block of [...corrupt, ...others]) {
     const { garbage } = b.transport.metrics().rejected;
     const stranger = await send(block);
     await until(() => stranger.isClosed);

@@ -98,8 +98,8 @@ describe('certificate files', () => {
   it('are refused without a certificate, and with a damaged one', () => {
     expect(() => check(contents(own, { certificate: readFileSync(own.key) }))).toThrow('it contains no certificate');
     expect(() => check(contents(own, { ca: Buffer.alloc(0) }))).toThrow('it contains no certificate');
-    const damaged = Buffer.from(ca.toString().replace(/\n[\w+/]{20}/, '\n'));
-    expect(() => check(contents(own, { ca: damaged }))).toThrow('a certificate in it is corrupt');
+    const corrupt = Buffer.from(ca.toString().replace(/\n[\w+/]{20}/, '\n'));
+    expect(() => check(contents(own, { ca: corrupt }))).toThrow('a certificate in it is corrupt');
   });
 
   it('may have an expired root beside a valid one, but not alone', () => {

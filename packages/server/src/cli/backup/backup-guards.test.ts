@@ -256,7 +256,7 @@ describe('reading a backup', () => {
 
   it('says which times are damaged, and asks for a new copy only until there is one', async () => {
     await writeSegment(target, { atMs: AT_MS });
-    target.damaged.add(await writeSegment(target, { copy: AT_MS, atMs: AT_MS + 10_000, ...range(1, 2) }));
+    target.corrupt.add(await writeSegment(target, { copy: AT_MS, atMs: AT_MS + 10_000, ...range(1, 2) }));
     expect((await backup('verify')).err).toMatch(/us from 2026-01-02 00:00:10 UTC on.*meridian backup create/);
     await writeSegment(target, { atMs: AT_MS + 60_000 });
     const { code, err } = await backup('verify');
@@ -267,7 +267,7 @@ describe('reading a backup', () => {
   });
 
   it('reports damage also to somebody who may not write', async () => {
-    target.damaged.add(await writeSegment(target, { atMs: AT_MS }));
+    target.corrupt.add(await writeSegment(target, { atMs: AT_MS }));
     target.onWrite = () => Promise.reject(new BackupTargetError('DENIED', 'It refuses.'));
     expect(await backup('verify')).toMatchObject(said(1, 'with permission to write'));
   });

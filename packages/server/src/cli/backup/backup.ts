@@ -7,7 +7,7 @@ import { excludeWriters } from '../../restore/manage/exclude-writers.ts';
 import { listStores } from '../../restore/manage/list-stores.ts';
 import { type Pruned, pruneBackup } from '../../restore/manage/prune-backup.ts';
 import { type TakenBackup, takeBackup } from '../../restore/manage/take-backup.ts';
-import { type DamagedCopy, verifyBackup } from '../../restore/manage/verify-backup.ts';
+import { type CorruptCopy, verifyBackup } from '../../restore/manage/verify-backup.ts';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -107,23 +107,23 @@ export async function list(target: string, flags: ReadingFlags, dependencies: De
 export async function verify(given: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
   const backup = await openForReading(given, flags, dependencies);
   const observer = printingObserver(flags, dependencies);
-  const { damage, ...read } = await verifyBackup(backup, observer).catch(explainBackupErrors(given, flags));
-  if (damage.length > 0) throw new CommandFailure(EXIT.failed, damageText(damage));
+  const { damage: corruption, ...read } = await verifyBackup(backup, observer).catch(explainBackupErrors(given, flags));
+  if (corruption.length > 0) throw new CommandFailure(EXIT.failed, corruptionText(corruption));
   const text = `The backup is intact: ${plural(read.objects, 'object')} with ${plural(read.records, 'record')}, ${bytesText(read.bytes)}.`;
   await printOutcome(text, read, flags, dependencies);
 }
 
-function damageText(damage: readonly DamagedCopy[]): string {
-  const found = damage.map(({ store, object, fromMs, untilMs }) => {
+function corruptionText(corruption: readonly CorruptCopy[]): string {
+  const found = corruption.map(({ store, object, fromMs, untilMs }) => {
     const until = untilMs === undefined ? 'on' : `until ${secondText(untilMs)}`;
     const why = object === undefined ? 'a part is missing' : `${object} cannot be read`;
     return `the store ${store} from ${secondText(fromMs)} ${until} (${why})`;
   });
-  return `The backup is damaged: ${found.join('; ')}. ${damageAdvice(damage)}`;
+  return `The backup is damaged: ${found.join('; ')}. ${corruptionAdvice(corruption)}`;
 }
 
-function damageAdvice(damage: readonly DamagedCopy[]): string {
-  const current = damage.filter(({ untilMs }) => untilMs === undefined);
+function corruptionAdvice(corruption: readonly CorruptCopy[]): string {
+  const current = corruption.filter(({ untilMs }) => untilMs === undefined);
   if (current.length === 0)
     return 'Later restore points are intact, and a new backup would not repair the earlier ones. This command fails until they are pruned.';
   return current.every(({ isReported }) => isReported)

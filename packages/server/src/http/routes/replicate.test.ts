@@ -120,8 +120,8 @@ describe('POST /replicate/', () => {
     const listed = changes.at(-1)?.record as PortableRecord;
     expect(listed.siblings.map(({ body }) => atob(body ?? ''))).toEqual(['{"tea":2}']);
     expect((await post('/replicate/', { records: [listed] })).json()).toMatchObject({ ignored: 1 });
-    const damaged = { ...listed, stored: btoa(atob(listed.stored ?? '').replace('j"tea"', 'j"tea,')) };
-    expect((await post('/replicate/', { records: [damaged] })).json()).toMatchObject({ code: 'INVALID_BODY' });
+    const corrupt = { ...listed, stored: btoa(atob(listed.stored ?? '').replace('j"tea"', 'j"tea,')) };
+    expect((await post('/replicate/', { records: [corrupt] })).json()).toMatchObject({ code: 'INVALID_BODY' });
   });
 
   it('accepts at most 1,000 records', async () => {

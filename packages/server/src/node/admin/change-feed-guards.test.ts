@@ -19,13 +19,13 @@ const row = (sequence: number, namespace = 'default') => ({
 function feedOf(rows: readonly object[], removed: readonly object[] = [], isDefaultWithheld = false) {
   const live = [{ name: 'default' }, { name: 'shop' }];
   const get = (name: string) => live.find((one) => one.name === name);
-  const [onDamaged, noticed, after] = [vi.fn(), vi.fn(), vi.fn().mockReturnValue(removed)];
+  const [onCorrupt, noticed, after] = [vi.fn(), vi.fn(), vi.fn().mockReturnValue(removed)];
   let now = 0;
   const feed = new ChangeFeed(
     stub<NodeContext>({
       store: { changes: vi.fn().mockResolvedValue({ rows, upTo: 9, isComplete: true }) },
       catalog: { isDefaultWithheld, get, held: () => live, byId: (id) => get(namespaceNameOf(id)) ?? { name: 'shop' } },
-      localStore: { onDamaged, removedFrom: () => ({ upTo: 7 }) },
+      localStore: { onCorrupt, removedFrom: () => ({ upTo: 7 }) },
       valueCompressor: { synchronous: {} },
     }),
     stub<RemovedKeys>({ now: () => ++now, noticed, after }),
@@ -34,7 +34,7 @@ function feedOf(rows: readonly object[], removed: readonly object[] = [], isDefa
     const { changes, upTo, isComplete } = await feed.after(since, limit, namespace);
     return [changes.map(({ sequence }) => sequence), upTo, isComplete];
   };
-  return { read, onDamaged, noticed, after };
+  return { read, onCorrupt, noticed, after };
 }
 
 describe('the change feed', () => {
@@ -64,9 +64,9 @@ describe('the change feed', () => {
   });
 
   it('fails at a damaged record, and has it repaired', async () => {
-    const { read, onDamaged } = feedOf([{ ...row(1), record: BYTES.subarray(0, 3) }]);
+    const { read, onCorrupt } = feedOf([{ ...row(1), record: BYTES.subarray(0, 3) }]);
     await expect(read()).rejects.toThrow('corrupt');
-    expect(onDamaged).toHaveBeenCalledWith(row(1).key);
+    expect(onCorrupt).toHaveBeenCalledWith(row(1).key);
   });
 
   it('is refused until the node knows the default namespace', () =>

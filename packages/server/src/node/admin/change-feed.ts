@@ -8,7 +8,7 @@ import type { Gc } from '../gc/gc.ts';
 import { defaultUnknown, namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import type { ChangeService, ChangesResult } from '../service/replication.ts';
 import type { NodeContext } from '../store/context.ts';
-import { asMeridianError, damagedRecord } from '../store/store-errors.ts';
+import { asMeridianError, corruptRecord } from '../store/store-errors.ts';
 import { toPortable } from './portable-record.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'localStore' | 'valueCompressor' | 'store'>;
@@ -105,8 +105,8 @@ export class ChangeFeed implements ChangeService {
       if (name === undefined || isIdempotencyRecordKey(key) || (namespaceName !== undefined && name !== namespaceName))
         continue;
       if (!isReadable(record)) {
-        localStore.onDamaged(key);
-        throw damagedRecord(key);
+        localStore.onCorrupt(key);
+        throw corruptRecord(key);
       }
       const shown = decodeStored(record);
       if (!shown) continue;

@@ -31,7 +31,7 @@ import {
 import type { SeenValue } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { damagedRecord } from '../store/store-errors.ts';
+import { corruptRecord } from '../store/store-errors.ts';
 import type { Strong } from '../strong/strong.ts';
 
 type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'localStore' | 'peers' | 'self'>;
@@ -100,7 +100,7 @@ export class Inspection implements InspectionService {
     const { catalog, valueCompressor } = this.#context;
     const namespace = catalog.byId(namespaceIdOf(key));
     if (!row || !namespace || namespace === 'dropped') return NO_RECORD;
-    if (!isReadable(row)) throw damagedRecord(key);
+    if (!isReadable(row)) throw corruptRecord(key);
     // The row of a register may not say yet that its latest value is committed.
     const record = decodeStored(isOwn ? this.#registers.ofBytes(key, row) : row) ?? EMPTY_RECORD;
     const live = shownValues(record, viewOptionsOf(this.#context, namespace, record));

@@ -26,7 +26,7 @@ export function isCovered(region: string | undefined, placement: 'all' | Readonl
 const settingsName = (copy: Copy): string => `${folderOf(copy)}settings.json`;
 
 /** `meridian backup verify` writes an object of this name to ask for a new copy. */
-export const damageName = (copy: Copy): string => `${folderOf(copy)}damaged`;
+export const corruptionName = (copy: Copy): string => `${folderOf(copy)}damaged`;
 
 /** A store writes an object of this name if it begins the copy because its disk does not know how the one before has ended. */
 export const forkName = (copy: Copy): string => `${folderOf(copy)}forked`;
@@ -78,7 +78,7 @@ export function namesToPrune(listing: BackupListing, fromMs: number): readonly s
   const copies = new Map(needless.map((segment) => [folderOf(segment), segment]));
   const theirSidecars = [...copies.values()].flatMap((copy) => [
     settingsName(copy),
-    damageName(copy),
+    corruptionName(copy),
     forkName(copy),
     ...incomplete.map((id) => incompleteName(copy, id)),
   ]);

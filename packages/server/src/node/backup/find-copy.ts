@@ -3,7 +3,7 @@ import { firstMsOf, folderOf, type SegmentName, segmentsOf } from '@meridian/cor
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
 import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
-import { type CopySettings, damageName, settingsOf } from './copy-notes.ts';
+import { type CopySettings, corruptionName, settingsOf } from './copy-notes.ts';
 import { type BackupListing, copiesOf, isChain, listBackup } from './listing.ts';
 import { asOwn, type OwnSegment } from './own-segments.ts';
 import type { WriterWatch } from './writer-watch.ts';
@@ -65,7 +65,7 @@ export async function isStillIntact(target: BackupTarget, segment: SegmentName):
 }
 
 function isIntact(copy: readonly SegmentName[], { notes: sidecars }: BackupListing): boolean {
-  return isChain(copy) && !sidecars.has(damageName(lastOf(copy)));
+  return isChain(copy) && !sidecars.has(corruptionName(lastOf(copy)));
 }
 
 export function isDueForRenewal({ copy }: SegmentName, nowMs: number): boolean {

@@ -132,7 +132,7 @@ describe('a scheduled backup', () => {
       'verify has found damage',
       async (cluster) => {
         const { backups } = cluster.simulated;
-        backups.damaged.add(namesIn(cluster).findLast(parseSegmentName)!);
+        backups.corrupt.add(namesIn(cluster).findLast(parseSegmentName)!);
         expect((await verifyBackup(backups, SILENT)).damage).toMatchObject([{ store: 'us-1', isReported: true }]);
       },
     ],
@@ -163,7 +163,7 @@ describe('a scheduled backup', () => {
     [
       'verify has found damage',
       (cluster) => {
-        cluster.simulated.backups.damaged.add(namesIn(cluster)[0]!);
+        cluster.simulated.backups.corrupt.add(namesIn(cluster)[0]!);
         return verifyBackup(cluster.simulated.backups, SILENT);
       },
     ],
@@ -335,7 +335,7 @@ it.each([false, true])('replaces a copy that verify has found corrupt, on reques
     async (cluster) => {
       const { backups } = cluster.simulated;
       await writeFor(cluster, 3);
-      backups.damaged.add(namesIn(cluster).find(parseSegmentName)!);
+      backups.corrupt.add(namesIn(cluster).find(parseSegmentName)!);
       await verifyBackup(backups, SILENT);
       const held = Promise.withResolvers<void>();
       if (isRunning) backups.onWrite = (_object, _bytes, store) => held.promise.then(store);

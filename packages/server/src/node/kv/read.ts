@@ -16,7 +16,7 @@ import { mapAll } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { ensureMayRead } from '../store/health/readiness.ts';
-import { damagedRecord } from '../store/store-errors.ts';
+import { corruptRecord } from '../store/store-errors.ts';
 import { headOf, SeenByRead } from './answer-heads.ts';
 import { countingReads } from './atomic-batch-limits.ts';
 import { codeOf, type OperationRecords } from './operation-records.ts';
@@ -227,8 +227,8 @@ export class Reads {
     } catch (error) {
       // The changes of fields are decoded only now.
       if (!(error instanceof MalformedBytes)) throw error;
-      this.#context.localStore.onDamaged(key);
-      throw damagedRecord(key);
+      this.#context.localStore.onCorrupt(key);
+      throw corruptRecord(key);
     }
   }
 

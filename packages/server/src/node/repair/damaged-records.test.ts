@@ -8,24 +8,24 @@ import { putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts
 import { newMetrics } from '../store/context.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
-import { DamagedRecords } from './damaged-records.ts';
+import { CorruptRecords } from './damaged-records.ts';
 
 /** Damages a record on the disk of eu-1. By default it cuts off the last byte. */
 async function damage(
   cluster: TestCluster,
   key: string,
-  damaged = (record: Uint8Array) => record.slice(0, -1),
+  corrupt = (record: Uint8Array) => record.slice(0, -1),
 ): Promise<void> {
   const store = cluster.member('eu-1').process?.store;
   const found = [...cluster.disk('eu-1').durableRows()].find(([stored]) => plainKeyOf(stored) === key);
   if (!store || !found) throw new Error(`${key} is not on the disk`);
   const [stored, record] = found;
-  await store.update([stored], () => ({ writes: [{ key: stored, record: damaged(record) }], result: undefined }));
+  await store.update([stored], () => ({ writes: [{ key: stored, record: corrupt(record) }], result: undefined }));
 }
 
 const detailsOf = (cluster: TestCluster) => {
-  const { recordsDamaged, recordsReplaced } = cluster.node('eu-1').metrics();
-  return [recordsDamaged, recordsReplaced];
+  const { recordsCorrupt, recordsReplaced } = cluster.node('eu-1').metrics();
+  return [recordsCorrupt, recordsReplaced];
 };
 
 describe('a damaged record', () => {
@@ -78,9 +78,9 @@ describe('a damaged record', () => {
       await cluster.time.sleep(3 * CORRUPTION_REPORTED_MS);
       await node.service.drops.purge('carts', optionsOf());
       await cluster.time.sleep(CORRUPTION_REPORTED_MS / 2);
-      expect(node.metrics().recordsDamagedRecently).toBe(1);
+      expect(node.metrics().recordsCorruptRecently).toBe(1);
       await cluster.time.sleep(CORRUPTION_REPORTED_MS);
-      expect(node.metrics()).toMatchObject({ recordsDamaged: 1, recordsDamagedRecently: 0 });
+      expect(node.metrics()).toMatchObject({ recordsCorrupt: 1, recordsCorruptRecently: 0 });
     }));
 
   it('is removed if the other replicas have removed the key', () =>
@@ -131,7 +131,7 @@ describe('a damaged register', () => {
     const { row, waitMs, isBootstrapped, replicas, copies } = { ...DUE, ...given };
     const metrics = newMetrics();
     let calls = 0;
-    const damaged = new DamagedRecords(
+    const corrupt = new CorruptRecords(
       stub({
         store,
         clock,
@@ -146,10 +146,10 @@ describe('a damaged register', () => {
       CORRUPTION_REPORTED_MS,
     );
     await putRow(store, key, row);
-    damaged.onDamaged(key);
+    corrupt.onCorrupt(key);
     await time.sleep(waitMs);
-    damaged.onDamaged(key);
-    damaged.job.run();
+    corrupt.onCorrupt(key);
+    corrupt.job.run();
     await time.sleep(500);
     return metrics;
   }
@@ -161,7 +161,7 @@ describe('a damaged register', () => {
     ['stays if it has no other replica', { replicas: ['us'] }, 0],
     ['stays if it was written again meanwhile', { row: WHOLE }, 0],
   ])('%s', (_name, given, recordsReplaced) =>
-    onStore(async (alone) => expect(await repair(alone, given)).toMatchObject({ recordsDamaged: 1, recordsReplaced })),
+    onStore(async (alone) => expect(await repair(alone, given)).toMatchObject({ recordsCorrupt: 1, recordsReplaced })),
   );
 
   it('gets the latest value of any replica, even if another has promised a higher ballot', () =>

@@ -22,7 +22,7 @@ const FETCH_TIMEOUT_MS = 10_000;
 const REGISTER_WAIT_MS = 5 * 60_000;
 
 /** Repairs single records that can no longer be decoded, by replacing them with the merged copies of the other replicas. */
-export class DamagedRecords {
+export class CorruptRecords {
   readonly job: Job;
   readonly #context: Dependencies;
   /** When each key was found, in monotonic time. */
@@ -44,12 +44,12 @@ export class DamagedRecords {
   }
 
   /** Reports that the record of `key` cannot be decoded, and queues it for repair. */
-  onDamaged(key: RecordKey): void {
+  onCorrupt(key: RecordKey): void {
     if (this.#foundAtMs.has(key) || this.#foundAtMs.size >= KEYS_MAX) return;
     const { clock, log, metrics } = this.#context;
     this.#foundAtMs.set(key, clock.monotonicMs());
-    metrics.recordsDamaged += 1;
-    metrics.recordsDamagedRecently += 1;
+    metrics.recordsCorrupt += 1;
+    metrics.recordsCorruptRecently += 1;
     log.error(
       { event: 'store.record_corrupt', namespaceId: namespaceIdOf(key) },
       'a record on disk is corrupt; repairing it from the other replicas',
@@ -59,7 +59,7 @@ export class DamagedRecords {
   #expireReport(reportedMs: number): void {
     const { clock, metrics } = this.#context;
     if (this.#foundAtMs.size > 0) this.#unrepairedAtMs = clock.monotonicMs();
-    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportedMs) metrics.recordsDamagedRecently = 0;
+    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportedMs) metrics.recordsCorruptRecently = 0;
   }
 
   /** Tries each damaged record, even if some fail. What cannot be replaced yet stays for the next pass. */
@@ -77,7 +77,7 @@ export class DamagedRecords {
     const { store, clock, metrics, clusterClock } = this.#context;
     const rows = await this.#fetch(key);
     // A record that cannot be replaced may be gone by now, for example with its namespace.
-    if (!rows) return !isDamaged(await store.get(key));
+    if (!rows) return !isCorrupt(await store.get(key));
     const isRegister = rows.some(({ bytes }) => isRegisterBytes(bytes));
     const waitedMs = clock.monotonicMs() - (this.#foundAtMs.get(key) as number);
     if (isRegister && waitedMs < REGISTER_WAIT_MS) return false;
@@ -105,7 +105,7 @@ export class DamagedRecords {
   }
 }
 
-function isDamaged(record: Uint8Array | undefined): boolean {
+function isCorrupt(record: Uint8Array | undefined): boolean {
   return record !== undefined && !isReadable(record);
 }
 
@@ -116,7 +116,7 @@ function decide(
   rows: readonly RowToMerge[],
   wallMs: number,
 ): UpdateDecision<boolean> {
-  if (!isDamaged(view.record(0))) return { writes: [], result: false };
+  if (!isCorrupt(view.record(0))) return { writes: [], result: false };
   if (rows.length === 0) return { writes: [{ key, record: null }], result: true };
   // Merge into an empty view without claims. With this store's real claims, the merge would drop every value as already seen.
   const empty: UpdateView = {

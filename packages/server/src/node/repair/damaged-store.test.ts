@@ -2,13 +2,13 @@ import { type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { describe, expect, it } from 'vitest';
 import { CORRUPTION_REPORTED_MS } from '../../../../../test/simulation/cluster/simulated-cluster.ts';
-import { DAMAGED_FILE, damageDisk } from '../../../../../test/simulation/faults/damaged-disk.ts';
+import { CORRUPT_FILE, damageDisk } from '../../../../../test/simulation/faults/damaged-disk.ts';
 import type { SimulatedDisk } from '../../../../../test/simulation/ports/simulated-store.ts';
 import { type KeySpan, StoreFailedError } from '../../ports/store.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { SILENT_LOG, stub } from '../store/context.testing.ts';
 import { EXACT, NODES, onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
-import { DamagedStore } from './damaged-store.ts';
+import { CorruptStore } from './damaged-store.ts';
 
 const EVERYTHING = { from: '' as RecordKey, to: '\u{10ffff}' as RecordKey };
 const REPLACE_IT = 'its disk returns other bytes than were written: replace it soon';
@@ -129,11 +129,11 @@ describe('a salvaged store', () => {
         expect(await health(cluster)).toMatchObject({
           status: 'degraded',
           store: { isFilled: true, isWritable: true },
-          problems: [expect.stringContaining(`(${DAMAGED_FILE}) held keys that no other store has`), REPLACE_IT],
+          problems: [expect.stringContaining(`(${CORRUPT_FILE}) held keys that no other store has`), REPLACE_IT],
         });
-        expect(cluster.node('us-1').metrics()).toMatchObject({ isDamaged: true, filesDamaged: 1 });
+        expect(cluster.node('us-1').metrics()).toMatchObject({ isCorrupt: true, filesCorrupt: 1 });
         await cluster.node('us-1').service.drops.drop('near', optionsOf());
-        expect(cluster.node('us-1').metrics().isDamaged).toBe(false);
+        expect(cluster.node('us-1').metrics().isCorrupt).toBe(false);
       },
       ({ simulated }) => {
         simulated.tombstonesKeptMs = 0;
@@ -194,11 +194,11 @@ it.each([
   [['eu'], 1],
   [[], 0],
 ])('a damaged store beside the stores %j restarts its node %i times', (others, expected) => {
-  const metrics = { filesDamaged: 0 };
+  const metrics = { filesCorrupt: 0 };
   let restarts = 0;
-  const damaged = new DamagedStore(
+  const corrupt = new CorruptStore(
     stub({
-      store: { damagedFiles: [] },
+      store: { corruptFiles: [] },
       metrics,
       log: SILENT_LOG,
       peers: { otherStores: () => others.map((name) => [name]) },
@@ -206,7 +206,7 @@ it.each([
     () => restarts++,
     0,
   );
-  damaged.job.onTick();
-  damaged.job.onTick();
-  expect([restarts, metrics.filesDamaged]).toEqual([expected, 1]);
+  corrupt.job.onTick();
+  corrupt.job.onTick();
+  expect([restarts, metrics.filesCorrupt]).toEqual([expected, 1]);
 });

@@ -13,7 +13,7 @@ type Dependencies = Pick<
  * The salvaged store gets a new id and has no claims, so it bootstraps again from its peers. It counts in no quorum until it has got back
  * what it lost. The peers in turn get any salvaged writes that they lack.
  */
-export class DamagedStore {
+export class CorruptStore {
   readonly job: Job;
   readonly #context: Dependencies;
   readonly #restart: () => void;
@@ -27,8 +27,8 @@ export class DamagedStore {
     const { store, lostKeys, bootstrap } = context;
     this.job = new Job(context, {
       name: 'damaged-files',
-      onTurn: () => (store.damagedFiles ? this.#onDamage(store.damagedFiles) : this.#expireReport(reportedMs)),
-      isDue: () => !store.damagedFiles && lostKeys.salvage?.stage === 'filling' && bootstrap.isBootstrapped(),
+      onTurn: () => (store.corruptFiles ? this.#onCorruption(store.corruptFiles) : this.#expireReport(reportedMs)),
+      isDue: () => !store.corruptFiles && lostKeys.salvage?.stage === 'filling' && bootstrap.isBootstrapped(),
       pass: () => this.#end(),
     });
   }
@@ -41,7 +41,7 @@ export class DamagedStore {
   async beginBootstrap(): Promise<void> {
     const { lostKeys, bootstrap, metrics } = this.#context;
     const { salvage } = lostKeys;
-    if (salvage && this.#isUnrepaired) metrics.filesDamaged = countOf(salvage.files);
+    if (salvage && this.#isUnrepaired) metrics.filesCorrupt = countOf(salvage.files);
     if (salvage?.stage !== 'salvaged') return;
     await bootstrap.begin('files of it were damaged');
     await this.#recordSalvage({ ...salvage, stage: 'filling' });
@@ -56,14 +56,14 @@ export class DamagedStore {
 
   #expireReport(reportedMs: number): void {
     const { clock, metrics } = this.#context;
-    if (metrics.filesDamaged === 0) return;
+    if (metrics.filesCorrupt === 0) return;
     if (this.#isUnrepaired) this.#unrepairedAtMs = clock.monotonicMs();
-    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportedMs) metrics.filesDamaged = 0;
+    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportedMs) metrics.filesCorrupt = 0;
   }
 
-  #onDamage(files: readonly string[]): void {
+  #onCorruption(files: readonly string[]): void {
     const { metrics, peers, log } = this.#context;
-    metrics.filesDamaged = countOf(files);
+    metrics.filesCorrupt = countOf(files);
     if (this.#isReported) return;
     this.#isReported = true;
     if (peers.otherStores().length === 0) {

@@ -13,7 +13,7 @@ const REPLACED = {
   knownAs: 'us.old',
   holders: ['us', 'eu', 'ap'],
   voters: [] as string[],
-  isDamaged: false,
+  isCorrupt: false,
   isBootstrapped: false,
   haveReported: true,
   reportedAtMs: Number.POSITIVE_INFINITY,
@@ -37,7 +37,7 @@ async function lossesOf(situation: Situation) {
     losses: { add, save, shutsOut: () => false },
     appliedSequences: { claims: () => vector({}) },
     lostKeys: { salvage: { stage: 'filling' } },
-    bootstrap: { isBootstrapped: () => given.isBootstrapped, isNeverBootstrapped: !given.isDamaged },
+    bootstrap: { isBootstrapped: () => given.isBootstrapped, isNeverBootstrapped: !given.isCorrupt },
     peers: {
       all: () => ['eu', 'ap'].map(peerOf),
       otherStores: () => [['eu'], ['ap']],
@@ -63,7 +63,7 @@ describe('a store that is being bootstrapped', () => {
 
   it.each<[string, Situation]>([
     ['a peer knows its former disk', {}],
-    ['it was damaged', { knownAs: 'us.new', isDamaged: true }],
+    ['it was damaged', { knownAs: 'us.new', isCorrupt: true }],
     ['the layout needed the vote of an empty store', forgotten],
   ])('records that a majority is lost if %s', async (_name, situation) => {
     expect(await lossesOf(situation)).toEqual([
@@ -83,7 +83,7 @@ describe('a store that is being bootstrapped', () => {
     ['the cluster is new', { knownAs: 'us.new' }],
     ['its disk has only changed its id', { knownAs: 'us.renamed' }],
     ['just half of the voters are empty', { ...forgotten, voters: ['us', 'ap'] }],
-    ['it knows which keys the damage took', { empty: [], holders: ['us'], isDamaged: true }],
+    ['it knows which keys the damage took', { empty: [], holders: ['us'], isCorrupt: true }],
   ])('records no loss if %s', async (_name, situation) => {
     expect(await lossesOf(situation)).toBeUndefined();
   });

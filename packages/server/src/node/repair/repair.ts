@@ -16,8 +16,8 @@ import type { StoreIdentity } from '../store/identity/identity.ts';
 import { BackgroundScan } from './background-scan.ts';
 import { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import { compareInBootstrap, StoreComparison } from './compare-stores.ts';
-import { DamagedRecords } from './damaged-records.ts';
-import { DamagedStore } from './damaged-store.ts';
+import { CorruptRecords } from './damaged-records.ts';
+import { CorruptStore } from './damaged-store.ts';
 import { handleDigestsCall } from './digest-comparison.ts';
 import { recordLostMajority } from './lost-majority.ts';
 import { MissingRows } from './missing-rows.ts';
@@ -50,7 +50,7 @@ export interface RepairOptions {
    * Called when the store is damaged and can be repaired from other stores. The caller must then stop the node, reopen the store (which
    * salvages it), and start a new node.
    */
-  readonly onStoreDamaged: () => void;
+  readonly onStoreCorrupt: () => void;
 }
 
 interface Collaborators {
@@ -70,8 +70,8 @@ export interface Repair {
   readonly retirements: Pick<RetirementComparisons, 'hasAllOf'>;
   /** Lets the remaining stores agree on how many writes of a lost disk they have. */
   readonly lostClaims: Pick<ClaimsOfLostStores, 'comparedAt'>;
-  readonly damagedRecords: Pick<DamagedRecords, 'onDamaged'>;
-  readonly damagedStore: Pick<DamagedStore, 'beginBootstrap'>;
+  readonly corruptRecords: Pick<CorruptRecords, 'onCorrupt'>;
+  readonly corruptStore: Pick<CorruptStore, 'beginBootstrap'>;
   /** At the start: makes the next backup a full copy if the store has repaired itself. */
   backUpRepairedStore(): Promise<void>;
   /** In a bootstrap: compares the eventual namespaces with each live store. */
@@ -81,7 +81,7 @@ export interface Repair {
   readonly calls: CallHandlers<typeof ABSENT | typeof DIGESTS>;
   /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
   readonly tasks: Readonly<
-    Record<'damagedFiles' | 'comparisons' | 'retirements' | 'damagedRecords' | 'scannedSizes' | 'scan', BackgroundTask>
+    Record<'corruptFiles' | 'comparisons' | 'retirements' | 'corruptRecords' | 'scannedSizes' | 'scan', BackgroundTask>
   >;
 }
 
@@ -94,8 +94,8 @@ export function buildRepair(context: Dependencies, collaborators: Collaborators,
   const retirements = new RetirementComparisons(context);
   const pending = new PendingComparisons(context, comparison, lostClaims, regular, retirements);
   const { corruptionReportedMs = CORRUPTION_REPORTED_MS } = options;
-  const damagedRecords = new DamagedRecords(context, corruptionReportedMs);
-  const damagedStore = new DamagedStore(context, options.onStoreDamaged, corruptionReportedMs);
+  const corruptRecords = new CorruptRecords(context, corruptionReportedMs);
+  const corruptStore = new CorruptStore(context, options.onStoreCorrupt, corruptionReportedMs);
   const scan = new BackgroundScan(context);
   return {
     comparison,
@@ -103,8 +103,8 @@ export function buildRepair(context: Dependencies, collaborators: Collaborators,
     pending,
     retirements,
     lostClaims,
-    damagedRecords,
-    damagedStore,
+    corruptRecords,
+    corruptStore,
     backUpRepairedStore: () => backUpRepairedStore(context),
     compareInBootstrap: () => compareInBootstrap(context, comparison),
     recordLostMajority: () => recordLostMajority(context),
@@ -123,10 +123,10 @@ export function buildRepair(context: Dependencies, collaborators: Collaborators,
       },
     },
     tasks: {
-      damagedFiles: damagedStore.job,
+      corruptFiles: corruptStore.job,
       comparisons: pending.job,
       retirements: { onTick: () => pending.hurryAfterRetirement() },
-      damagedRecords: damagedRecords.job,
+      corruptRecords: corruptRecords.job,
       scannedSizes: { stop: () => scan.saveSizes() },
       scan: scan.job,
     },

@@ -8,7 +8,7 @@ import type { Deadline, RunningRequest } from '../runtime/deadline.ts';
 import { noneInTime, noReplicaReached, storeTooSlow } from '../runtime/errors.ts';
 import { firstSuccess, type HedgedAttempt } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { damagedRecord, lostWithDamage } from '../store/store-errors.ts';
+import { corruptRecord, lostToCorruption } from '../store/store-errors.ts';
 import { gradeToleratedBy } from './by-grade.ts';
 import type { ReadOutcome } from './outcomes.ts';
 import { hedgeDelayFor, hopTo, liveReplicas, readFromPeer } from './peer-reads.ts';
@@ -52,7 +52,7 @@ export async function readBootstrapped(context: Dependencies, read: ReplicaRead)
   // Check before the wait whether a damaged file may have held this key. The key may be recovered during the wait, but the caller's local
   // read would still have missed it.
   const isLost = context.lostKeys.has(read.key);
-  const none = () => (isLost ? Promise.reject(lostWithDamage()) : undefined);
+  const none = () => (isLost ? Promise.reject(lostToCorruption()) : undefined);
   const bootstrapped = liveReplicas(context, read.key).filter(({ isBootstrapped }) => isBootstrapped);
   if (bootstrapped.length === 0) return none();
   const attempts = bootstrapped.map((peer) => attemptAt(context, peer, read));
@@ -60,11 +60,11 @@ export async function readBootstrapped(context: Dependencies, read: ReplicaRead)
 }
 
 /** Reads another replica if `error` says that this store's record of the key is damaged. Any other error is thrown again. */
-export function readUndamaged(context: Dependencies, read: ReplicaRead, error: unknown): Promise<ReadOutcome> {
+export function readElsewhereIfCorrupt(context: Dependencies, read: ReplicaRead, error: unknown): Promise<ReadOutcome> {
   if (!(error instanceof MalformedBytes)) throw error;
-  context.localStore.onDamaged(read.key);
+  context.localStore.onCorrupt(read.key);
   const attempts = attemptsAtOthers(context, read);
-  if (attempts.length === 0) throw damagedRecord(read.key);
+  if (attempts.length === 0) throw corruptRecord(read.key);
   return hedged(context, attempts, read.request.deadline, noneInTime);
 }
 

@@ -72,11 +72,11 @@ export interface NodeMetrics {
   /** Records that anti-entropy repair has changed, here or in the other store. */
   recordsRepaired: number;
   /** Records that were found corrupted on disk. `recordsReplaced` counts those that were then restored from other replicas. */
-  recordsDamaged: number;
+  recordsCorrupt: number;
   recordsReplaced: number;
   /** Corrupted records and files. Both counts return to 0 an hour after the last repair. */
-  recordsDamagedRecently: number;
-  filesDamaged: number;
+  recordsCorruptRecently: number;
+  filesCorrupt: number;
 }
 
 /**
@@ -163,9 +163,9 @@ export function newMetrics(): NodeMetrics {
     storesReplaced: 0,
     comparisons: 0,
     recordsRepaired: 0,
-    recordsDamaged: 0,
+    recordsCorrupt: 0,
     recordsReplaced: 0,
-    recordsDamagedRecently: 0,
-    filesDamaged: 0,
+    recordsCorruptRecently: 0,
+    filesCorrupt: 0,
   };
 }

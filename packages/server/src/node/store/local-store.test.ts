@@ -88,12 +88,12 @@ describe('a local store', () => {
     ['an increment', 1, 'REPLICA_UNAVAILABLE', writeOf({ kind: 'edit', edit: { kind: 'increment', by: 1 } })],
   ])('answers %s of a damaged record that has %i replicas with %s', (_name, replicas, code, write) =>
     onStore(async (alone) => {
-      const damaged: RecordKey[] = [];
+      const corrupt: RecordKey[] = [];
       await putRow(alone.store, KEY, Uint8Array.of(255));
       expect(
-        await codeOf(localAt(alone, { onDamaged: (key) => damaged.push(key) }, replicas).writeTogether([write])),
+        await codeOf(localAt(alone, { onCorrupt: (key) => corrupt.push(key) }, replicas).writeTogether([write])),
       ).toBe(code);
-      expect(damaged).toEqual([KEY]);
+      expect(corrupt).toEqual([KEY]);
     }),
   );
 

@@ -37,14 +37,14 @@ export function otherLayout(): MeridianError {
   );
 }
 
-export function lostWithDamage(): MeridianError {
+export function lostToCorruption(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
     'This store has corrupt files, and may have lost the data in them. Nothing was done. Try again when other replicas can be reached. If there are none, the operator has to restore a backup or accept the loss.',
   );
 }
 
-export function damagedRecord(key: RecordKey): MeridianError {
+export function corruptRecord(key: RecordKey): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
     'The record of a key is corrupt on disk. Nothing was done. It is replaced once all other replicas can be reached. If there are none, write the key again or delete it.',

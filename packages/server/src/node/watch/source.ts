@@ -233,7 +233,7 @@ export class WatchSource {
     invariant(!isIdempotencyRecordKey(row.key), 'rule 9 of transactions: watchers get no idempotency records');
     const isWhole = isReadable(row.record);
     if (isWhole) this.#partial.onServed(row, clockMs);
-    else this.#context.localStore.onDamaged(row.key);
+    else this.#context.localStore.onCorrupt(row.key);
     return isWhole;
   }
 }

@@ -64,7 +64,7 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     { onTick: () => gradeComponents(context) }, // Grades the disk and the links.
     components.catalogMonitor, // Rereads the namespaces after the process was suspended.
     components.writeProbe.job, // Makes test writes to a store that fails or is slow.
-    repair.tasks.damagedFiles, // Recovers from damaged files.
+    repair.tasks.corruptFiles, // Recovers from damaged files.
     warningLog(context), // Reports a risky setup of the database.
     context.splitStore, // Notices that the nodes of this store use different databases.
     components.clockMonitor, // Reports a wrong clock.
@@ -119,7 +119,7 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     // Upkeep of the store.
     repair.tasks.comparisons, // Repairs: compares this store with the others.
     repair.tasks.retirements, // Begins those comparisons as soon as a store is retired.
-    repair.tasks.damagedRecords, // Replaces damaged records from other replicas.
+    repair.tasks.corruptRecords, // Replaces damaged records from other replicas.
     repair.tasks.scannedSizes, // Saves the scanned sizes for the next start.
     repair.tasks.scan, // Scans changed chunks for their digests and sizes.
     gc.tasks.removal, // Removes deleted and expired keys.

@@ -39,7 +39,7 @@ import { ValueCompressor } from '../store/writes/value-compressor.ts';
 import type { NodeOptions } from './node-options.ts';
 
 /** The events that the context sends to the subsystems above it, and the questions that it asks them. */
-interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onDamaged'> {
+interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onCorrupt'> {
   readonly onCall: PeerCalls['onCall'];
   readonly backupProblems: () => readonly string[];
   readonly backupWarnings: () => readonly string[];
@@ -82,7 +82,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
   const clusterClock = new ClusterClock(clock, peers);
   const fingerprint = layoutFingerprint(placement.layout);
   const fileHash = Number(BigInt.asUintN(32, hashes.text(fingerprint)));
-  const storeChunks = new StoreChunks({ ...options, catalog, clusterClock, onDamaged: above.onDamaged });
+  const storeChunks = new StoreChunks({ ...options, catalog, clusterClock, onCorrupt: above.onCorrupt });
   const isRetired = (name: StoreName): boolean => catalog.layout.isRetiredAndAway(name);
   const upgrade = new Upgrade({ ...options, peers, isRetired, program: options.version });
   const valueCompressor = new ValueCompressor(options.compressor);
@@ -107,7 +107,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
         : undefined,
     addChosen: above.addChosen,
     onOwnWriteMissing: above.onOwnWriteMissing,
-    onDamaged: above.onDamaged,
+    onCorrupt: above.onCorrupt,
     deltasFromBytes: links.limits.deltasFromBytes,
     monotonicMs: () => clock.monotonicMs(),
     pause: (ms) => sleep(clock, ms),

@@ -4,18 +4,18 @@ import type { Alert } from './alert.ts';
 import { alertMessage } from './alert-message.ts';
 
 const alertOf = (name: string, subject: string): Alert => ({ name, subject, sinceMs: 0 });
-const damaged = alertOf('MeridianStoreDamaged', 'us-1');
-const messageWith = (...ended: Alert[]) => alertMessage('shop', { begun: [damaged], ended, still: [] }, 1, xxh3Hashes);
+const corrupt = alertOf('MeridianStoreDamaged', 'us-1');
+const messageWith = (...ended: Alert[]) => alertMessage('shop', { begun: [corrupt], ended, still: [] }, 1, xxh3Hashes);
 
 it('has all labels and annotations of a single alert in common', () => {
   const { commonLabels, commonAnnotations, alerts } = messageWith();
-  expect(commonLabels).toEqual({ alertname: damaged.name, cluster: 'shop', severity: 'page', node: 'us-1' });
+  expect(commonLabels).toEqual({ alertname: corrupt.name, cluster: 'shop', severity: 'page', node: 'us-1' });
   expect(commonAnnotations).toEqual(alerts[0]?.annotations);
 });
 
 it('has in common only what the resolved alerts share too', () => {
-  const same = messageWith(alertOf(damaged.name, 'eu-1'));
-  expect(same.commonLabels).toEqual({ alertname: damaged.name, cluster: 'shop', severity: 'page' });
+  const same = messageWith(alertOf(corrupt.name, 'eu-1'));
+  expect(same.commonLabels).toEqual({ alertname: corrupt.name, cluster: 'shop', severity: 'page' });
   expect(same.commonAnnotations).toEqual({});
   expect(messageWith(alertOf('MeridianRegionAway', 'eu')).commonLabels).toEqual({ cluster: 'shop', severity: 'page' });
 });
@@ -24,7 +24,7 @@ it('is resolved only once no alert is active', () => {
   const messageBeside = (...still: Alert[]) =>
     alertMessage('shop', { begun: [], ended: [alertOf('Later', 'eu')], still }, 1, xxh3Hashes);
   expect(messageBeside()).toMatchObject({ status: 'resolved', text: 'shop: over: Later eu' });
-  expect(messageBeside(damaged)).toMatchObject({
+  expect(messageBeside(corrupt)).toMatchObject({
     status: 'firing',
     alerts: [
       { status: 'resolved', endsAt: '1970-01-01T00:00:00.001Z' },

@@ -53,7 +53,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: MINUTE,
     label: 'node',
     summary: '{} rejects requests, because corrupt files held data that no other store has',
-    find: ofNode(({ node }) => node.isDamaged),
+    find: ofNode(({ node }) => node.isCorrupt),
   },
   {
     name: 'MeridianStoreIncomplete',
@@ -262,7 +262,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 0,
     label: 'node',
     summary: 'the disk of {} returns other bytes than were written',
-    find: ofNode(({ node, hasRisen }) => node.filesDamaged > 0 || hasRisen('recordsDamaged', HOUR)),
+    find: ofNode(({ node, hasRisen }) => node.filesCorrupt > 0 || hasRisen('recordsCorrupt', HOUR)),
   },
   {
     name: 'MeridianSecretRefused',

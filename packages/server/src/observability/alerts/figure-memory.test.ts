@@ -16,7 +16,7 @@ async function after(minutes: number, at: (minute: number) => Now): Promise<Obse
   let seen: ObservedMetrics | undefined;
   for (let minute = 0; minute <= minutes; minute++) {
     const { bytesFree = 90, bytesUsed = 10, outcomes = {} } = at(minute);
-    const node = { recordsDamaged: 0, ofStore: async () => ({ bytesFree, bytesUsed }) };
+    const node = { recordsCorrupt: 0, ofStore: async () => ({ bytesFree, bytesUsed }) };
     const figures = { node, outcomes: new Map(Object.entries(outcomes)), secretsRejected: 0 };
     seen = await memory.observe(figures as unknown as AlertMetrics, minute * MINUTE, 0);
   }

@@ -18,7 +18,7 @@ export interface AlertMetrics {
   readonly tokenEnds?: readonly TokenExpiry[];
 }
 
-type Counter = 'recordsDamaged' | 'secretsRejected' | 'internalErrors';
+type Counter = 'recordsCorrupt' | 'secretsRejected' | 'internalErrors';
 
 export interface NodePlace {
   readonly node: NodeName;
@@ -62,7 +62,7 @@ export class MetricSamples {
     const { outcomes, secretsRejected, node } = metrics;
     const count = (codes: Iterable<string>): number =>
       [...codes].reduce((sum, code) => sum + (outcomes.get(code) ?? 0), 0);
-    this.#recordRise('recordsDamaged', node.recordsDamaged, nowMs);
+    this.#recordRise('recordsCorrupt', node.recordsCorrupt, nowMs);
     this.#recordRise('secretsRejected', secretsRejected, nowMs);
     this.#recordRise('internalErrors', count(['INTERNAL']), nowMs);
     const all = count(outcomes.keys());

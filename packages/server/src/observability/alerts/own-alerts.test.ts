@@ -10,11 +10,11 @@ const PEER = { node: 'eu-1', region: 'eu', reachable: true, lagMs: MINUTE, link:
 /** Each figure is as bad as it can be without an alert. */
 const NODE = {
   isWritable: true,
-  isDamaged: false,
+  isCorrupt: false,
   isFilled: true,
   openLosses: 0,
   isIncomplete: false,
-  filesDamaged: 0,
+  filesCorrupt: 0,
   clockAheadMs: 0,
   peers: [PEER],
   slow: { disk: false, node: false, links: [] },
@@ -47,7 +47,7 @@ const risen = (name: string) => ({ hasRisen: (counter: string) => counter === na
 it.each([
   ['RequestsFail us', { requests: { failedShare: 0.011, rejectedPerSecond: 0.11 } }],
   ['TakesNoWrites us-1', node({ isWritable: false })],
-  ['StoreDamaged us-1', node({ isDamaged: true })],
+  ['StoreDamaged us-1', node({ isCorrupt: true })],
   ['StoreIncomplete us-1', node({ isIncomplete: true })],
   ['MajorityLost us-1', node({ openLosses: 1 })],
   ['RegionAway eu', peer({ reachable: false, lagMs: HOUR })],
@@ -73,8 +73,8 @@ it.each([
   ['JobBehind us-1', node({ jobs: () => [{ isBehind: false }, { isBehind: true }] })],
   ['RemovalBehind us-1', node({ removal: { lagMs: 5 * MINUTE + 1, waitingFor: [] } })],
   ['StoreNotFilled us-1', node({ isFilled: false })],
-  ['DiskDamagesData us-1', node({ filesDamaged: 1 })],
-  ['DiskDamagesData us-1', risen('recordsDamaged')],
+  ['DiskDamagesData us-1', node({ filesCorrupt: 1 })],
+  ['DiskDamagesData us-1', risen('recordsCorrupt')],
   ['SecretRefused us-1', risen('secretsRejected')],
   ['Bug us-1', { ...risen('internalErrors'), requests: { failedShare: 1, rejectedPerSecond: 0.1 } }],
 ])('finds %s and nothing else, at once if the receivers know of it (%#)', (alert, change) => {

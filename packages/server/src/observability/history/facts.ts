@@ -3,7 +3,7 @@ import type { HistoryEvent } from '../../ports/history.ts';
 
 export type WatchedMetrics = Pick<
   ReturnType<MeridianNode['metrics']>,
-  'peers' | 'isWritable' | 'isFilled' | 'isDamaged' | 'clockAheadMs' | 'layout' | 'namespaces' | 'quotas' | 'backups'
+  'peers' | 'isWritable' | 'isFilled' | 'isCorrupt' | 'clockAheadMs' | 'layout' | 'namespaces' | 'quotas' | 'backups'
 >;
 
 export type News = Omit<HistoryEvent, 'atMs'>;
@@ -38,7 +38,7 @@ export function factsOf(metrics: WatchedMetrics): Facts {
       facts.set(`version ${node}`, { kind: 'change', text: `${node} runs version ${version}.`, isExpected: true });
   }
   check('writes', metrics.isWritable, 'This store cannot accept writes.', 'This store accepts writes again.');
-  check('damage', !metrics.isDamaged, 'Store files are corrupt.', 'The corrupt store was repaired.');
+  check('damage', !metrics.isCorrupt, 'Store files are corrupt.', 'The corrupt store was repaired.');
   check(
     'clock',
     metrics.clockAheadMs === 0,

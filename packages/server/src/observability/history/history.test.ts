@@ -16,7 +16,7 @@ function started(cache?: CacheReads) {
       ...peer(true),
       isWritable: true,
       isFilled: true,
-      isDamaged: false,
+      isCorrupt: false,
       clockAheadMs: 0,
       layout: { phase: 'stable' },
       namespaces: [{ name: 'default' }],
@@ -127,7 +127,7 @@ describe('the history of a node', () => {
 });
 
 it.each([
-  ['problem', 'Store files are corrupt.', { isDamaged: true }],
+  ['problem', 'Store files are corrupt.', { isCorrupt: true }],
   ['problem', "This node's clock is out of sync.", { clockAheadMs: -2_000 }],
   [
     'problem',

@@ -101,8 +101,8 @@ export async function recoverLost(
     };
     if (definition.mode === 'strong' && wasThere && before.hasKeyWith(wereLost))
       await flagMixedHistories(id, rows, lost, loss.mark, isLost);
-    const damaged = lost.copies.filter(({ damagedUpTo }) => damagedUpTo > 0);
-    if (damaged.length > 0) rows.risks.add(id, 'lost-disk-damaged', damaged);
+    const corrupt = lost.copies.filter(({ corruptUpTo }) => corruptUpTo > 0);
+    if (corrupt.length > 0) rows.risks.add(id, 'lost-disk-damaged', corrupt);
     const mayLeaveOut = !mayMix && (await showsCluster(rows, id));
     if (mayLeaveOut && rows.risks.has(id, 'written-since-loss')) {
       rows.risks.markLeftOut(id, 'written-since-loss');

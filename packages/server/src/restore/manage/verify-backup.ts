@@ -1,7 +1,7 @@
 import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf, folderOf } from '@meridian/core/protocol/backup-names';
 import { isReadable } from '@meridian/core/replication/stored-record';
-import { damageName } from '../../node/backup/copy-notes.ts';
+import { corruptionName } from '../../node/backup/copy-notes.ts';
 import { copiesOf, firstAfterGap, type Segment } from '../../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';
@@ -11,7 +11,7 @@ import { readSegments } from '../points/read-segments.ts';
 import { momentsIn } from '../points/restore-point.ts';
 
 /** A copy of a store that is not whole. */
-export interface DamagedCopy {
+export interface CorruptCopy {
   readonly store: StoreName;
   /** The first object that cannot be read. `undefined` if one is missing from the list. */
   readonly object: string | undefined;
@@ -26,14 +26,14 @@ export interface Verified {
   readonly objects: number;
   readonly records: number;
   readonly bytes: number;
-  readonly damage: readonly DamagedCopy[];
+  readonly damage: readonly CorruptCopy[];
 }
 
 /** Reads all of a backup, and reports each damaged copy to the node that makes it. @throws RestoreRefused, and as `readSegments` */
 export async function verifyBackup(place: Backup, observer: Observer): Promise<Verified> {
   const clusters = (await listClusters(place)).filter(({ listing }) => listing.segments.some(({ isEnd }) => isEnd));
   if (clusters.length === 0) throw new RestoreRejected({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
-  const sum = { objects: 0, records: 0, bytes: 0, damage: [] as DamagedCopy[] };
+  const sum = { objects: 0, records: 0, bytes: 0, damage: [] as CorruptCopy[] };
   for (const [at, cluster] of clusters.entries()) {
     const ofLater = clusters.slice(0, at).flatMap(({ listing }) => listing.segments);
     const { objects, records, bytes, damage } = await verifyCluster(cluster, ofLater, observer);
@@ -59,7 +59,7 @@ async function verifyCluster(
   }
   const bytes = segments.reduce((sum, { object }) => sum + object.bytes, 0);
   const progress = observer.progress('read', bytes);
-  let [done, records, damaged] = [0, 0, 0];
+  let [done, records, corrupt] = [0, 0, 0];
   try {
     // A damaged pack is reported even if its originals could stand in, because a rule of the bucket may remove them first.
     const alone = segments.map((segment) => ({ ...segment, originals: [] }));
@@ -68,15 +68,15 @@ async function verifyCluster(
       if (!rows && fromMs < (broken.get(folderOf(segment))?.fromMs ?? Number.POSITIVE_INFINITY))
         broken.set(folderOf(segment), { copy: segment, fromMs, object: segment.object.name });
       records += rows?.length ?? 0;
-      damaged += rows?.filter(({ record }) => !isReadable(record)).length ?? 0;
+      corrupt += rows?.filter(({ record }) => !isReadable(record)).length ?? 0;
       done += share;
       progress.update(Math.floor(done), records);
     }
   } finally {
     progress.stop();
   }
-  if (damaged > 0) await observer.warn({ kind: 'records-damaged', records: damaged });
-  const damage: DamagedCopy[] = [];
+  if (corrupt > 0) await observer.warn({ kind: 'records-damaged', records: corrupt });
+  const damage: CorruptCopy[] = [];
   for (const { copy, object, fromMs } of broken.values()) {
     const store = storeNameOf(copy.store);
     const later = segments.filter((one) => storeNameOf(one.store) === store && one.copy > copy.copy);
@@ -89,7 +89,7 @@ async function verifyCluster(
 /** Whoever verifies a backup may have only the right to read it. */
 async function report({ target }: Backup, copy: Segment): Promise<boolean> {
   try {
-    await target.write(damageName(copy), Buffer.from('"meridian backup verify" has found damage in this copy.\n'));
+    await target.write(corruptionName(copy), Buffer.from('"meridian backup verify" has found damage in this copy.\n'));
     return true;
   } catch (error) {
     if (error instanceof BackupTargetError) return false;

@@ -107,7 +107,7 @@ export class MergedRows {
   /** What a loss has done to the namespaces that were checked. The result of a restore repeats it. */
   readonly caveats: Caveat[] = [];
   readonly #rings = new Rings();
-  readonly #damagedKeys = new Set<RecordKey>();
+  readonly #corruptKeys = new Set<RecordKey>();
   readonly #wants: Wants;
   /** The namespaces in which some key has been in a transaction, and those of which some key is wanted. */
   readonly #transacted = new Set<NamespaceId>();
@@ -119,7 +119,7 @@ export class MergedRows {
   /** When the first of the stores was copied. Writes after this time may be missing. */
   earliestAtMs = Number.POSITIVE_INFINITY;
   /** How many rows a disk had damaged before they were copied. They are left out. */
-  damaged = 0;
+  corrupt = 0;
 
   private constructor(table: RowTable, wants: Wants) {
     this.table = table;
@@ -138,7 +138,7 @@ export class MergedRows {
 
   /** The stores of which an object is missing or damaged. Their other objects were read. */
   get brokenStores(): ReadonlySet<StoreName> {
-    return new Set(this.copies.flatMap(({ damagedUpTo, point }) => (damagedUpTo > 0 ? point.store : [])));
+    return new Set(this.copies.flatMap(({ corruptUpTo, point }) => (corruptUpTo > 0 ? point.store : [])));
   }
 
   /** Reads these copies. `onRead` gets the size of each segment. @throws BackupTargetError, UnknownSegmentFormat */
@@ -162,7 +162,7 @@ export class MergedRows {
     let layout: Uint8Array | undefined;
     let intactUpTo = 0;
     for await (const { segment, rows, summary, bytes } of readSegments(backup, copy.point.segments)) {
-      if (!rows) copy.damagedUpTo = Math.max(copy.damagedUpTo, segment.upTo, 1);
+      if (!rows) copy.corruptUpTo = Math.max(copy.corruptUpTo, segment.upTo, 1);
       else if (segment.after <= intactUpTo) {
         intactUpTo = segment.upTo;
         if (segment.isEnd) copy.intactUntilMs = segment.atMs;
@@ -198,9 +198,9 @@ export class MergedRows {
 
   #copied({ key, record }: BackupRow, holding: CopiedRow['holding']): CopiedRow {
     if (!isReadable(record)) {
-      this.damaged += 1;
-      this.#damagedKeys.add(key);
-      return { key, record: undefined, holding: { isDamaged: true } };
+      this.corrupt += 1;
+      this.#corruptKeys.add(key);
+      return { key, record: undefined, holding: { isCorrupt: true } };
     }
     if (!isRegisterBytes(record) || decodeBallots(record).accepted) return { key, record, holding };
     return { key, record: undefined, holding: { promised: decodeRegister(record).promised.round } };
@@ -221,8 +221,8 @@ export class MergedRows {
   }
 
   /** Call it once all copies were read. */
-  async doubtDamagedKeys(): Promise<void> {
-    const keys = [...this.#damagedKeys];
+  async flagCorruptKeys(): Promise<void> {
+    const keys = [...this.#corruptKeys];
     if (keys.length === 0) return;
     const found = await Promise.all(this.copies.map((_copy, number) => this.table.holdings(number, keys)));
     for (const [at, key] of keys.entries())

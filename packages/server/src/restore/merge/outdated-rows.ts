@@ -84,7 +84,7 @@ function heldAtMsOf(replicas: Replicas, holdings: Evidence['holdings']): number 
     const holding = holdings.get(copy);
     // The missing part of a damaged copy, or a lost row, may have the tombstone.
     if (holding && 'atMs' in holding && copy.isBootstrapped)
-      heldAtMs = Math.max(heldAtMs, copy.damagedUpTo > 0 || copy.mayLackRows ? holding.atMs : copy.point.atMs);
+      heldAtMs = Math.max(heldAtMs, copy.corruptUpTo > 0 || copy.mayLackRows ? holding.atMs : copy.point.atMs);
   }
   return heldAtMs;
 }

@@ -19,7 +19,7 @@ const LEVEL_OPTIONS = { writeBufferSize: 32 * 1024 * 1024, maxFileSize: 16 * 102
 export type KeyedRow = readonly [RecordKey, Uint8Array];
 
 /** What one copy has of a key: a row in the segment of this time, only a promise of this round, or a row that cannot be read. */
-export type CopyHolding = { readonly atMs: number } | { readonly promised: number } | { readonly isDamaged: true };
+export type CopyHolding = { readonly atMs: number } | { readonly promised: number } | { readonly isCorrupt: true };
 
 export interface CopiedRow {
   readonly key: RecordKey;

@@ -13,7 +13,7 @@ export class StoreCopy {
   /** Whether the other copies show that this one lacks live values which its store had merged. */
   lacksValues = false;
   /** The sequence at which its last missing or damaged object ends, or 0. Its other objects were read. */
-  damagedUpTo: number;
+  corruptUpTo: number;
   /** The time of its last restore point before any missing or damaged object, or 0. */
   intactUntilMs = 0;
   /** The layout that the store knew. */
@@ -30,7 +30,7 @@ export class StoreCopy {
   constructor(point: StorePoint, mayLackRows = false) {
     this.mayLackRows = mayLackRows;
     this.point = point;
-    this.damagedUpTo = lastGapOf(point);
+    this.corruptUpTo = lastGapOf(point);
   }
 
   onSummary(summary: StoreSummary, atMs: number): void {
@@ -45,7 +45,7 @@ export class StoreCopy {
 
   /** Whether it has all keys of its store. */
   get isComplete(): boolean {
-    return this.damagedUpTo === 0 && this.isBootstrapped;
+    return this.corruptUpTo === 0 && this.isBootstrapped;
   }
 
   get spansLayoutChange(): boolean {

@@ -26,7 +26,7 @@ const cutAt =
     pack.subarray(0, length);
 
 /** A segment for each key. The first two are in a small pack, and that is in a large one with the next two. Both packs are damaged. */
-async function damagedBackup(damage: Damage, keepsOriginals = true): Promise<CodedBackup> {
+async function corruptBackup(damage: Damage, keepsOriginals = true): Promise<CodedBackup> {
   const target = new SimulatedTarget();
   const backup = new CodedBackup(target, {});
   for (const [at, key] of KEYS.entries()) {
@@ -56,18 +56,18 @@ describe.each<[string, Damage]>([
   ['has a wrong segment', flipping(512 + 20)],
 ])('a pack that %s', (_how, damage) => {
   it('is replaced by its originals, also for a moment within it', async () => {
-    const backup = await damagedBackup(damage);
+    const backup = await corruptBackup(damage);
     expect(await read(backup)).toEqual({ keys: KEYS, isBroken: false });
     expect(await read(backup, AT_MS + 2)).toEqual({ keys: KEYS.slice(0, 3), isBroken: false });
   });
 
   it('is still reported by verify', async () => {
-    expect((await verifyBackup(await damagedBackup(damage), SILENT)).damage).toHaveLength(1);
+    expect((await verifyBackup(await corruptBackup(damage), SILENT)).damage).toHaveLength(1);
   });
 });
 
 it('a pack without originals gives the segments before the place where it was cut', async () => {
-  expect(await read(await damagedBackup(cutAt(2 * 1024 + 520), false))).toEqual({
+  expect(await read(await corruptBackup(cutAt(2 * 1024 + 520), false))).toEqual({
     keys: ['a', 'b', 'e'],
     isBroken: true,
   });

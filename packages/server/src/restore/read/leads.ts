@@ -55,18 +55,18 @@ export function candidatesFrom(
   const ofRisks = risks.flatMap(
     ({ cutAtMs, copiedAtMs }) => cutAtMs ?? (copiedAtMs > 0 ? [copiedAtMs + HOLD_MS_MAX, copiedAtMs] : []),
   );
-  const beforeDamage = rows.copies.flatMap(
-    ({ intactUntilMs, damagedUpTo }) => (damagedUpTo > 0 && intactUntilMs) || [],
+  const beforeCorruption = rows.copies.flatMap(
+    ({ intactUntilMs, corruptUpTo }) => (corruptUpTo > 0 && intactUntilMs) || [],
   );
   const beginningOf = ({ segments: [first] }: StorePoint) => (first ? firstMsOf(first) : []);
   const beginnings = rows.point.flatMap(beginningOf);
   // No moment of a copy works that is damaged from its beginning, so a step back within it would waste a try.
-  const ofUseless = rows.copies.flatMap(({ intactUntilMs, damagedUpTo, point }) =>
-    damagedUpTo > 0 && intactUntilMs === 0 ? beginningOf(point) : [],
+  const ofUseless = rows.copies.flatMap(({ intactUntilMs, corruptUpTo, point }) =>
+    corruptUpTo > 0 && intactUntilMs === 0 ? beginningOf(point) : [],
   );
   const times = [
     ...ofRisks,
-    ...beforeDamage,
+    ...beforeCorruption,
     Math.min(...ofUseless) - 1,
     rows.earliestAtMs,
     Math.min(...beginnings) - 1,

@@ -150,7 +150,7 @@ async function flagPartlyCopied(rows: MergedRows): Promise<void> {
 async function settleAmongCopies({ backup, segments }: BackupReading, rows: MergedRows): Promise<void> {
   await inferSummaries(backup, rows.copies, segments);
   await dropOutdated(rows);
-  await rows.doubtDamagedKeys();
+  await rows.flagCorruptKeys();
 }
 
 /** The latest loss before `last`. Several stores may tell of it, each with its own namespaces. */

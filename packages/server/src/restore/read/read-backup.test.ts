@@ -538,8 +538,8 @@ describe('a restore is refused', () => {
   });
 
   it('if the only record of a key is damaged', async () => {
-    const damaged: Copy = [AP, 1, [{ key: recordKey(SHOP, 'a'), record: Uint8Array.of(0xff) }], {}];
-    expect(await restored([damaged])).toBe('damaged-records a');
-    expect(await restored([damaged, [US, 1, [written('a', US, 1)], {}]])).toBe('a1');
+    const corrupt: Copy = [AP, 1, [{ key: recordKey(SHOP, 'a'), record: Uint8Array.of(0xff) }], {}];
+    expect(await restored([corrupt])).toBe('damaged-records a');
+    expect(await restored([corrupt, [US, 1, [written('a', US, 1)], {}]])).toBe('a1');
   });
 });

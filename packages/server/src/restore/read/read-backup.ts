@@ -214,8 +214,8 @@ function warningsAbout(
     .filter(({ atMs }) => lastMs - atMs > BEHIND_MS_MAX)
     .map(({ store, atMs }): Warning => ({ kind: 'store-behind', store, behindMs: lastMs - atMs }));
   const broken = [...rows.brokenStores].map((store): Warning => ({ kind: 'store-broken', store }));
-  const damaged: readonly Warning[] = rows.damaged > 0 ? [{ kind: 'records-damaged', records: rows.damaged }] : [];
-  return [...absent, ...behind, ...broken, ...damaged];
+  const corrupt: readonly Warning[] = rows.corrupt > 0 ? [{ kind: 'records-damaged', records: rows.corrupt }] : [];
+  return [...absent, ...behind, ...broken, ...corrupt];
 }
 
 async function judged(

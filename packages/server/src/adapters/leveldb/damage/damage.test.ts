@@ -282,7 +282,7 @@ describe('a store that is damaged while it is open', () => {
     await write(store, ['late' as RecordKey], textOf);
     const table = await fileLike(TABLE);
     await damage(table);
-    await expect.poll(() => store.damagedFiles).toEqual([table]);
+    await expect.poll(() => store.corruptFiles).toEqual([table]);
     for (const key of ['late', KEYS[0]] as RecordKey[]) await expect(store.get(key)).rejects.toMatchObject(FAILED);
     await expect(store.scan('a' as RecordKey, 'z' as RecordKey, ALL)).rejects.toMatchObject(FAILED);
     await expect(store.changes(0 as Sequence, ALL)).rejects.toMatchObject(FAILED);
@@ -298,14 +298,14 @@ describe('a store that is damaged while it is open', () => {
     await change(inRows(table), (bytes) => bytes.fill(0xff, end - 5, end - 4));
     await expect(store.get(KEYS.at(-1) as RecordKey)).rejects.toMatchObject(FAILED);
     await expect(store.get(KEYS[0] as RecordKey)).rejects.toMatchObject(FAILED);
-    await expect.poll(() => store.damagedFiles).toEqual([table]);
+    await expect.poll(() => store.corruptFiles).toEqual([table]);
   });
 
   it.each(['i', 'r'] as const)('leaves no rows out of its changes (a block of keys with %s)', async (kind) => {
     const store = await open({ monitorLimits: NEVER });
     await zeroBlock(await fileLike(TABLE), kind);
     await expect(store.changes(0 as Sequence, ALL)).rejects.toMatchObject(FAILED);
-    expect(store.damagedFiles).toBeDefined();
+    expect(store.corruptFiles).toBeDefined();
   });
 
   it('notices a wrong value that a compaction has copied to a new table, and does not salvage it', async () => {
@@ -313,7 +313,7 @@ describe('a store that is damaged while it is open', () => {
     const table = await fileLike(TABLE);
     await change(inRows(table), (bytes) => flip(bytes.indexOf('the value', bytes.length >> 1))(bytes));
     await store.eraseRemoved?.().catch(() => undefined);
-    expect([existsSync(inRows(table)), store.damagedFiles]).toEqual([false, [table]]);
+    expect([existsSync(inRows(table)), store.corruptFiles]).toEqual([false, [table]]);
     await store.close();
     await expect(open()).rejects.toMatchObject({ message: expect.stringContaining(table) });
     const { missing } = await expectSalvaged();
@@ -328,7 +328,7 @@ describe('a store that is damaged while it is open', () => {
       await write(store, KEYS, () => `round ${round}`);
       await Promise.all([store.eraseRemoved?.(), store.get(KEYS[0] as RecordKey), store.changes(0 as Sequence, ALL)]);
     }
-    expect([store.damagedFiles, errors]).toEqual([undefined, []]);
+    expect([store.corruptFiles, errors]).toEqual([undefined, []]);
   });
 });
 

@@ -16,7 +16,7 @@ async function randomTable(bytes: number): Promise<string> {
   return join(directory, (await readdir(directory)).find((name) => name.endsWith('.ldb')) as string);
 }
 
-async function damageIn(path: string) {
+async function corruptionIn(path: string) {
   await using file = await open(path);
   return await checkTable(path, file, (await file.stat()).size);
 }
@@ -24,5 +24,5 @@ async function damageIn(path: string) {
 it('checks that run at the same time do not read into the same buffer', async () => {
   const tables = await Promise.all([5_000, 8_000].map(randomTable));
   for (let round = 0; round < 3; round++)
-    expect((await Promise.all([...tables, ...tables, ...tables].map(damageIn))).filter(Boolean)).toEqual([]);
+    expect((await Promise.all([...tables, ...tables, ...tables].map(corruptionIn))).filter(Boolean)).toEqual([]);
 });

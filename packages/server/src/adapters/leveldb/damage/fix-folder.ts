@@ -12,7 +12,7 @@ export const ACCEPT_FILE = 'accept-loss';
 /** Suffixes for the name of the LevelDB folder: a salvage in progress, a finished salvage, and the damaged original. */
 const UNFINISHED = '-salvaging';
 const FINISHED = '-salvaged';
-const DAMAGED = '-damaged';
+const CORRUPT = '-damaged';
 
 export interface Replaced extends Pick<Salvaged, 'files' | 'records'> {
   /** Where the damaged files are now. */
@@ -33,14 +33,14 @@ export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Pro
     throw error;
   });
   await renameDurably(to, from + FINISHED);
-  const directory = unusedName(from + DAMAGED);
+  const directory = unusedName(from + CORRUPT);
   await finishReplacing(from, directory);
   if (options.hasOtherStores) for (const name of copiedTables) await rm(join(directory, ROWS_DIRECTORY, name));
   return { files, records, folder: directory };
 }
 
 /** Moves a finished salvage into the place of `folder`, and the damaged folder to `aside`. It does nothing if there is no such salvage. */
-export async function finishReplacing(directory: string, aside = unusedName(directory + DAMAGED)): Promise<void> {
+export async function finishReplacing(directory: string, aside = unusedName(directory + CORRUPT)): Promise<void> {
   if (!existsSync(directory + FINISHED)) return;
   if (existsSync(directory)) await renameDurably(directory, aside);
   await renameDurably(directory + FINISHED, directory);

@@ -18,10 +18,10 @@ it('reads changes across the blocks of a log, and tells a torn end from damage b
     const { changes, end } = intactChanges(log);
     return {
       whole: changes.filter((change, at) => String(change).endsWith(values[at]!)).length,
-      isDamaged: hasIntactRecordAfter(log, end),
+      isCorrupt: hasIntactRecordAfter(log, end),
     };
   };
-  expect(read(bytes)).toEqual({ whole: 3, isDamaged: false });
-  expect(read(bytes.subarray(0, -100))).toEqual({ whole: 1, isDamaged: false });
-  expect(read(bytes.fill(0, 40_000, 40_001))).toEqual({ whole: 1, isDamaged: true });
+  expect(read(bytes)).toEqual({ whole: 3, isCorrupt: false });
+  expect(read(bytes.subarray(0, -100))).toEqual({ whole: 1, isCorrupt: false });
+  expect(read(bytes.fill(0, 40_000, 40_001))).toEqual({ whole: 1, isCorrupt: true });
 });

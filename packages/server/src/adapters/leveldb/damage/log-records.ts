@@ -27,9 +27,9 @@ export function intactChanges(bytes: Buffer): { readonly changes: readonly Buffe
 
 /** Whether an intact record follows the first damaged one. If so, the file is corrupt. If not, it may only have a torn, unsynced end. */
 export function hasIntactRecordAfter(bytes: Buffer, end: number): boolean {
-  let damagedAt = end;
-  for (let record = recordAt(bytes, end); record; record = recordAt(bytes, record.end)) damagedAt = record.end;
-  for (let behind = damagedAt + 1; behind < bytes.length; behind++) if (recordAt(bytes, behind)) return true;
+  let corruptAt = end;
+  for (let record = recordAt(bytes, end); record; record = recordAt(bytes, record.end)) corruptAt = record.end;
+  for (let behind = corruptAt + 1; behind < bytes.length; behind++) if (recordAt(bytes, behind)) return true;
   return false;
 }
 

@@ -28,8 +28,8 @@ import {
   type StoredHead,
 } from '../stored-form.ts';
 import { type RoomCheck, RowWriter, writeRows } from '../write-rows.ts';
-import { type DamagedFile, DamageFound } from './damaged-file.ts';
-import { type DamageSurvey, survey } from './survey.ts';
+import { type CorruptFile, CorruptStoreError } from './damaged-file.ts';
+import { type CorruptionSurvey, survey } from './survey.ts';
 import { intactEntries } from './whole-entries.ts';
 
 export interface SalvageOptions {
@@ -37,7 +37,7 @@ export interface SalvageOptions {
   readonly from: string;
   /** The folder for the new store. Anything in it is deleted first. */
   readonly to: string;
-  readonly known: readonly DamagedFile[];
+  readonly known: readonly CorruptFile[];
   /** Returns the id for the new store. It receives the id of the damaged store, if that is readable, and may throw to stop the salvage. */
   readonly idAfter: (former: StoreId | undefined) => StoreId;
   readonly hasOtherStores: boolean;
@@ -77,7 +77,7 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
   try {
     await database.raiseFormat(state.format ?? formatWithoutHead(state, options));
     const sequence = await copyRows(source, state, new RowWriter(database, hasRoomFor));
-    const files = [...new Set([...found.damagedNames, ...state.damagedLogs])];
+    const files = [...new Set([...found.corruptNames, ...state.corruptLogs])];
     const earlier = salvageIn(state.notes.get(SALVAGE_METADATA));
     // Keep the lost ranges of an earlier salvage too, because they may not have been refilled yet.
     const lost = [...(earlier?.lost ?? []), ...source.lostRecords()];
@@ -114,20 +114,20 @@ interface RecoveredState extends Pick<StoreState, 'sequence' | 'notes'> {
   readonly isFinal: boolean;
   /** The commits from the write-ahead log that had not been flushed to the SSTables, in order. */
   readonly entries: readonly LogEntry[];
-  readonly damagedLogs: readonly string[];
+  readonly corruptLogs: readonly string[];
 }
 
 const RECORDS: TableSpan = { first: KIND.record, last: `${KIND.record}\xff` };
 
 /** Reads a damaged store, and keeps track of what it has lost. */
 class CorruptStoreReader {
-  readonly #found: DamageSurvey;
+  readonly #found: CorruptionSurvey;
   #isAllInDoubt: boolean;
   #recordsExpected: number | undefined;
   /** Whether any entry of an intact block was skipped, because a compaction may have copied it from a damaged block. */
   hasSkippedEntries = false;
 
-  constructor(found: DamageSurvey) {
+  constructor(found: CorruptionSurvey) {
     this.#found = found;
     // The entry at `HEAD_KEY` records how much of the write-ahead log was flushed. If that entry is in a damaged range, we cannot tell
     // which commits are missing, so every key counts as possibly lost.
@@ -158,8 +158,8 @@ class CorruptStoreReader {
     if (head && !isKnownFormat(head.format)) throw new UnknownFormat(`format ${head.format}`);
     const origin = (parsed(ORIGIN_KEY) || undefined) as Origin | undefined;
     this.#recordsExpected = values.has(COUNT_KEY) ? Number(values.get(COUNT_KEY)) : undefined;
-    const { entries, damagedLogs } = await commitsAfter(head, directory);
-    if (!head || damagedLogs.length > 0) this.#isAllInDoubt = true;
+    const { entries, corruptLogs } = await commitsAfter(head, directory);
+    if (!head || corruptLogs.length > 0) this.#isAllInDoubt = true;
     const notes = new Map<string, string>();
     for (const [key, value] of values) if (key.startsWith(KIND.note)) notes.set(textOf(key), value.toString('utf8'));
     for (const { state } of entries) for (const [name, text] of state?.notes ?? []) notes.set(name, text);
@@ -167,7 +167,7 @@ class CorruptStoreReader {
     // The next start must not prefer an old LMDB store in the same folder to the salvaged store. It would do so if `origin`, the record of
     // the migration from LMDB, is missing. In that case declare the migration final, so that the LMDB store is ignored.
     const isFinal = values.has(FINAL_KEY) || !origin;
-    return { formerId: head?.id, format: head?.format, sequence, notes, origin, isFinal, entries, damagedLogs };
+    return { formerId: head?.id, format: head?.format, sequence, notes, origin, isFinal, entries, corruptLogs };
   }
 
   async *rows(): AsyncGenerator<{ readonly key: RecordKey; readonly sequence: Sequence; readonly record: Uint8Array }> {
@@ -218,16 +218,16 @@ function recordKeysIn({ first, last }: TableSpan): KeySpan {
 async function commitsAfter(
   head: Head | undefined,
   directory: string,
-): Promise<Pick<RecoveredState, 'entries' | 'damagedLogs'>> {
-  if (!head) return { entries: await salvageEntriesIn(directory, 0, undefined), damagedLogs: [] };
+): Promise<Pick<RecoveredState, 'entries' | 'corruptLogs'>> {
+  if (!head) return { entries: await salvageEntriesIn(directory, 0, undefined), corruptLogs: [] };
   try {
     const { log, entries } = await CommitLog.open(directory, head.logNumber, head.logSalt, head.logBytes, true);
     await log.close();
-    return { entries, damagedLogs: [] };
+    return { entries, corruptLogs: [] };
   } catch (error) {
-    if (!(error instanceof DamageFound)) throw error;
+    if (!(error instanceof CorruptStoreError)) throw error;
     const entries = await salvageEntriesIn(directory, head.logNumber, head.logSalt);
-    return { entries, damagedLogs: error.files.map(({ name }) => name) };
+    return { entries, corruptLogs: error.files.map(({ name }) => name) };
   }
 }
 

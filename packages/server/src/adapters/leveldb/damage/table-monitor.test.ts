@@ -18,7 +18,7 @@ it.each([
   let hasRoom = roomFirst;
   let sizes = new Map([[7, 100]]);
   const monitor = new TableMonitor(directory, { hasRoomFor: () => hasRoom }, { againAfterMs: 3_600_000 });
-  monitor.start({ tables: () => sizes, onDamage: () => {}, onError: () => {} });
+  monitor.start({ tables: () => sizes, onCorruption: () => {}, onError: () => {} });
   await monitor.checkReplaced();
 
   hasRoom = roomLater;
@@ -48,7 +48,7 @@ it('verifies the tables that the start has left out, but not in the first minute
   onTestFinished(() => monitor.close(false).finally(() => now.mockRestore()));
   const tables = vi.fn(() => new Map([[7, 100]]));
   await monitor.checkAtStart(tables(), () => false);
-  monitor.start({ tables, onDamage: () => {}, onError: () => {} });
+  monitor.start({ tables, onCorruption: () => {}, onError: () => {} });
   now.mockReturnValue(60_000);
   await expect.poll(() => tables.mock.calls.length, { interval: 5 }).toBeGreaterThan(20);
   expect(monitor.found).toEqual([]);

@@ -6,7 +6,7 @@ import { openFileStats } from '../../system/machine-figures.ts';
 import type { DiskSpace } from '../directory/disk-space.ts';
 import { SerialQueue } from '../serial-queue.ts';
 import { isUnreadable, tableName } from '../sstable/table-file.ts';
-import { checkTable, type DamagedFile } from './damaged-file.ts';
+import { type CorruptFile, checkTable } from './damaged-file.ts';
 
 /** The size in bytes of each live SSTable, by its file number. */
 export type TableSizes = ReadonlyMap<number, number>;
@@ -75,7 +75,7 @@ interface Table {
 export interface MonitoredDatabase {
   /** Returns the live SSTables, or `undefined` while LevelDB is closed. */
   tables(): TableSizes | undefined;
-  onDamage(): void;
+  onCorruption(): void;
   /** Called when a file could not be verified for a reason other than damage. Verification is retried later. */
   onError(error: unknown): void;
 }
@@ -92,7 +92,7 @@ export class TableMonitor implements HeldTables {
   readonly #space: Pick<DiskSpace, 'hasRoomFor'>;
   readonly #limits: MonitorLimits;
   readonly #tables = new Map<number, Table>();
-  readonly #found = new Map<string, DamagedFile>();
+  readonly #found = new Map<string, CorruptFile>();
   /** Serializes the operations that open or close the held files. */
   readonly #updates = new SerialQueue();
   readonly #stopped = new AbortController();
@@ -108,7 +108,7 @@ export class TableMonitor implements HeldTables {
     this.#limits = { ...MONITOR_LIMITS, ...limits };
   }
 
-  get found(): readonly DamagedFile[] {
+  get found(): readonly CorruptFile[] {
     return [...this.#found.values()];
   }
 
@@ -130,7 +130,7 @@ export class TableMonitor implements HeldTables {
    * Verifies SSTables before a store opens, and returns the damaged ones. It checks the newest ones in full, and also those that opening
    * will read (`isRead`). Of the others it checks only the length. Call it before LevelDB is opened, which may compact files at once.
    */
-  async checkAtStart(sizes: TableSizes, isRead: (number: number) => boolean): Promise<readonly DamagedFile[]> {
+  async checkAtStart(sizes: TableSizes, isRead: (number: number) => boolean): Promise<readonly CorruptFile[]> {
     const { openFilesMax } = await openFileStats();
     if (openFilesMax !== null) this.#heldMax = Math.min(HELD_MAX, HELD_SHARE_MAX * openFilesMax);
     this.#add(sizes);
@@ -278,10 +278,10 @@ export class TableMonitor implements HeldTables {
     }
   }
 
-  #recordCorruption(damaged: DamagedFile | undefined): void {
-    if (!damaged || this.#found.has(damaged.name)) return;
-    this.#found.set(damaged.name, damaged);
-    this.#database?.onDamage();
+  #recordCorruption(corrupt: CorruptFile | undefined): void {
+    if (!corrupt || this.#found.has(corrupt.name)) return;
+    this.#found.set(corrupt.name, corrupt);
+    this.#database?.onCorruption();
   }
 
   #pathOf(number: number): string {

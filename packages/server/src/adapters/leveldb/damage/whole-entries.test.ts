@@ -35,8 +35,8 @@ it('reads the same from overlapping tables as LevelDB does', async () => {
   await level.open();
   const expected = (await level.iterator().all()).map(([key, value]) => [key, value.toString('base64')]);
   await level.close();
-  const { tables, damagedNames } = await survey(path, []);
-  expect([tables.length, damagedNames]).toEqual([3, []]);
+  const { tables, corruptNames } = await survey(path, []);
+  expect([tables.length, corruptNames]).toEqual([3, []]);
   const found: string[][] = [];
   for await (const { key, value } of intactEntries(tables, ALL_KEYS)) found.push([key, value.toString('base64')]);
   expect(found).toEqual(expected);

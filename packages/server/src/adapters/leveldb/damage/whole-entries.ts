@@ -10,7 +10,7 @@ import {
   type TableEntry,
   type TableSpan,
 } from '../sstable/table-file.ts';
-import { DamagedRead } from './damaged-file.ts';
+import { CorruptReadError } from './damaged-file.ts';
 
 /** A table file whose index can be read. */
 export interface ReadableTable {
@@ -107,22 +107,22 @@ function firstOf<One extends Cursor>(cursors: ReadonlySet<One>): One | undefined
 
 /** Yields the entries within `span` of each intact block of a table. It never yields an empty array. */
 async function* pagesOf(
-  { path, bytes, damaged }: ReadableTable,
+  { path, bytes, damaged: corrupt }: ReadableTable,
   span: TableSpan,
   onRead: ((bytes: number) => void) | undefined,
 ): AsyncGenerator<readonly TableEntry[]> {
   const file = await open(path).catch((error: unknown) => {
-    throw isUnreadable(error) ? new DamagedRead(basename(path)) : error;
+    throw isUnreadable(error) ? new CorruptReadError(basename(path)) : error;
   });
   try {
     const index = await readIndex(file, bytes);
-    if (!index) throw new DamagedRead(basename(path));
+    if (!index) throw new CorruptReadError(basename(path));
     const isIntact = (block: TableSpan) =>
-      !damaged.some(({ first, last }) => first === block.first && last === block.last);
+      !corrupt.some(({ first, last }) => first === block.first && last === block.last);
     const blocks = index.blocks.filter((block) => overlap(block, span) && isIntact(block));
     for await (const read of readBlocks(file, blocks)) {
       for (const { stored } of read) {
-        if (!stored) throw new DamagedRead(basename(path));
+        if (!stored) throw new CorruptReadError(basename(path));
         onRead?.(stored.length);
         const entries = entriesIn(stored).filter(({ key }) => isIn(span, key));
         if (entries.length > 0) yield entries;

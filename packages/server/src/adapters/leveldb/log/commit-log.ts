@@ -3,7 +3,7 @@ import { type FileHandle, open, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { invariant } from '@meridian/core/base/invariant';
 import { StoreOpenError } from '../../../ports/store.ts';
-import { DamageFound } from '../damage/damaged-file.ts';
+import { CorruptStoreError } from '../damage/damaged-file.ts';
 import { messageOf } from '../message-of.ts';
 import { isUnreadable } from '../sstable/table-file.ts';
 import { decodeEntry, type LogEntry, SECTOR_BYTES, saltOf, toSectors } from './log-entry.ts';
@@ -107,14 +107,14 @@ export class CommitLog {
         // remove them. If the log is opened for writing, `takeBack` below syncs each file that it changes.
         if (isReadOnly) await handle.sync();
         if (size < (bytesMin ?? 0))
-          throw damaged([file], path, `${file} has ${size} bytes of the ${bytesMin} it should have`);
+          throw corrupt([file], path, `${file} has ${size} bytes of the ${bytesMin} it should have`);
         const { entries, end } = entriesIn(new SegmentReader(handle.fd, size, salt), after, join(path, file));
         found.push(...entries);
         if (end !== undefined && end < size) ends.push([handle, end]);
       }
       const entries = found.sort((left, right) => left.number - right.number);
       entries.forEach(({ number }, at) => {
-        if (number !== after + at + 1) throw damaged(SEGMENT_FILES, path, `its log lacks commit ${after + at + 1}`);
+        if (number !== after + at + 1) throw corrupt(SEGMENT_FILES, path, `its log lacks commit ${after + at + 1}`);
       });
       if (!isReadOnly) for (const [handle, end] of ends) await eraseTail(handle, end);
       const last = entries.at(-1)?.number ?? after;
@@ -124,7 +124,7 @@ export class CommitLog {
       for (const { handle } of segments) await handle.close();
       if (error instanceof StoreOpenError) throw error;
       const why = `its log cannot be read and written (${messageOf(error)})`;
-      throw isUnreadable(error) ? damaged(SEGMENT_FILES, path, why) : unreadable(path, why, error);
+      throw isUnreadable(error) ? corrupt(SEGMENT_FILES, path, why) : unreadable(path, why, error);
     }
   }
 
@@ -233,7 +233,7 @@ async function openSegment(path: string, file: string): Promise<FileHandle> {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== 'ENOENT')
       throw new StoreOpenError('NOT_WRITABLE', `${join(path, file)} cannot be read and written (${code})`, error);
-    throw new DamageFound(
+    throw new CorruptStoreError(
       [{ name: file }],
       `the store at ${path} cannot be opened: its log ${file} is not there`,
       error,
@@ -261,7 +261,7 @@ function entriesIn(segment: SegmentReader, after: number, file: string): Entries
   if (at > 0 && last <= after) return { entries, end: undefined };
   for (const later of segment.entriesFrom(at)) {
     if (later.number > Math.max(last, after))
-      throw damaged([basename(file)], file, `a commit before ${later.number} is damaged`);
+      throw corrupt([basename(file)], file, `a commit before ${later.number} is damaged`);
   }
   return { entries, end: at };
 }
@@ -287,8 +287,8 @@ function unreadable(where: string, why: string, cause?: unknown): StoreOpenError
   return new StoreOpenError('UNREADABLE', `the store cannot be opened: ${where}: ${why}`, cause);
 }
 
-function damaged(names: readonly string[], where: string, why: string): DamageFound {
-  return new DamageFound(
+function corrupt(names: readonly string[], where: string, why: string): CorruptStoreError {
+  return new CorruptStoreError(
     names.map((name) => ({ name })),
     unreadable(where, why).message,
   );

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
-import { DamagedRead } from '../damage/damaged-file.ts';
+import { CorruptReadError } from '../damage/damaged-file.ts';
 import { type NewestEntry, newestEntries, type ReadableTable } from '../damage/whole-entries.ts';
 import { readFileList } from '../file-list.ts';
 import { type TableSpan, tableName } from '../sstable/table-file.ts';
@@ -104,7 +104,7 @@ class Inspector {
     });
     if (this.#indexed.size > this.#records) await this.#read(INDEX, (key, value) => this.#onIndexEntry(key, value));
     // The fault only ever leaves too many entries in the index. With too few, the rows that lack one may be wanted, and must not be deleted.
-    if (this.#returned.size > 0 && this.#indexed.size < this.#storedCount) throw new DamagedRead();
+    if (this.#returned.size > 0 && this.#indexed.size < this.#storedCount) throw new CorruptReadError();
     return {
       faults: this.#faults,
       toDelete: [...this.#toDelete].map(bytesOf),
@@ -120,7 +120,7 @@ class Inspector {
     let last = '';
     for await (const entries of newestEntries(this.#tables, span, this.#onRead)) {
       for (const entry of entries) {
-        if (entry.key <= last) throw new DamagedRead();
+        if (entry.key <= last) throw new CorruptReadError();
         last = entry.key;
         if (entry.olderIn.some(({ rank }) => rank <= entry.table.rank)) this.#onMisplaced(entry);
         if (entry.value) visit(entry.key, entry.value);
@@ -151,7 +151,7 @@ class Inspector {
     if (this.#indexed.isMarked(numberOf(stored, 1))) return;
     const { key, sequence } = indexEntryOf([stored, value]);
     // That older row has not lost a tombstone, but the newer row that hid it.
-    if (sequence > (this.#returned.get(key) ?? sequence)) throw new DamagedRead();
+    if (sequence > (this.#returned.get(key) ?? sequence)) throw new CorruptReadError();
     this.#onStray(stored);
   }
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { REPAIRED_METADATA } from '../../../ports/store.ts';
-import { DamageFound, isCorruption } from '../damage/damaged-file.ts';
+import { CorruptStoreError, isCorruption } from '../damage/damaged-file.ts';
 import type { Database } from '../database.ts';
 import { bytesToWrite, OPEN_BYTES_MIN } from '../directory/disk-space.ts';
 import { COUNT_KEY, isKnownFormat, KIND, ROWS_DIRECTORY } from '../stored-form.ts';
@@ -41,7 +41,7 @@ export async function needsOnlyRepair(directory: string, onProgress: OnProgress 
     const { head } = await inspectTables(join(directory, ROWS_DIRECTORY), onProgress);
     return head !== undefined && isKnownFormat(head.format) && !head.isSound;
   } catch (error) {
-    if (error instanceof DamageFound || isCorruption(error)) return false;
+    if (error instanceof CorruptStoreError || isCorruption(error)) return false;
     throw error;
   }
 }

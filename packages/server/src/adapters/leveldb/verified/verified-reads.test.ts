@@ -140,7 +140,7 @@ describe.each(VERSIONS)('a store that requires protocol %i', (version) => {
     const store = await open(path);
     await damage(path, DAMAGES[what] as (table: Table) => unknown);
     await expect(WAYS[way]?.(store)).rejects.toBeInstanceOf(StoreFailedError);
-    expect(store.damagedFiles).toBeDefined();
+    expect(store.corruptFiles).toBeDefined();
   });
 
   it('names the damaged table, and has the lost keys refilled', async () => {
@@ -148,7 +148,7 @@ describe.each(VERSIONS)('a store that requires protocol %i', (version) => {
     const store = await open(path);
     const name = await damage(path, changeValue);
     await expect(WAYS['single reads']?.(store)).rejects.toThrow('files of the store are damaged');
-    expect(store.damagedFiles).toEqual([name]);
+    expect(store.corruptFiles).toEqual([name]);
     await store.close();
     const salvage = salvageIn((await open(path)).metadataEntry(SALVAGE_METADATA));
     expect([salvage?.files, salvage?.lost.length]).toEqual([[name], 1]);

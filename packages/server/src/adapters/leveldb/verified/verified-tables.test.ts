@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { ClassicLevel } from 'classic-level';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { DamagedRead } from '../damage/damaged-file.ts';
+import { CorruptReadError } from '../damage/damaged-file.ts';
 import { liveSpans, readFileList } from '../file-list.ts';
 import { type Index, readIndex, tableName } from '../sstable/table-file.ts';
 import { type KnownTables, VerifiedTables } from './verified-tables.ts';
@@ -123,7 +123,7 @@ it('gives the right value or an error, whichever byte of a table is damaged', as
       expect(KEYS.map((key) => tables.find(key)).join()).toBe(right);
       unused += 1;
     } catch (error) {
-      expect(error).toBeInstanceOf(DamagedRead);
+      expect(error).toBeInstanceOf(CorruptReadError);
     }
     flip(at);
   }
@@ -164,6 +164,6 @@ it('does not trust what a compaction has copied from a damaged table', async () 
   await level.compactRange('k', 'l');
   expect(level.getSync(key)).not.toEqual(right);
   tables.list();
-  expect(() => tables.find(key)).toThrow(DamagedRead);
-  await expect(tables.checkScan(key, key, false)).rejects.toThrow(DamagedRead);
+  expect(() => tables.find(key)).toThrow(CorruptReadError);
+  await expect(tables.checkScan(key, key, false)).rejects.toThrow(CorruptReadError);
 });

@@ -13,7 +13,7 @@ import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/qu
 import { decodeStored, isReadable, unseenFromMs } from '@meridian/core/replication/stored-record';
 import type { ListItem, SeenValue } from '../../service/key-values.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { damagedRecord } from '../../store/store-errors.ts';
+import { corruptRecord } from '../../store/store-errors.ts';
 import type { KeyValues } from '../key-values.ts';
 import { seenValues, type ValueReader, viewOptionsOf, winnerWithoutBody } from '../seen-values.ts';
 import type { Tokens } from '../tokens.ts';
@@ -70,8 +70,8 @@ export class ListedItems {
       if (!(error instanceof MalformedBytes)) throw error;
       const readable = [...rowsByReplica].filter(([, bytes]) => isReadable(bytes));
       const { self, localStore } = this.#context;
-      if (rowsByReplica.has(self.store) && readable.every(([store]) => store !== self.store)) localStore.onDamaged(key);
-      if (readable.length === 0) throw damagedRecord(key);
+      if (rowsByReplica.has(self.store) && readable.every(([store]) => store !== self.store)) localStore.onCorrupt(key);
+      if (readable.length === 0) throw corruptRecord(key);
       return combined(readable.map(([, bytes]) => bytes));
     }
   }

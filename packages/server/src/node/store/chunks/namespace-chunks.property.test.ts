@@ -33,7 +33,7 @@ function chunksOn(alone: StoreAlone, store: Store = alone.store, wallMs = () => 
     chunkKeys: 4,
     replicas: () => REPLICAS,
     digests: DIGESTS,
-    onDamaged: () => undefined,
+    onCorrupt: () => undefined,
   };
   return new NamespaceChunks(ID, { store, clock: alone.clock, wallMs, rules });
 }

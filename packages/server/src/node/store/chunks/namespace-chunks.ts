@@ -125,7 +125,7 @@ export class NamespaceChunks {
         for (const { key, record } of rows) {
           reading.upTo = key;
           const keyHash = rules.hashes.text(key);
-          if (!this.#countRow(scanned, key, keyHash, record, 1, wallMs)) rules.onDamaged(key);
+          if (!this.#countRow(scanned, key, keyHash, record, 1, wallMs)) rules.onCorrupt(key);
           if (endsChunk(keyHash, rules.chunkKeys)) put(key);
         }
         if (begins !== after && clock.monotonicMs() >= untilMs) return;

@@ -49,7 +49,7 @@ export interface StoreChunksOptions {
   /** The average number of keys in a chunk; `CHUNK_KEYS` by default. It must be the same on all nodes, or their digests would not match. */
   readonly chunkKeys?: number | undefined;
   /** Called for each record that cannot be decoded. */
-  readonly onDamaged: (key: RecordKey) => void;
+  readonly onCorrupt: (key: RecordKey) => void;
 }
 
 interface TrackedNamespace {
@@ -77,7 +77,7 @@ export class StoreChunks {
   readonly #saved: Map<NamespaceId, SavedNamespace>;
   readonly #budget = new AdjustingBudget();
 
-  constructor({ store, storeName, catalog, clock, clusterClock, hashes, chunkKeys, onDamaged }: StoreChunksOptions) {
+  constructor({ store, storeName, catalog, clock, clusterClock, hashes, chunkKeys, onCorrupt }: StoreChunksOptions) {
     this.digests = new PeerDigests(storeName);
     this.#store = store;
     this.#catalog = catalog;
@@ -89,7 +89,7 @@ export class StoreChunks {
       chunkKeys: chunkKeys ?? CHUNK_KEYS,
       replicas: (key: RecordKey) => catalog.holders(key),
       digests: this.digests,
-      onDamaged,
+      onCorrupt,
     };
     this.#scanDependencies = { store, clock, wallMs: () => clusterClock.wallMs(), rules };
   }

@@ -143,8 +143,8 @@ export class LiveFacts implements NodeFacts {
     return 2 * others.filter(([name]) => peers.isStoreServing(name)).length > others.length + 1;
   }
 
-  get hasDamagedFiles(): boolean {
-    return this.#from.store.damagedFiles !== undefined;
+  get hasCorruptFiles(): boolean {
+    return this.#from.store.corruptFiles !== undefined;
   }
 
   get hasLostKeys(): boolean {

@@ -6,9 +6,9 @@ import { type ProblemSources, problemsOf } from './problems.ts';
 
 const HEALTHY = {
   aheadMs: 0,
-  recordsDamagedRecently: 0,
-  filesDamaged: 0,
-  damagedFiles: [],
+  recordsCorruptRecently: 0,
+  filesCorrupt: 0,
+  corruptFiles: [],
   isFailing: false,
   isDiskSlow: false,
   isLinkSlow: false,
@@ -21,16 +21,16 @@ it.each([
   [{ aheadMs: 119_000 }, ['119 s ahead of']],
   [{ aheadMs: -120_000 }, ['2 min behind']],
   [{ aheadMs: 7_200_000 }, ['2 h ahead of']],
-  [{ recordsDamagedRecently: 1 }, ['other bytes than were written']],
-  [{ filesDamaged: 1 }, ['other bytes than were written']],
-  [{ damagedFiles: ['a', 'b', 'c', 'd'] }, ['a, b, c and 1 more']],
+  [{ recordsCorruptRecently: 1 }, ['other bytes than were written']],
+  [{ filesCorrupt: 1 }, ['other bytes than were written']],
+  [{ corruptFiles: ['a', 'b', 'c', 'd'] }, ['a, b, c and 1 more']],
   [{ isFailing: true }, ['does not cross its link to eu-1']],
   [{ isDiskSlow: true, isLinkSlow: true }, ['its disk is much slower', 'link to eu-1 is unsteady']],
   [{ isDiskSlow: true, isStoreWorking: false }, []],
   [{ isDiskSlow: true, isLinkSlow: true, isStarved: true }, ['CPU is overloaded']],
 ])('a node with %j reports %j', (changes, phrases) => {
   const facts = { ...HEALTHY, ...changes };
-  const { damagedFiles, isStarved } = facts;
+  const { corruptFiles, isStarved } = facts;
   const peer = stub<Peer>({ node: 'eu-1', link: { grading: { isLasting: facts.isLinkSlow } } });
   const own = {
     disk: { isLasting: facts.isDiskSlow },
@@ -46,8 +46,8 @@ it.each([
     links: { troubleOf: () => facts },
     metrics: facts,
     peers: { all: () => [peer].values(), count: 1, own },
-    status: { troubles: damagedFiles.length > 0 ? ['damaged'] : [], isStoreWorking: facts.isStoreWorking },
-    store: { damagedFiles },
+    status: { troubles: corruptFiles.length > 0 ? ['damaged'] : [], isStoreWorking: facts.isStoreWorking },
+    store: { corruptFiles },
   });
   expect(problemsOf(sources)).toEqual(phrases.map((phrase) => expect.stringContaining(phrase)));
 });

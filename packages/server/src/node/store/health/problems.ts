@@ -46,7 +46,7 @@ export function problemsOf(context: ProblemSources): readonly string[] {
     ...(aheadMs === 0
       ? []
       : [`its clock is ${durationText(aheadMs)} ${aheadMs > 0 ? 'ahead of' : 'behind'} the cluster's`]),
-    ...(metrics.recordsDamagedRecently + metrics.filesDamaged === 0
+    ...(metrics.recordsCorruptRecently + metrics.filesCorrupt === 0
       ? []
       : ['its disk returns other bytes than were written: replace it soon']),
     ...(cacheProblem ? [cacheProblem] : []),
@@ -94,7 +94,7 @@ function named(names: readonly string[]): string {
 
 function namesIn(state: AbnormalState, { store, lostKeys, losses, membership }: ProblemSources): readonly string[] {
   if (state === 'other-cluster') return [membership.bothClusters()];
-  if (state === 'damaged') return store.damagedFiles ?? [];
+  if (state === 'damaged') return store.corruptFiles ?? [];
   if (state === 'keys-lost') return lostKeys.salvage?.files ?? [];
   return state === 'majority-lost' ? storesIn(losses.open) : [];
 }

@@ -3,7 +3,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { type KeySpan, SALVAGE_METADATA, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
 import { type Catalog, replicasPerRegion } from '../catalog/catalog.ts';
-import { lostWithDamage } from '../store-errors.ts';
+import { lostToCorruption } from '../store-errors.ts';
 
 interface Dependencies {
   readonly store: Store;
@@ -74,7 +74,7 @@ export class LostKeys {
    * @throws REPLICA_UNAVAILABLE
    */
   rejectIfLost(from: RecordKey, to?: RecordKey): void {
-    if (this.has(from, to)) throw lostWithDamage();
+    if (this.has(from, to)) throw lostToCorruption();
   }
 
   /** Whether any of these keys is lost and has no other replica. The store refuses to read or update such keys. */
@@ -90,7 +90,7 @@ export class LostKeys {
     const { store } = this.#dependencies;
     if (!this.salvage?.lost.length) return store;
     const guard = <Result>(keys: readonly RecordKey[], call: () => Result, to?: RecordKey) =>
-      keys.some((key) => this.isWithoutReplica(key, to)) ? Promise.reject<never>(lostWithDamage()) : call();
+      keys.some((key) => this.isWithoutReplica(key, to)) ? Promise.reject<never>(lostToCorruption()) : call();
     const guarded: Partial<Store> = {
       get: (key) => guard([key], () => store.get(key)),
       getRow: (key) => guard([key], () => store.getRow(key)),

@@ -195,7 +195,7 @@ describe('a compressed value that is damaged', () => {
         expect(await cluster.get('eu-1', 'key', { level })).toEqual([SMALL]);
       await cluster.time.sleep(30_000);
       expectPacked(cluster, 'key', SMALL);
-      expect(cluster.node('eu-1').metrics()).toMatchObject({ recordsDamaged: 1, recordsReplaced: 1 });
+      expect(cluster.node('eu-1').metrics()).toMatchObject({ recordsCorrupt: 1, recordsReplaced: 1 });
     }));
 
   it('in the only replica is named by each call that needs it, and can be replaced or deleted', () =>
@@ -229,7 +229,7 @@ describe('a compressed value that is damaged', () => {
       const keys = [];
       for await (const key of merged.keys(namespace as BackupNamespace)) keys.push(key);
       await merged.close();
-      expect([merged.damaged, keys.map((key) => valuesOf(key as never))]).toEqual([1, [[SMALL]]]);
+      expect([merged.corrupt, keys.map((key) => valuesOf(key as never))]).toEqual([1, [[SMALL]]]);
     }));
 
   it('in a row that was not sent yet holds up no other key', () =>
@@ -276,17 +276,17 @@ describe('a compressed value that is damaged', () => {
       await cluster.settle();
       const { network } = cluster.simulated;
       const send = network.send.bind(network);
-      let damaged = 0;
+      let corrupt = 0;
       const changed = (part: unknown): unknown => {
         if (Array.isArray(part)) return part.map(changed);
         if (!(part instanceof Uint8Array) || part.length < 150) return part;
-        damaged += 1;
+        corrupt += 1;
         return part.map((byte, at) => (at === 100 ? byte ^ 1 : byte));
       };
       network.send = (from, to, message) => send(from, to, changed(message) as typeof message);
       await codeOf(cluster.put('us-1', 'key', SMALL, { in: 'far' }));
       await cluster.settle();
-      expect(damaged).toBeGreaterThan(0);
+      expect(corrupt).toBeGreaterThan(0);
       expect(() => rowOf(cluster, 'eu-1', 'key')).toThrow('not on the disk');
       network.send = send;
       await cluster.time.sleep(30_000);

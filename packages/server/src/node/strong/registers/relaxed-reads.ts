@@ -5,7 +5,7 @@ import type { Proposal, RegisterValue } from '@meridian/core/consensus/paxos/reg
 import { unlessBlank } from '@meridian/core/consensus/transactions/markers';
 import { isFreshEnough } from '../../routing/freshness.ts';
 import type { ReadOutcome, Served } from '../../routing/outcomes.ts';
-import { readBootstrapped, readLocalFirst, readNearest, readUndamaged } from '../../routing/replica-reads.ts';
+import { readBootstrapped, readElsewhereIfCorrupt, readLocalFirst, readNearest } from '../../routing/replica-reads.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import { UNFLAGGED_MS } from '../../runtime/limits.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
@@ -76,7 +76,7 @@ export class RelaxedReads {
       const here = reading.then((bytes) => this.#resultHere(key, bytes, before));
       return await readLocalFirst(this.#context, read, here, relaxedResultOf);
     } catch (error) {
-      return relaxedResultOf(await readUndamaged(this.#context, read, error));
+      return relaxedResultOf(await readElsewhereIfCorrupt(this.#context, read, error));
     }
   }
 
