@@ -31,11 +31,11 @@ function clientOf({ guess, now, later = guess, refuses: rejects, says = '1', tag
       const isCurrent = asked.get('meridian-context') === `c${now}`;
       return isCurrent ? Response.json({}, { headers }) : Response.json({ code: 'CONDITION_FAILED' }, { status: 412 });
     }
-    const isGuess = asked.has('meridian-guess');
+    const isOptimistic = asked.has('meridian-guess');
     const hasTurn = asked.has('meridian-turn');
-    sent.push(isGuess ? `guess${hasTurn ? ' in turn' : ''}` : hasTurn ? 'turn' : 'read');
-    const value = isGuess ? (sent.length === 1 ? guess : later) : now;
-    if (isGuess && says !== null) headers.set('meridian-guess', says);
+    sent.push(isOptimistic ? `guess${hasTurn ? ' in turn' : ''}` : hasTurn ? 'turn' : 'read');
+    const value = isOptimistic ? (sent.length === 1 ? guess : later) : now;
+    if (isOptimistic && says !== null) headers.set('meridian-guess', says);
     headers.set('meridian-context', `c${value}`);
     if (value === undefined) return Response.json({ code: 'KEY_NOT_FOUND' }, { status: 404, headers });
     headers.set('etag', `"${tagPrefix}${value}.1"`);

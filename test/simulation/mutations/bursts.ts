@@ -138,7 +138,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-waits-for-long-script': {
     rule: 'a script has its full time only as the first of a batch',
-    edits: [{ file: BATCH, find: 'isGuess || !isFirst', replacement: 'isGuess' }],
+    edits: [{ file: BATCH, find: 'isOptimistic || !isFirst', replacement: 'isOptimistic' }],
     foundBy: scenario('bursts', 'slowScriptsDoNotDelayEarlierOnes'),
   },
   'batch-without-time-limit': {

@@ -36,15 +36,15 @@ it('a read in a turn at another node says that it is a guess, only if one was al
   withApplications({ ...THREE_REGIONS, sa: 1 }, async (world) => {
     await createNamespace(world.cluster, { placement: { us: 1, eu: 1, ap: 1 } });
     const { keyValues } = world.cluster.node('sa-1').service;
-    for (const mayGuess of [true, false]) {
-      await world.client('eu', NAMESPACE).put(`${mayGuess}`, 1);
+    for (const allowsOptimisticRead of [true, false]) {
+      await world.client('eu', NAMESPACE).put(`${allowsOptimisticRead}`, 1);
       await world.cluster.time.sleep(1_000);
       const { head } = await keyValues.get(
         NAMESPACE,
-        `${mayGuess}`,
-        optionsOf({ level: 'strong', turn: 'mine', mayGuess }),
+        `${allowsOptimisticRead}`,
+        optionsOf({ level: 'strong', turn: 'mine', allowsOptimisticRead }),
       );
-      expect(head.isGuess).toBe(mayGuess);
+      expect(head.isGuess).toBe(allowsOptimisticRead);
     }
   }),
 );

@@ -7,7 +7,7 @@ import { guardedService } from '@meridian/server/node/access/guarded-service';
 import type { Updater } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
-import { GuessDeclined, type KeysUpdater, type KeyUpdated } from '@meridian/server/node/service/several-keys';
+import { type KeysUpdater, type KeyUpdated, OptimisticReadDeclined } from '@meridian/server/node/service/several-keys';
 import { codeOf, type TestCluster, valuesOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import { NODES, strongOptions } from '../../../packages/server/src/node/strong/registers/strong-cluster.testing.ts';
@@ -489,8 +489,8 @@ export function slowScriptsDoNotDelayEarlierOnes(): Promise<void> {
     const { severalKeys } = cluster.node('ap-1').service;
     // As a long Lua script does, it gives up on a guess.
     const script = (ms: number) => () => {
-      const decide: KeysUpdater<string>['decide'] = async (_found, _namespace, isGuess) => {
-        if (isGuess) throw new GuessDeclined();
+      const decide: KeysUpdater<string>['decide'] = async (_found, _namespace, isOptimistic) => {
+        if (isOptimistic) throw new OptimisticReadDeclined();
         return time.sleep(ms).then(() => ({ result: 'done', writes: [] }));
       };
       return severalKeys.update('bank', { read: ['k'] }, { decide }, optionsOf());

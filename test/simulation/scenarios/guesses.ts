@@ -19,7 +19,7 @@ import {
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { connectToRedis } from '../workloads/mixed/redis-front-end.ts';
 
-const GUESS = { mayGuess: true };
+const GUESS = { allowsOptimisticRead: true };
 
 /** Tokyo has `old` for the key `k`, which is `new` by now. */
 function whileBehind(play: (clients: StrongClients) => Promise<void>, settings: NamespaceChange = {}): Promise<void> {
@@ -28,12 +28,12 @@ function whileBehind(play: (clients: StrongClients) => Promise<void>, settings: 
     await cluster.time.sleep(1_000);
     cluster.passes = (_from, to, message) => to !== 'ap-1' || !(isAccept(message) || isChosenNotice(message));
     await clients.put('us-1', 'k', 'new');
-    deepStrictEqual(await guessOf(clients, 'ap-1'), 'guess old');
+    deepStrictEqual(await trySeparator(clients, 'ap-1'), 'guess old');
     await play(clients);
   });
 }
 
-async function guessOf(clients: StrongClients, node: string, key = 'k'): Promise<string> {
+async function trySeparator(clients: StrongClients, node: string, key = 'k'): Promise<string> {
   const response = await clients.read(node, key, GUESS);
   return `${response.head.isGuess ? 'guess' : 'read'} ${valuesOf(response)[0]}`;
 }
@@ -124,8 +124,12 @@ export function severalKeysOfATransaction(): Promise<void> {
     const read = async (...operations: readonly object[]) => {
       const asked = { operations: operations.map((more) => ({ key: 'k', action: 'get' as const, ...more })) };
       const { transactions } = cluster.node('ap-1').service;
-      const { results, isGuess } = await transactions.run(EXACT, { ...asked, forUpdate: true }, strongOptions(GUESS));
-      return [isGuess, ...valuesOf(results[0] as KeyReadResult)];
+      const { results, isGuess: isOptimistic } = await transactions.run(
+        EXACT,
+        { ...asked, forUpdate: true },
+        strongOptions(GUESS),
+      );
+      return [isOptimistic, ...valuesOf(results[0] as KeyReadResult)];
     };
     deepStrictEqual(await read({}), [true, 'old']);
     deepStrictEqual(await read({ conditions: { ifMatch: '*' } }), [false, 'new']);
@@ -138,10 +142,10 @@ export function signsOfAWrongGuess(): Promise<void> {
     for (const key of ['k', 'busy', 'changing']) await clients.put('us-1', key, 'one');
     await clients.put('us-1', 'expired', 'one', undefined, { ttlSeconds: 1 });
     await cluster.time.sleep(1_001);
-    deepStrictEqual(await guessOf(clients, 'us-1', 'expired'), 'read undefined');
-    deepStrictEqual(await guessOf(clients, 'us-1', 'absent'), 'guess undefined');
+    deepStrictEqual(await trySeparator(clients, 'us-1', 'expired'), 'read undefined');
+    deepStrictEqual(await trySeparator(clients, 'us-1', 'absent'), 'guess undefined');
     await clients.read('us-1', 'busy', { turn: 'mine' });
-    deepStrictEqual(await guessOf(clients, 'us-1', 'busy'), 'read one');
+    deepStrictEqual(await trySeparator(clients, 'us-1', 'busy'), 'read one');
     await acceptedAtUsOnly(clients, cluster, 'changing', 'two');
     deepStrictEqual((await clients.read('us-1', 'changing', GUESS)).head.isGuess, false);
   });
@@ -152,10 +156,10 @@ export function aReplicaThatIsCutOff(): Promise<void> {
     await clients.put('ap-1', 'k', 'one');
     cluster.split('ap-1', 'eu-1');
     await cluster.settle();
-    deepStrictEqual(await guessOf(clients, 'ap-1'), 'guess one');
+    deepStrictEqual(await trySeparator(clients, 'ap-1'), 'guess one');
     cluster.split('ap-1', 'us-1');
     await cluster.settle();
-    await rejects(guessOf(clients, 'ap-1'), { code: 'QUORUM_UNAVAILABLE' });
+    await rejects(trySeparator(clients, 'ap-1'), { code: 'QUORUM_UNAVAILABLE' });
   });
 }
 
@@ -165,7 +169,7 @@ export function aStoreThatIsBootstrapped(): Promise<void> {
     cluster.wipe('ap-1');
     await cluster.start('ap-1');
     for (let tries = 0; tries < 40; tries++) {
-      const told = await guessOf(clients, 'ap-1').catch(() => 'read one');
+      const told = await trySeparator(clients, 'ap-1').catch(() => 'read one');
       deepStrictEqual(told.split(' ')[1], 'one');
       await cluster.time.sleep(50);
     }
@@ -192,7 +196,7 @@ function readsFromMajority(regions: Regions, behind: string, delayMs: number): P
       await cluster.time.sleep(3_000);
       cluster.passes = (_from, to, message) => to !== behind || !(isAccept(message) || isChosenNotice(message));
       await clients.put('us-1', 'k', 'new');
-      deepStrictEqual(await guessOf(clients, behind), 'read new');
+      deepStrictEqual(await trySeparator(clients, behind), 'read new');
     },
     ({ simulated }) => {
       simulated.network.delayMs = (from, to) => (from === 'ap-1' || to === 'ap-1' ? 80 : delayMs);

@@ -26,10 +26,10 @@ export class Run {
   #hasEnded = false;
   #pendingReads = 0;
 
-  constructor(requests: TransactionRequests, options: TransactionOptions, mayGuess: boolean) {
+  constructor(requests: TransactionRequests, options: TransactionOptions, mayReadOptimistically: boolean) {
     this.#requests = requests;
     this.#isReadOnly = Boolean(options.readOnly);
-    this.reads = new Reads(requests, { ...options, forUpdate: !this.#isReadOnly }, mayGuess);
+    this.reads = new Reads(requests, { ...options, forUpdate: !this.#isReadOnly }, mayReadOptimistically);
   }
 
   /** Resolves when the function has ended, and no read is under way. */

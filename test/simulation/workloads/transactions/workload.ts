@@ -40,8 +40,8 @@ export class TransactionWorkload implements Workload {
   }
 
   counts(): Readonly<Record<string, number>> {
-    const { acknowledged, guesses, tables } = this.#clients;
-    return { acknowledged, guesses, reads: tables.reduce((sum, { history }) => sum + history.length, 0) };
+    const { acknowledged, optimisticReads, tables } = this.#clients;
+    return { acknowledged, optimisticReads, reads: tables.reduce((sum, { history }) => sum + history.length, 0) };
   }
 
   async #readAll(): Promise<void> {

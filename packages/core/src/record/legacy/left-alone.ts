@@ -5,7 +5,7 @@ import { digestOfJson, NO_DIGEST } from '../values/digests.ts';
 import { isObject } from '../values/json-members.ts';
 
 /** What a put of 0.4.0 has in a field if it has left it alone. */
-export function guessedRead({ incarnation, was, value, earlier }: FieldEntry): number {
+export function estimatedReadDigest({ incarnation, was, value, earlier }: FieldEntry): number {
   if (!incarnation || !isRepeat(was, value)) return was;
   return earlier.findLast((one) => one.was !== was)?.was ?? was;
 }

@@ -6,7 +6,7 @@ import { lastMarkOf, liveCounts, sumOf } from '../entries/counts.ts';
 import { byPath, type Count, type CrdtEntry, type FieldEntry } from '../entries/crdt-entry.ts';
 import type { CrdtTable } from '../entries/crdt-table.ts';
 import type { Sibling } from '../entries/record.ts';
-import { guessedRead } from '../legacy/left-alone.ts';
+import { estimatedReadDigest } from '../legacy/left-alone.ts';
 import type { Amount } from '../values/amount.ts';
 import { digestOfJson, digestOfText, NO_DIGEST, UNKNOWN_DIGEST } from '../values/digests.ts';
 import { amountInField, fieldOfAmount } from '../values/field-amounts.ts';
@@ -298,7 +298,7 @@ export class ShownObject {
   /** The digest of what the client of the put had read in the field of this change. */
   #readByPut(change: FieldEntry): number | undefined {
     const seen = this.#put?.causal?.seen;
-    return seen ? firstUnseen(change, seen)?.was : guessedRead(change);
+    return seen ? firstUnseen(change, seen)?.was : estimatedReadDigest(change);
   }
 
   #digestOfPut(held: Uint8Array, heldObject: ObjectNode | undefined): number {

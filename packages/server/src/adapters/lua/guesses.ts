@@ -1,4 +1,4 @@
-const GUESSES: ReadonlyMap<string, string> = new Map(
+const PREDICTED_REPLIES: ReadonlyMap<string, string> = new Map(
   Object.entries({
     '+OK\r\n': 'hmset mset psetex set setex',
     ':1\r\n': 'del expire expireat hdel hincrby hset incr incrby persist pexpire pexpireat sadd setnx srem unlink',
@@ -9,6 +9,6 @@ const GUESSES: ReadonlyMap<string, string> = new Map(
  * Returns the most likely reply to a command, with which a script continues speculatively, or '' if there is no good guess. The guesses are
  * fixed, because guesses learned from the replies to earlier scripts could leak the data of other clients.
  */
-export function guessFor([name = '']: readonly string[]): string {
-  return GUESSES.get(name.toLowerCase()) ?? '';
+export function predictedReplyFor([name = '']: readonly string[]): string {
+  return PREDICTED_REPLIES.get(name.toLowerCase()) ?? '';
 }

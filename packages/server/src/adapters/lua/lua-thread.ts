@@ -1,5 +1,5 @@
 import { isMainThread, type MessagePort, receiveMessageOnPort, workerData } from 'node:worker_threads';
-import { guessFor } from './guesses.ts';
+import { predictedReplyFor } from './guesses.ts';
 import { ALL_INSTRUCTIONS, Interpreter, type RunEnvironment } from './interpreter.ts';
 import { type ScriptCall, type ScriptOutcome, type ScriptRun, scriptOf } from './runs.ts';
 import { bytesOf, SHORT_BYTES_MAX, SHORT_COMMANDS_MAX, SHORT_INSTRUCTIONS } from './short-limits.ts';
@@ -49,9 +49,9 @@ class Runner {
     const call = (words: readonly string[], protocol: 2 | 3): string => {
       bytes += bytesOf(words);
       if (bytes > SHORT_BYTES_MAX || calls.length === SHORT_COMMANDS_MAX) abandon();
-      const guess = guessFor(words);
-      calls.push([words, protocol, guess]);
-      return guess || abandon();
+      const predictedReply = predictedReplyFor(words);
+      calls.push([words, protocol, predictedReply]);
+      return predictedReply || abandon();
     };
     Atomics.store(this.#data.running, 0, at + 1);
     // Any error abandons the run, because the error may come from the instruction limit, which the script must not be able to catch.

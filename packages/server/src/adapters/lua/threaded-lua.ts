@@ -21,14 +21,14 @@ export class ThreadedLua implements ScriptEngine {
     for (let runs = 0; runs < SHORT_RUNS_MAX && bytesOf(replies) <= bytesMax; runs++) {
       const [calls, end] = await this.#short.run(runOf(script, replies), host.owner);
       if (calls.length === 0 && !end) break;
-      let isGuessed = true;
-      for (const [words, protocol, guess] of calls) {
+      let wasPredicted = true;
+      for (const [words, protocol, predictedReply] of calls) {
         const reply = host.call(words, protocol);
         replies.push(typeof reply === 'string' ? reply : await reply);
-        isGuessed = replies.at(-1) === guess;
-        if (!isGuessed) break;
+        wasPredicted = replies.at(-1) === predictedReply;
+        if (!wasPredicted) break;
       }
-      if (isGuessed && end) return end;
+      if (wasPredicted && end) return end;
     }
     return this.#long.run(runOf(script, replies), host);
   }

@@ -51,13 +51,13 @@ it.each<Asked & { readonly call: `${keyof Service}.${string}`; readonly with: re
     request: 'GET /kv/k',
     headers: { 'meridian-guess': '1' },
     call: 'keyValues.get',
-    with: ['default', 'k', { mayGuess: true }],
+    with: ['default', 'k', { allowsOptimisticRead: true }],
   },
   {
     request: 'GET /kv/k',
     headers: { 'meridian-guess': '1', 'if-none-match': '"v1.1"' },
     call: 'keyValues.get',
-    with: ['default', 'k', expect.not.objectContaining({ mayGuess: true })],
+    with: ['default', 'k', expect.not.objectContaining({ allowsOptimisticRead: true })],
   },
   {
     request: 'GET /kv/?conflicts=true&max-staleness=1s',

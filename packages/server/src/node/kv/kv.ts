@@ -44,7 +44,7 @@ interface Collaborators {
   readonly eventual: Pick<Eventual, 'recordReads' | 'decidedReads' | 'recordWrites'>;
   readonly strong: Pick<
     Strong,
-    'requests' | 'changes' | 'transactions' | 'relaxedReads' | 'guesses' | 'hotKeys' | 'view'
+    'requests' | 'changes' | 'transactions' | 'relaxedReads' | 'optimisticReads' | 'hotKeys' | 'view'
   >;
   readonly namespaces: Namespaces;
   readonly catalogMonitor: CatalogMonitor;
@@ -71,7 +71,14 @@ export interface Kv {
 export function buildKv(context: Dependencies, collaborators: Collaborators): Kv {
   const { namespaces, catalogMonitor, throttle, random } = collaborators;
   const { recordReads, decidedReads, recordWrites } = collaborators.eventual;
-  const { requests: registerRequests, transactions, relaxedReads, guesses, hotKeys, view } = collaborators.strong;
+  const {
+    requests: registerRequests,
+    transactions,
+    relaxedReads,
+    optimisticReads,
+    hotKeys,
+    view,
+  } = collaborators.strong;
   const tokens = new Tokens(context.seal, new ShortStoreIds(context), context.cacheLimits);
   const strong = new StrongKeyValues(context, collaborators.strong, tokens);
   const quotaCheck = new QuotaCheck(context, recordReads, relaxedReads);
@@ -88,7 +95,7 @@ export function buildKv(context: Dependencies, collaborators: Collaborators): Kv
     recordWrites,
     settled: new SettledWrites(context, collaborators.deliveredTo),
     strong,
-    strongTransactions: new StrongTransactions(context, strong, transactions, guesses),
+    strongTransactions: new StrongTransactions(context, strong, transactions, optimisticReads),
     tokens,
     operations,
   });

@@ -77,12 +77,12 @@ export interface KeysUpdater<Result> {
   readonly decide: (
     found: readonly KeyReadResult[],
     namespace: Namespace,
-    isGuess?: boolean,
+    isOptimistic?: boolean,
   ) => Promise<KeysUpdated<Result>>;
 }
 
 /** An updater will not decide by a guess. It is called again with the results of a linearizable read, even if they are the same. */
-export class GuessDeclined extends Error {}
+export class OptimisticReadDeclined extends Error {}
 
 export interface KeysUpdated<Result> {
   readonly result: Result;

@@ -31,7 +31,7 @@ import type { PromptFlags } from './registers/chosen/prompt-flags.ts';
 import type { UnfinishedProposals } from './registers/chosen/unfinished-proposals.ts';
 import type { VisibleRegister } from './registers/chosen/visible-register.ts';
 import { DurableAcceptor } from './registers/durable-acceptor.ts';
-import { Guesses } from './registers/guesses.ts';
+import { OptimisticReads } from './registers/guesses.ts';
 import { IntentReads } from './registers/intents/intent-reads.ts';
 import type { KnownStores } from './registers/known-stores.ts';
 import { type Grantor, readersOf } from './registers/leases/grantor.ts';
@@ -90,7 +90,7 @@ export interface Strong {
   /** Reads that ask no majority. */
   readonly relaxedReads: Pick<RelaxedReads, 'read' | 'readFresh'>;
   /** Reads for an update, whose commit checks them. */
-  readonly guesses: Pick<Guesses, 'ofAll'>;
+  readonly optimisticReads: Pick<OptimisticReads, 'ofAll'>;
   /** The keys on which requests have conflicted lately. */
   readonly hotKeys: Pick<HotKeys, 'isHot'>;
   /** What a row of this store shows to listings and to eventual reads. */
@@ -199,15 +199,15 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
 
   // Requests for one key.
   const local = new LocalRequests(context, { proposer, reads, intentReads, acceptor, hotKeys, turns });
-  const guesses = new Guesses(context, { localRequests: local, hotKeys, turns });
-  const requests = new RegisterRequests(context, local, hotKeys, guesses);
+  const optimisticReads = new OptimisticReads(context, { localRequests: local, hotKeys, turns });
+  const requests = new RegisterRequests(context, local, hotKeys, optimisticReads);
 
   return {
     requests,
     changes: new OverflowingChanges(context, requests, transactions),
     transactions,
     relaxedReads: new RelaxedReads(context, chosenFlags, view, unfinished),
-    guesses,
+    optimisticReads,
     hotKeys,
     view,
     proposer,

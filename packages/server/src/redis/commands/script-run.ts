@@ -1,5 +1,5 @@
 import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
-import { GuessDeclined } from '../../node/service/several-keys.ts';
+import { OptimisticReadDeclined } from '../../node/service/several-keys.ts';
 import type { Script, ScriptEnd, ScriptHost, ScriptLimit } from '../../ports/scripts.ts';
 import type { Client } from '../client.ts';
 import type { OnCopies } from '../execution/atomic-batch.ts';
@@ -52,7 +52,7 @@ const KEYLESS: ReadonlySet<string> = new Set([
 const WHOLE_NAMESPACE: ReadonlySet<string> = new Set(['dbsize', 'flushall', 'flushdb']);
 
 /** A script may never end on an outdated value, and would hold a thread for its whole time. Nearly all scripts need far less than this. */
-const ON_GUESS_MS_MAX = 250;
+const OPTIMISTIC_MS_MAX = 250;
 
 /** Compiles a script without running it. The reply is the script's hash, or the compiler's error. */
 export async function compile(client: Client, program: Program): Promise<Reply> {
@@ -106,7 +106,7 @@ export function runScript(
     }
     return yield* respOf(reply, protocol, replyBytesMax);
   }
-  const how = { isOnlyCompiled: false, seed: copies.random.uint32() >>> 1, isOnGuess: copies.mayBeOutdated };
+  const how = { isOnlyCompiled: false, seed: copies.random.uint32() >>> 1, isOptimistic: copies.mayBeOutdated };
   return replyOf(client, script, how, (words, protocol) => client.budget.queue.run(handleCommand(words, protocol)));
 }
 
@@ -171,7 +171,7 @@ function* respOf(reply: Reply, protocol: Protocol, bytesMax: number): Coroutine<
 async function replyOf(
   client: Client,
   { sha, name, source, keys, args }: Program & Pick<Script, 'keys' | 'args'>,
-  { isOnlyCompiled, seed, isOnGuess }: Pick<Script, 'isOnlyCompiled' | 'seed'> & { readonly isOnGuess?: boolean },
+  { isOnlyCompiled, seed, isOptimistic }: Pick<Script, 'isOnlyCompiled' | 'seed'> & { readonly isOptimistic?: boolean },
   call: ScriptHost['call'],
 ): Promise<Reply> {
   const { frontEnd, protocol, options } = client;
@@ -181,13 +181,13 @@ async function replyOf(
     {
       owner: client,
       namespace: client.user,
-      msMax: isOnGuess ? Math.min(ON_GUESS_MS_MAX, scriptMsMax) : scriptMsMax,
+      msMax: isOptimistic ? Math.min(OPTIMISTIC_MS_MAX, scriptMsMax) : scriptMsMax,
       call,
     },
   );
   // The wait for a thread is shorter on a guess too.
-  if (isOnGuess && end.kind === 'stopped' && (end.limit === 'time' || end.limit === 'busy'))
-    throw new EndOfAttempt(undefined, { cause: new GuessDeclined() });
+  if (isOptimistic && end.kind === 'stopped' && (end.limit === 'time' || end.limit === 'busy'))
+    throw new EndOfAttempt(undefined, { cause: new OptimisticReadDeclined() });
   if (end.kind === 'stopped') throw stopped(end.limit, client);
   if (end.kind === 'invalid') {
     frontEnd.scripts.delete(name);

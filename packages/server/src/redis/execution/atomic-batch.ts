@@ -162,9 +162,9 @@ async function attempt(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
   const decide = async (
     found: readonly KeyReadResult[],
     namespace: Namespace,
-    isGuess = false,
+    isOptimistic = false,
   ): Promise<KeysUpdated<Outcome>> => {
-    const result = await run(step, found, reserve, namespace, isGuess);
+    const result = await run(step, found, reserve, namespace, isOptimistic);
     return { result, writes: await space.budget.queue.run(writesOf(result.copies, space.nowMs(), reserve)) };
   };
   return severalKeys.update(space.name, { read, replaced, unlocked }, { decide }, options);
@@ -185,9 +185,9 @@ async function run(
   // Each attempt may find as many new keys as all before it, so few are read in vain. Those few must not take it past a limit.
   const room = (read.length < TRANSACTION_KEYS_MAX ? TRANSACTION_KEYS_MAX : LARGE_STEP_KEYS_MAX) - read.length;
   const missingMax = Math.max(1, Math.min(read.length - named, room));
-  const guess = (missing: number): WorkingCopy | undefined =>
+  const assumeEmpty = (missing: number): WorkingCopy | undefined =>
     missing < missingMax ? space.copyOf(undefined, namespace, nowMs) : undefined;
-  const copies: WorkingCopies = new WorkingCopies(guess, seededRandom.fromStart(), (madeBytes) => {
+  const copies: WorkingCopies = new WorkingCopies(assumeEmpty, seededRandom.fromStart(), (madeBytes) => {
     if (madeBytes > STEP_BYTES_MAX && copies.byKey.size > 1) throw writesTooMuch();
     reserve(Math.max(readBytes, madeBytes));
   });

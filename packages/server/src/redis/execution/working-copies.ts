@@ -30,7 +30,7 @@ export class WorkingCopies {
   listings: KeptListings | undefined;
   /** Set if the values are the node's guess, and not those of a linearizable read. */
   mayBeOutdated = false;
-  readonly #guess: (missing: number) => WorkingCopy | undefined;
+  readonly #assumeEmpty: (missing: number) => WorkingCopy | undefined;
   readonly #onGrowth: (madeBytes: number) => void;
   #madeBytes = 0;
   /** The working copy that a command has asked for last, and what it had made by then. */
@@ -42,12 +42,12 @@ export class WorkingCopies {
    * strings that commands have made, and may end the attempt by throwing.
    */
   constructor(
-    guess: (missing: number) => WorkingCopy | undefined,
+    assumeEmpty: (missing: number) => WorkingCopy | undefined,
     random: Draws,
     onGrowth: (madeBytes: number) => void,
   ) {
     this.#onGrowth = onGrowth;
-    this.#guess = guess;
+    this.#assumeEmpty = assumeEmpty;
     this.random = random;
   }
 
@@ -60,7 +60,7 @@ export class WorkingCopies {
   /** @throws EndOfAttempt */
   of(key: string): WorkingCopy {
     this.#countLast();
-    const copy = this.byKey.get(key) ?? this.#guess(this.missing.push(key));
+    const copy = this.byKey.get(key) ?? this.#assumeEmpty(this.missing.push(key));
     if (!copy) throw new MissingKey(this.missing);
     this.byKey.set(key, copy);
     this.#last = { copy, madeBytes: copy.madeBytes };

@@ -17,7 +17,7 @@ export interface TableFlags extends ColumnFlags {
   readonly separator?: string;
 }
 
-interface Guess extends Dialect {
+interface DialectCandidate extends Dialect {
   readonly header: CsvRecord;
   readonly below: readonly CsvRecord[];
   readonly hasKey: boolean;
@@ -39,12 +39,12 @@ export async function tableOf(
 ): Promise<Table | { readonly problem: string }> {
   const separator =
     flags.separator === undefined ? separatorLine(head) : (NAMED_SEPARATORS[flags.separator] ?? flags.separator);
-  const guesses: Guess[] = [];
+  const candidates: DialectCandidate[] = [];
   for (const candidate of separator === undefined ? SEPARATORS : [separator]) {
-    const guess = await guessOf(head, isWhole, candidate, flags.key ?? 'key');
-    if (guess) guesses.push(guess);
+    const detected = await trySeparator(head, isWhole, candidate, flags.key ?? 'key');
+    if (detected) candidates.push(detected);
   }
-  const [best] = guesses.toSorted(
+  const [best] = candidates.toSorted(
     (left, right) =>
       Number(right.hasKey) - Number(left.hasKey) ||
       right.evenness - left.evenness ||
@@ -71,7 +71,12 @@ function separatorLine(head: string): string | undefined {
   return /^\s*"?sep=([^\r\n])"?[,;\t|]*[\r\n]/i.exec(head)?.[1];
 }
 
-async function guessOf(head: string, isWhole: boolean, separator: string, key: string): Promise<Guess | undefined> {
+async function trySeparator(
+  head: string,
+  isWhole: boolean,
+  separator: string,
+  key: string,
+): Promise<DialectCandidate | undefined> {
   let rows = await rowsIn(head, isWhole, { separator, isPadded: false });
   let header = headerOf(rows, key);
   const isPadded = header !== undefined && hasSpacesAfterSeparators(header.cells);
@@ -128,7 +133,7 @@ function hasSpacesAfterSeparators(cells: readonly string[]): boolean {
  * The names of the columns, without spaces around them. A column without a name gets one if it has cells. Otherwise its
  * name is '', and it is left out at the end.
  */
-function namesOf({ header, below }: Guess): readonly string[] {
+function namesOf({ header, below }: DialectCandidate): readonly string[] {
   const names = header.cells.map((cell, at) => {
     const name = cell.trim().replaceAll(/\s+/g, ' ');
     const isUsed = name !== '' || below.some(({ cells }) => (cells[at] ?? '').trim() !== '');

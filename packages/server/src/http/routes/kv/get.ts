@@ -17,7 +17,7 @@ import {
   readOptionsOf,
   reidentifier,
   serviceOf,
-  withGuess,
+  withOptimisticRead,
   withTurn,
 } from '../../request/call.ts';
 import { wantedForm } from '../../request/media.ts';
@@ -36,10 +36,10 @@ import { emptyResponse, operationResponses, valueResponse } from '../responses.t
 import {
   ConditionHeaders,
   Envelope,
-  GuessHeader,
   KeyParams,
   type KeyPathBase,
   NamespaceKeyParams,
+  OptimisticReadHeader,
   oneOf,
   ReadingQuery,
   StalenessHeader,
@@ -81,7 +81,7 @@ export function getValueRoute(app: App, http: HttpContext, base: KeyPathBase): v
         "that prefers the value's media type, returns only the value, with its own media type.",
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: ReadQuery,
-      headers: Type.Object({ ...ConditionHeaders.properties, ...StalenessHeader, ...GuessHeader }),
+      headers: Type.Object({ ...ConditionHeaders.properties, ...StalenessHeader, ...OptimisticReadHeader }),
       response: operationResponses(
         {
           200: valueResponse('The value.', Envelope),
@@ -109,7 +109,7 @@ function read(
   const { wait } = request.query;
   const result =
     wait === undefined
-      ? serviceOf(http, request).keyValues.get(namespaceOf(request), key, withGuess(asked, request))
+      ? serviceOf(http, request).keyValues.get(namespaceOf(request), key, withOptimisticRead(asked, request))
       : readWhenChanged(http, request, key, durationOf('wait', wait, { min: 0, max: WAIT_MS_MAX }), asked);
   return result instanceof Promise
     ? result.then((later) => sendReadResult(http, request, reply, key, later))

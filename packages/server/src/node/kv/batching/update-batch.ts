@@ -5,7 +5,12 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { Deadline } from '../../runtime/deadline.ts';
 import { Conflict, type KeyReadResult, type UpdateMutation, type Updater } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
-import { GuessDeclined, type KeysUpdated, type KeysUpdater, type KeyUpdated } from '../../service/several-keys.ts';
+import {
+  type KeysUpdated,
+  type KeysUpdater,
+  type KeyUpdated,
+  OptimisticReadDeclined,
+} from '../../service/several-keys.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { isRejection } from '../commit.ts';
 import type { QuotaCheck } from '../quota-check.ts';
@@ -104,7 +109,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   readonly decide = async (
     readResults: readonly KeyReadResult[],
     _namespace: Namespace,
-    isGuess = false,
+    isOptimistic = false,
   ): Promise<KeysUpdated<undefined>> => {
     if (this.#lastOutcomes) this.#rejectOverdue();
     const read: ReadResults = new Map(this.read.map((key, at) => [key, readResults[at] as KeyReadResult]));
@@ -117,8 +122,8 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
       const isFirst = outcomes.length === 0;
       if (!isFirst && (deciding.isOver || writtenBytes > WRITTEN_BYTES_MAX)) break;
       if ([...lastWrites.keys()].some((key) => this.#expiresSoon(found.get(key) as KeyReadResult))) break;
-      const outcome = await this.#run(update, found, isFirst, isGuess);
-      if ('error' in outcome && outcome.error instanceof GuessDeclined) {
+      const outcome = await this.#run(update, found, isFirst, isOptimistic);
+      if ('error' in outcome && outcome.error instanceof OptimisticReadDeclined) {
         if (isFirst) throw outcome.error;
         break;
       }
@@ -184,12 +189,17 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
    * The updater checks its own caller's permissions. For all but the first, the values count as a guess, so that a slow script gives up
    * early and does not delay the updates before it.
    */
-  async #run(update: QueuedUpdate, found: ReadResults, isFirst: boolean, isGuess: boolean): Promise<UpdateOutcome> {
+  async #run(
+    update: QueuedUpdate,
+    found: ReadResults,
+    isFirst: boolean,
+    isOptimistic: boolean,
+  ): Promise<UpdateOutcome> {
     const { namespace, read, updater, options } = update;
     const readResults = read.map((key) => found.get(key) as KeyReadResult);
     try {
       if (!isFirst) await updater.schedule?.(() => readResults[0] as KeyReadResult);
-      const decided = await updater.decide(readResults, namespace, isGuess || !isFirst);
+      const decided = await updater.decide(readResults, namespace, isOptimistic || !isFirst);
       const writes = decided.writes.flatMap((write) => this.#asWhole(write, found));
       const rejection = await this.#quotaRejection(writes, options);
       return rejection ? { error: rejection } : { result: decided.result, writes };

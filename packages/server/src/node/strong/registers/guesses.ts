@@ -28,7 +28,7 @@ interface Collaborators {
   readonly turns: Turns;
 }
 
-export interface Guess {
+export interface OptimisticRead {
   readonly value: RegisterValue | null;
   readonly served: Served;
 }
@@ -46,7 +46,7 @@ const KEYS_AT_ONCE = 16;
  * Answers reads that a commit will check with the nearest chosen value, without asking a majority. Such a *guess* may be outdated. A wrong
  * one costs a round trip and a run of the caller's function, so none is made if there is a sign that it would be wrong.
  */
-export class Guesses {
+export class OptimisticReads {
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
 
@@ -56,27 +56,29 @@ export class Guesses {
   }
 
   /** Returns `undefined` if the key should be read linearizably. Never rejects. */
-  async of(key: RecordKey, request: RunningRequest): Promise<Guess | undefined> {
+  async of(key: RecordKey, request: RunningRequest): Promise<OptimisticRead | undefined> {
     if (this.#context.catalog.isReplicaHere(key)) return this.here(key);
     return this.#isBusy(key) ? undefined : this.#elsewhere(key, request).catch(() => undefined);
   }
 
   /** The values of all keys, which need not be of one moment, or `undefined` unless each has a guess. */
-  async ofAll(keys: readonly RecordKey[], request: RunningRequest): Promise<readonly Guess[] | undefined> {
+  async ofAll(keys: readonly RecordKey[], request: RunningRequest): Promise<readonly OptimisticRead[] | undefined> {
     if (keys.some((key) => this.#isBusy(key))) return undefined;
-    const all: Guess[] = [];
+    const all: OptimisticRead[] = [];
     let bytes = 0;
     for (let at = 0; at < keys.length; at += KEYS_AT_ONCE)
-      for (const guess of await Promise.all(keys.slice(at, at + KEYS_AT_ONCE).map((key) => this.of(key, request)))) {
-        bytes += guess?.value ? plainBytesOf(guess.value) : 0;
-        if (!guess || bytes > TRANSACTION_BYTES_MAX) return undefined;
-        all.push(guess);
+      for (const optimisticRead of await Promise.all(
+        keys.slice(at, at + KEYS_AT_ONCE).map((key) => this.of(key, request)),
+      )) {
+        bytes += optimisticRead?.value ? plainBytesOf(optimisticRead.value) : 0;
+        if (!optimisticRead || bytes > TRANSACTION_BYTES_MAX) return undefined;
+        all.push(optimisticRead);
       }
     return all;
   }
 
   /** The guess of this node's own store, which must be a replica of the key. */
-  async here(key: RecordKey, hasTurn = false): Promise<Guess | undefined> {
+  async here(key: RecordKey, hasTurn = false): Promise<OptimisticRead | undefined> {
     if ((!hasTurn && this.#isBusy(key)) || !this.#isSteadilyConnected(key) || this.#isMajorityNear(key))
       return undefined;
     const [chosen, accepted = null] = await this.#collaborators.localRequests.latestValues(key);
@@ -96,9 +98,9 @@ export class Guesses {
   }
 
   /** A replica that makes no guess reads linearizably instead, which takes it at least one round unless it has a lease. */
-  async #elsewhere(key: RecordKey, request: RunningRequest): Promise<Guess> {
+  async #elsewhere(key: RecordKey, request: RunningRequest): Promise<OptimisticRead> {
     const soon = { ...request, deadline: request.deadline.share(FORWARDED_SHARE) };
-    const extras = [[EXTRA.mayGuess, true]] as const;
+    const extras = [[EXTRA.allowsOptimisticRead, true]] as const;
     const { result, hop } = await forwardRead(this.#context, key, [CONSULT, key], consultResult, soon, extras);
     const [store, value, rounds, asked, responded] = result;
     const served = {

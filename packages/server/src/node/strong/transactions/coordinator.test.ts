@@ -18,13 +18,13 @@ it.each([
   ['no other failed check', FAILS, false, undefined],
   ['no check that has passed', { ...PASSES, key: 'b' }, true, undefined],
   ['no refused edit', OUT_OF_BOUNDS, true, undefined],
-])('values that are not of one moment answer %s', async (_title, step, checksGuess, kind) => {
+])('values that are not of one moment answer %s', async (_title, step, checksOptimisticRead, kind) => {
   let version = 0;
   const intentReads = { read: async () => ({ ...blank(0), version: ++version }), peek: async () => undefined };
   const replicas = { proposer: { id: 'eu.1/1' }, attempt: () => ({ round: 1, wallMs: 0 }) };
   const parts = { snapshots: new Snapshots({ intentReads } as never), intentProposer: { replicasOf: () => replicas } };
   const coordinator = new Coordinator({ catalog: { versionBaseOf: () => 0 } } as never, parts as never);
-  const transaction = { steps: [PASSES, step], session: EMPTY_VECTOR, checksGuess };
+  const transaction = { steps: [PASSES, step], session: EMPTY_VECTOR, checksOptimisticRead };
   const call = { namespace: 'bank.1', requestId: 'test', deadline: { share: () => undefined } };
   expect((await coordinator.read(transaction as never, call as never))?.kind).toBe(kind);
 });
