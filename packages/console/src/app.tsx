@@ -10,7 +10,7 @@ import { Keys } from './keys/keys.tsx';
 import { Login } from './login.tsx';
 import { Overview } from './overview/overview.tsx';
 import { VIEWS, type View } from './place.ts';
-import { type Rights, rightsOf } from './rights.ts';
+import { type UserPermissions, userPermissionsOf } from './rights.ts';
 import { SlowRequests } from './slow-requests.tsx';
 import { usePlace } from './use-place.ts';
 import { usePolling } from './use-repeated.ts';
@@ -41,7 +41,7 @@ export function App({ endpoint }: { readonly endpoint: string }): VNode {
 }
 
 interface Access {
-  readonly rights: Rights;
+  readonly rights: UserPermissions;
   readonly namespaces: readonly NamespaceInfo[];
 }
 
@@ -53,7 +53,7 @@ async function fetchAccess(connection: Connection): Promise<Access> {
     return ALL_GRANTS;
   });
   const [grants, namespaces] = await Promise.all([granted, client.namespaces()]);
-  return { rights: rightsOf(grants), namespaces };
+  return { rights: userPermissionsOf(grants), namespaces };
 }
 
 interface ViewsProps extends Access {
@@ -61,11 +61,11 @@ interface ViewsProps extends Access {
   readonly connection: Connection;
 }
 
-function Views({ endpoint, connection, rights, namespaces }: ViewsProps): VNode {
+function Views({ endpoint, connection, rights: permissions, namespaces }: ViewsProps): VNode {
   const [place, go] = usePlace();
   const usual = namespaces.find(({ name }) => name === 'default') ?? namespaces[0];
   const namespace = place.namespace ?? usual?.name ?? 'default';
-  const allowed = VIEWS.filter((view) => isAllowed(view, rights, namespaces));
+  const allowed = VIEWS.filter((view) => isAllowed(view, permissions, namespaces));
   const view = place.view && allowed.includes(place.view) ? place.view : allowed[0];
   return (
     <Frame
@@ -80,7 +80,7 @@ function Views({ endpoint, connection, rights, namespaces }: ViewsProps): VNode 
         <Overview
           connection={connection}
           namespaces={namespaces}
-          mayCut={rights.mayOnCluster('admin')}
+          mayCut={permissions.mayOnCluster('admin')}
           onOpen={(name) => go({ view: 'Keys', namespace: name })}
         />
       )}
@@ -89,7 +89,7 @@ function Views({ endpoint, connection, rights, namespaces }: ViewsProps): VNode 
           key={namespace}
           connection={connection}
           namespaces={namespaces}
-          rights={rights}
+          rights={permissions}
           place={{ ...place, view, namespace }}
           go={go}
         />
@@ -101,10 +101,10 @@ function Views({ endpoint, connection, rights, namespaces }: ViewsProps): VNode 
   );
 }
 
-function isAllowed(view: View, rights: Rights, namespaces: readonly NamespaceInfo[]): boolean {
-  if (view === 'Overview' || view === 'Requests') return rights.mayOnCluster('monitor');
-  if (view === 'Backups') return rights.mayOnCluster('admin');
-  return namespaces.some(({ name }) => rights.may('list', name, rights.prefixIn(name)));
+function isAllowed(view: View, permissions: UserPermissions, namespaces: readonly NamespaceInfo[]): boolean {
+  if (view === 'Overview' || view === 'Requests') return permissions.mayOnCluster('monitor');
+  if (view === 'Backups') return permissions.mayOnCluster('admin');
+  return namespaces.some(({ name }) => permissions.may('list', name, permissions.prefixIn(name)));
 }
 
 interface FrameProps {

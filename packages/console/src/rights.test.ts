@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { rightsOf } from './rights.ts';
+import { userPermissionsOf } from './rights.ts';
 
-const rights = rightsOf([
+const rights = userPermissionsOf([
   { verbs: ['list', 'delete'], namespace: 'shop', prefix: 'cart:' },
   { verbs: ['list'], namespace: 'logs', prefix: 'app/' },
   { verbs: ['read', 'monitor'], namespace: '*' },

@@ -3,7 +3,7 @@ import type { Grant, Verb } from '@meridian/core/cluster/access/grants';
 import { allows, allowsOnCluster, permissionsOf } from '@meridian/core/cluster/access/permissions';
 
 /** What the client may do. Buttons for all else are left out. */
-export interface Rights {
+export interface UserPermissions {
   /** On a key, or on all keys that begin with this. */
   may(verb: Verb, namespace: string, start: string): boolean;
   mayOnCluster(verb: 'monitor' | 'admin'): boolean;
@@ -11,7 +11,7 @@ export interface Rights {
   prefixIn(namespace: string): string;
 }
 
-export function rightsOf(grants: readonly SentGrant[]): Rights {
+export function userPermissionsOf(grants: readonly SentGrant[]): UserPermissions {
   const permissions = permissionsOf(grants.map(({ prefix = '', ...rest }) => ({ prefix, ...rest }) as Grant));
   return {
     may: (verb, namespace, start) => allows(permissions, verb, namespace, start),

@@ -205,7 +205,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/cluster/cluster-clock.ts',
-        find: 'return this.#rightTimeMs(this.#clock.wallMs());',
+        find: 'return this.#correctedTimeMs(this.#clock.wallMs());',
         replacement: 'return Math.floor(this.#clock.wallMs());',
       },
     ],

@@ -3,7 +3,7 @@ import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
 import { fragmentOf, type Place } from '../place.ts';
-import type { Rights } from '../rights.ts';
+import type { UserPermissions } from '../rights.ts';
 import type { Go } from '../use-place.ts';
 import { KeyList, LivenessIndicator } from './key-list.tsx';
 import { KeyView } from './key-view.tsx';
@@ -18,14 +18,14 @@ import { useListing } from './use-listing.ts';
 interface KeysProps {
   readonly connection: Connection;
   readonly namespaces: readonly NamespaceInfo[];
-  readonly rights: Rights;
+  readonly rights: UserPermissions;
   readonly place: Place & { readonly namespace: string };
   readonly go: Go;
 }
 
 export function Keys(props: KeysProps): VNode {
-  const { place, rights } = props;
-  const regions = useRegions(props.connection, rights.mayOnCluster('monitor'));
+  const { place, rights: permissions } = props;
+  const regions = useRegions(props.connection, permissions.mayOnCluster('monitor'));
   const connection =
     place.region === undefined ? props.connection : regions?.find(({ name }) => name === place.region)?.connection;
   if (connection) return <RegionKeys key={place.region} {...props} connection={connection} regions={regions ?? []} />;
@@ -42,13 +42,13 @@ function RegionKeys({
   connection,
   regions,
   namespaces,
-  rights,
+  rights: permissions,
   place,
   go,
 }: KeysProps & { readonly regions: readonly Region[] }): VNode {
-  const { namespace, prefix: searched = rights.prefixIn(namespace) } = place;
+  const { namespace, prefix: searched = permissions.prefixIn(namespace) } = place;
   const { prefix, matches } = useMemo(() => searchOf(searched), [searched]);
-  const mayRead = rights.may('read', namespace, prefix);
+  const mayRead = permissions.may('read', namespace, prefix);
   const [isOnlyConflicts, setIsOnlyConflicts] = useState(false);
   const [wantsNew, setWantsNew] = useState(false);
   const [ownChanges, setOwnChanges] = useState(0);
@@ -71,7 +71,7 @@ function RegionKeys({
   const linkTo = (key: string): string => fragmentOf({ ...place, key });
   // A list of conflicts or matches shows only some of the keys that would be deleted.
   const isWholeList = prefix !== '' && !isOnlyConflicts && !matches && (listing.value?.items.length ?? 0) > 0;
-  const mayDeleteAll = isWholeList && rights.may('delete', namespace, prefix);
+  const mayDeleteAll = isWholeList && permissions.may('delete', namespace, prefix);
   return (
     <div class={open ? 'keys opened' : 'keys'}>
       <RegionSwitch regions={regions} current={region} place={place} />
@@ -109,7 +109,7 @@ function RegionKeys({
             Only conflicts
           </label>
         )}
-        {rights.may('write', namespace, rights.prefixIn(namespace)) && (
+        {permissions.may('write', namespace, permissions.prefixIn(namespace)) && (
           <button type="button" onClick={() => show(undefined, true)}>
             New key
           </button>
@@ -142,13 +142,13 @@ function RegionKeys({
               name={open.key}
               isWatched={changes.liveness === 'live' && open.key.startsWith(prefix)}
               changedAtMs={changes.recent.get(open.key)}
-              may={(verb) => rights.may(verb, namespace, open.key)}
+              may={(verb) => permissions.may(verb, namespace, open.key)}
               onChange={changed}
             />
           )}
-          {typeof open === 'object' && mayInspect(rights, namespace, open.key) && (
+          {typeof open === 'object' && mayInspect(permissions, namespace, open.key) && (
             <Replicas
-              hasRings={rights.mayOnCluster('monitor')}
+              hasRings={permissions.mayOnCluster('monitor')}
               connection={connection}
               namespace={namespace}
               name={open.key}
@@ -161,8 +161,8 @@ function RegionKeys({
   );
 }
 
-function mayInspect(rights: Rights, namespace: string, key: string): boolean {
-  return rights.may('read', namespace, key) && rights.may('monitor', namespace, key);
+function mayInspect(permissions: UserPermissions, namespace: string, key: string): boolean {
+  return permissions.may('read', namespace, key) && permissions.may('monitor', namespace, key);
 }
 
 /** A strong namespace has no concurrent writes. */

@@ -5,7 +5,7 @@ import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import type { Checkpoint } from '@meridian/core/replication/watch/checkpoint';
 import { isInScope, type WatchScope } from '@meridian/core/replication/watch/scope';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
-import type { RightsCheck, WatchEvent, WatchSink } from '@meridian/server/node/service/watch';
+import type { PermissionCheck, WatchEvent, WatchSink } from '@meridian/server/node/service/watch';
 import { Cursors } from '@meridian/server/node/watch/cursors';
 import type { Member, Process } from '../../cluster/member.ts';
 import { SEAL, type SimulatedCluster } from '../../cluster/simulated-cluster.ts';
@@ -18,8 +18,8 @@ import { WatcherCopy, watchBroken } from './watcher-copy.ts';
 
 const OPTIONS = { requestId: 'watch', level: 'eventual', isDefaultLevel: false, timeoutMs: 2_000 } as const;
 const CURSORS = new Cursors(SEAL, xxh3Hashes);
-const ALLOWED: RightsCheck = { checkAhead: () => undefined };
-const REVOKED: RightsCheck = {
+const ALLOWED: PermissionCheck = { checkAhead: () => undefined };
+const REVOKED: PermissionCheck = {
   checkAhead: () => {
     throw new MeridianError('FORBIDDEN', 'The token was revoked.');
   },

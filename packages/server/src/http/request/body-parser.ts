@@ -15,7 +15,7 @@ import { BATCH, CONTEXT, EDIT, ENVELOPE, RECORDS, RECORDS_ADVICE, RESTORE, TRANS
 import { BodyDecompressor } from './expansions.ts';
 import { fingerprintBody } from './fingerprint.ts';
 import { BYTES_MEDIA, JSON_PATCH_MEDIA, MERGE_PATCH_MEDIA, storedType } from './media.ts';
-import { checkRightToSend } from './right-to-send.ts';
+import { checkPermissionToSend } from './right-to-send.ts';
 import { UnknownNameError } from './unknown-names.ts';
 
 /**
@@ -74,7 +74,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
     const coding = encoding === undefined ? undefined : codingOf(http.compressor.codings, encoding);
     // Most bodies are short, and have arrived with their head.
     const arrived = raw instanceof PlainRequest && coding === undefined ? raw.body : undefined;
-    if (!arrived || arrived.length > SHORT_BYTES) checkRightToSend(http, request);
+    if (!arrived || arrived.length > SHORT_BYTES) checkPermissionToSend(http, request);
     const { shape, bytesMax } = checkType(request, kind) ? json[kind] : kind === 'edit' ? merge : rawValue;
     if (arrived && arrived.length <= bytesMax) {
       decode(http, request, arrived, shape, done);

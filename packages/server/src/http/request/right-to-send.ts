@@ -1,5 +1,5 @@
 import type { FastifyRequest } from 'fastify';
-import type { RequiredOnAnyKey, WantedRight } from '../../node/service/rights.ts';
+import type { RequiredOnAnyKey, RequiredPermission } from '../../node/service/rights.ts';
 import type { HttpContext } from '../http-context.ts';
 import { keyOf, namespaceOf, serviceOf } from './call.ts';
 import { traceIdOf } from './trace-parent.ts';
@@ -8,14 +8,14 @@ import { traceIdOf } from './trace-parent.ts';
  * Refuses a request before its body is read or decompressed, if the client lacks the right for any body that it could send. The service
  * checks the exact rights later. @throws FORBIDDEN, UNAUTHENTICATED, INVALID_KEY
  */
-export function checkRightToSend(http: HttpContext, request: FastifyRequest): void {
+export function checkPermissionToSend(http: HttpContext, request: FastifyRequest): void {
   if (http.access.isOpen) return;
   const service = serviceOf(http, request);
   const caller = { requestId: request.id, traceId: traceIdOf(request), address: http.addresses.of(request.raw) };
-  for (const wanted of rightsFor(request)) service.checkAhead(wanted, caller);
+  for (const wanted of permissionsFor(request)) service.checkAhead(wanted, caller);
 }
 
-function rightsFor(request: FastifyRequest): readonly (WantedRight | RequiredOnAnyKey)[] {
+function permissionsFor(request: FastifyRequest): readonly (RequiredPermission | RequiredOnAnyKey)[] {
   const path = request.routeOptions.url ?? '';
   const namespace = namespaceOf(request);
   if (path.endsWith('/kv/*')) {

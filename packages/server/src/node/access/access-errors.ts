@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { WantedRight } from '../service/rights.ts';
+import type { RequiredPermission } from '../service/rights.ts';
 
 /** The error for missing or invalid credentials. It is the same for every cause, so that it reveals nothing about a guessed token. */
 export function unauthenticated(): MeridianError {
@@ -20,7 +20,7 @@ export function uncheckable(): MeridianError {
   );
 }
 
-export function forbidden(wanted: WantedRight): MeridianError {
+export function forbidden(wanted: RequiredPermission): MeridianError {
   return new MeridianError(
     'FORBIDDEN',
     `The request needs the permission "${wanted.verb}" ${placeOf(wanted)}. An administrator can grant it with a role.`,
@@ -28,7 +28,7 @@ export function forbidden(wanted: WantedRight): MeridianError {
   );
 }
 
-function placeOf({ namespace, key, prefix }: WantedRight): string {
+function placeOf({ namespace, key, prefix }: RequiredPermission): string {
   if (namespace === undefined) return 'on the whole cluster';
   if (key !== undefined) return 'for this key';
   return prefix === undefined || prefix === '' ? 'in the whole namespace' : 'for all keys with this prefix';

@@ -2,7 +2,7 @@ import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Caller } from '../service/request.ts';
-import type { WantedRight } from '../service/rights.ts';
+import type { RequiredPermission } from '../service/rights.ts';
 
 /** The period over which refusals are counted. At its end, the number of refusals that were not logged one by one is logged. */
 const PERIOD_MS = 10_000;
@@ -41,7 +41,7 @@ export class AccessLog {
   rejected(
     client: string,
     { requestId, traceId, address }: Caller,
-    wanted?: Pick<WantedRight, 'verb' | 'namespace'>,
+    wanted?: Pick<RequiredPermission, 'verb' | 'namespace'>,
   ): void {
     const counted = this.#countedFor(client, address);
     counted.count += 1;

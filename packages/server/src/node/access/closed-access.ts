@@ -94,8 +94,8 @@ export class ClosedAccess implements ServiceAccess {
     this.#anonymous =
       rules.anonymous.length > 0
         ? { name: ANONYMOUS, service: this.#serviceWith(ANONYMOUS, rules.anonymous, false) }
-        : this.#withoutRights(ANONYMOUS);
-    this.#unknown = this.#withoutRights(UNKNOWN);
+        : this.#withoutPermissions(ANONYMOUS);
+    this.#unknown = this.#withoutPermissions(UNKNOWN);
     dependencies.jwtVerifier?.onKeysChange(() => this.#clearCaches());
     this.learn(NO_ACCESS_DEFINITION);
   }
@@ -131,7 +131,7 @@ export class ClosedAccess implements ServiceAccess {
    * The identity of a client that has no rights. It gets no service, so all its requests are refused. In access mode `log` it does get one,
    * which serves its requests and logs that they would have been refused.
    */
-  #withoutRights(name: string, isUnchecked = false): Identity {
+  #withoutPermissions(name: string, isUnchecked = false): Identity {
     return { name, isUnchecked, service: this.#rules.mode === 'log' ? this.#serviceWith(name, [], false) : undefined };
   }
 
@@ -171,7 +171,9 @@ export class ClosedAccess implements ServiceAccess {
     const areAllKnown = await this.#learnTokens();
     return (
       this.#byToken(token) ??
-      (areAllKnown ? this.#unknown : this.#withoutRights(`${UNKNOWN} (not checked: no majority can be reached)`, true))
+      (areAllKnown
+        ? this.#unknown
+        : this.#withoutPermissions(`${UNKNOWN} (not checked: no majority can be reached)`, true))
     );
   }
 
@@ -209,7 +211,7 @@ export class ClosedAccess implements ServiceAccess {
   /** The identity of a client whose certificate is expired or matches no rule. It has the same rights as a client without a certificate. */
   #withoutLogin(problem: string): Identity {
     if (this.#rules.anonymous.length > 0) return this.#anonymous;
-    return this.#withoutRights(`${UNKNOWN} (certificate: ${problem})`);
+    return this.#withoutPermissions(`${UNKNOWN} (certificate: ${problem})`);
   }
 
   #isValid({ expiresAtMs }: Pick<Client, 'expiresAtMs'>): boolean {
@@ -221,7 +223,7 @@ export class ClosedAccess implements ServiceAccess {
     // discarded.
     const byHeader = this.#byHeader;
     const result = await verifier.verify(token, this.#dependencies.clusterClock.wallMs());
-    if ('problem' in result) return this.#withoutRights(`${UNKNOWN} (JWT: ${result.problem})`, result.isUnchecked);
+    if ('problem' in result) return this.#withoutPermissions(`${UNKNOWN} (JWT: ${result.problem})`, result.isUnchecked);
     const { rule, claims, expiresAtMs } = result;
     const subject = typeof claims.sub === 'string' ? sanitizeForLog(claims.sub) : '?';
     const client = this.#client(`jwt ${subject} (issuer ${rule.issuer})`, claimedRoles(rule, claims), expiresAtMs);

@@ -8,23 +8,39 @@ import {
   grantsOf,
   type Permissions,
 } from '@meridian/core/cluster/access/permissions';
-import { ACCESS_RIGHTS } from '../service/access.ts';
-import { BACKUP_RIGHTS, RESTORE_RIGHTS } from '../service/backups.ts';
-import { CHANNEL_RIGHTS } from '../service/channels.ts';
-import { ERASURE_RIGHTS } from '../service/erasure.ts';
-import { INSPECTION_RIGHTS } from '../service/inspection.ts';
-import { KEY_VALUE_RIGHTS, LISTING_RIGHTS, SESSION_RIGHTS } from '../service/key-values.ts';
-import { LAYOUT_RIGHTS } from '../service/layout.ts';
-import { DROP_RIGHTS, LEDGER_RIGHTS, NAMESPACE_RIGHTS } from '../service/namespaces.ts';
+import { ACCESS_PERMISSIONS } from '../service/access.ts';
+import { BACKUP_PERMISSIONS, RESTORE_PERMISSIONS } from '../service/backups.ts';
+import { CHANNEL_PERMISSIONS } from '../service/channels.ts';
+import { ERASURE_PERMISSIONS } from '../service/erasure.ts';
+import { INSPECTION_PERMISSIONS } from '../service/inspection.ts';
+import { KEY_VALUE_PERMISSIONS, LISTING_PERMISSIONS, SESSION_PERMISSIONS } from '../service/key-values.ts';
+import { LAYOUT_PERMISSIONS } from '../service/layout.ts';
+import { DROP_PERMISSIONS, LEDGER_PERMISSIONS, NAMESPACE_PERMISSIONS } from '../service/namespaces.ts';
 import { asFailure } from '../service/outcome.ts';
-import { CHANGE_RIGHTS, COMPARISON_RIGHTS, IMPORT_RIGHTS, REFILL_RIGHTS } from '../service/replication.ts';
+import {
+  CHANGE_PERMISSIONS,
+  COMPARISON_PERMISSIONS,
+  IMPORT_PERMISSIONS,
+  REFILL_PERMISSIONS,
+} from '../service/replication.ts';
 import type { Caller } from '../service/request.ts';
-import type { Guard, RequiredOnAnyKey, Right, Rights, WantedRight } from '../service/rights.ts';
+import type {
+  Guard,
+  PermissionRule,
+  PermissionRules,
+  RequiredOnAnyKey,
+  RequiredPermission,
+} from '../service/rights.ts';
 import type { Service } from '../service/service.ts';
-import { SEVERAL_KEYS_RIGHTS } from '../service/several-keys.ts';
-import { DEMAND_RIGHTS, SLOW_REQUEST_RIGHTS, STATUS_RIGHTS, UPGRADE_RIGHTS } from '../service/status.ts';
-import { TRANSACTION_RIGHTS } from '../service/transactions.ts';
-import { WATCH_RIGHTS } from '../service/watch.ts';
+import { SEVERAL_KEYS_PERMISSIONS } from '../service/several-keys.ts';
+import {
+  DEMAND_PERMISSIONS,
+  SLOW_REQUEST_PERMISSIONS,
+  STATUS_PERMISSIONS,
+  UPGRADE_PERMISSIONS,
+} from '../service/status.ts';
+import { TRANSACTION_PERMISSIONS } from '../service/transactions.ts';
+import { WATCH_PERMISSIONS } from '../service/watch.ts';
 import { forbidden, unauthenticated } from './access-errors.ts';
 import type { AccessLog } from './access-log.ts';
 
@@ -41,31 +57,31 @@ export interface GuardedClient {
 /** The names of the sub-services of `Service`: the members whose methods answer clients' calls. */
 export type ServicePart = Exclude<keyof Service, 'node' | 'region' | 'client' | 'permit' | 'checkAhead' | 'mayChange'>;
 
-export const RIGHTS: { readonly [Name in ServicePart]: Rights<Service[Name]> } = {
-  keyValues: KEY_VALUE_RIGHTS,
-  severalKeys: SEVERAL_KEYS_RIGHTS,
-  transactions: TRANSACTION_RIGHTS,
-  listing: LISTING_RIGHTS,
-  watches: WATCH_RIGHTS,
-  channels: CHANNEL_RIGHTS,
-  tokens: SESSION_RIGHTS,
-  namespaces: NAMESPACE_RIGHTS,
-  drops: DROP_RIGHTS,
-  ledger: LEDGER_RIGHTS,
-  recordImport: IMPORT_RIGHTS,
-  storeComparison: COMPARISON_RIGHTS,
-  refills: REFILL_RIGHTS,
-  changeFeed: CHANGE_RIGHTS,
-  status: STATUS_RIGHTS,
-  inspection: INSPECTION_RIGHTS,
-  slowRequests: SLOW_REQUEST_RIGHTS,
-  demand: DEMAND_RIGHTS,
-  upgrade: UPGRADE_RIGHTS,
-  layout: LAYOUT_RIGHTS,
-  erasure: ERASURE_RIGHTS,
-  backups: BACKUP_RIGHTS,
-  backupRestore: RESTORE_RIGHTS,
-  access: ACCESS_RIGHTS,
+export const PERMISSIONS: { readonly [Name in ServicePart]: PermissionRules<Service[Name]> } = {
+  keyValues: KEY_VALUE_PERMISSIONS,
+  severalKeys: SEVERAL_KEYS_PERMISSIONS,
+  transactions: TRANSACTION_PERMISSIONS,
+  listing: LISTING_PERMISSIONS,
+  watches: WATCH_PERMISSIONS,
+  channels: CHANNEL_PERMISSIONS,
+  tokens: SESSION_PERMISSIONS,
+  namespaces: NAMESPACE_PERMISSIONS,
+  drops: DROP_PERMISSIONS,
+  ledger: LEDGER_PERMISSIONS,
+  recordImport: IMPORT_PERMISSIONS,
+  storeComparison: COMPARISON_PERMISSIONS,
+  refills: REFILL_PERMISSIONS,
+  changeFeed: CHANGE_PERMISSIONS,
+  status: STATUS_PERMISSIONS,
+  inspection: INSPECTION_PERMISSIONS,
+  slowRequests: SLOW_REQUEST_PERMISSIONS,
+  demand: DEMAND_PERMISSIONS,
+  upgrade: UPGRADE_PERMISSIONS,
+  layout: LAYOUT_PERMISSIONS,
+  erasure: ERASURE_PERMISSIONS,
+  backups: BACKUP_PERMISSIONS,
+  backupRestore: RESTORE_PERMISSIONS,
+  access: ACCESS_PERMISSIONS,
 };
 
 export type ServiceMethod = (...args: readonly unknown[]) => unknown;
@@ -77,13 +93,15 @@ export type ServiceMethod = (...args: readonly unknown[]) => unknown;
  */
 export function guardedService(service: Service, client: GuardedClient, mode: AccessMode, log: AccessLog): Service {
   const guard = new ClientGuard(client, mode, log);
-  const subServices = Object.entries(RIGHTS).map(([part, rights]: [string, Readonly<Record<string, Right>>]) => {
-    const calls = Object.entries(rights).map(([call, right]) => [
-      call,
-      guard.guarded(service, part as ServicePart, call, right),
-    ]);
-    return [part, Object.fromEntries(calls)];
-  });
+  const subServices = Object.entries(PERMISSIONS).map(
+    ([part, rules]: [string, Readonly<Record<string, PermissionRule>>]) => {
+      const calls = Object.entries(rules).map(([call, rule]) => [
+        call,
+        guard.guarded(service, part as ServicePart, call, rule),
+      ]);
+      return [part, Object.fromEntries(calls)];
+    },
+  );
   return {
     ...(Object.fromEntries(subServices) as Pick<Service, ServicePart>),
     node: service.node,
@@ -110,8 +128,8 @@ class ClientGuard implements Guard {
   }
 
   /** Wraps one method of the service in the check of its right. The method's last argument must be the `Caller`, who sent the request. */
-  guarded(service: Service, part: ServicePart, call: string, right: Right): ServiceMethod {
-    const { check, checkEach, guardArguments, show, act, target } = right;
+  guarded(service: Service, part: ServicePart, call: string, rule: PermissionRule): ServiceMethod {
+    const { check, checkEach, guardArguments, show, act, target } = rule;
     return (...args) => {
       const caller = args.at(-1) as Caller;
       check?.(this, caller, ...(args as never[]));
@@ -129,7 +147,7 @@ class ClientGuard implements Guard {
   }
 
   async #permittedOnly(
-    checkEach: NonNullable<Right['checkEach']>,
+    checkEach: NonNullable<PermissionRule['checkEach']>,
     call: ServiceMethod,
     args: readonly unknown[],
   ): Promise<readonly unknown[]> {
@@ -177,7 +195,7 @@ class ClientGuard implements Guard {
     return this.mode === 'log' || allowsAnythingIn(this.#client.permissions, namespace, ['write', 'delete']);
   }
 
-  check(wanted: WantedRight, caller: Caller, strict = false): void {
+  check(wanted: RequiredPermission, caller: Caller, strict = false): void {
     const { verb, namespace, key, prefix } = wanted;
     const { permissions } = this.#client;
     const isAllowed =
@@ -192,7 +210,7 @@ class ClientGuard implements Guard {
       this.#reject({ verb: 'read', namespace }, caller, false);
   }
 
-  checkAhead(wanted: WantedRight | RequiredOnAnyKey, caller: Caller): void {
+  checkAhead(wanted: RequiredPermission | RequiredOnAnyKey, caller: Caller): void {
     // Mode `log` only logs refusals. Skip this early check there, because the call itself is checked and logged when it follows.
     if (this.mode === 'log') return;
     if (!('somewhereIn' in wanted)) {
@@ -204,7 +222,7 @@ class ClientGuard implements Guard {
       this.#reject({ verb: verb ?? 'read', namespace }, caller, false);
   }
 
-  #reject(wanted: WantedRight, caller: Caller, strict: boolean): void {
+  #reject(wanted: RequiredPermission, caller: Caller, strict: boolean): void {
     this.#log.rejected(this.#client.name, caller, wanted);
     if (this.mode === 'enforce' || strict) throw this.#client.isAuthenticated ? forbidden(wanted) : unauthenticated();
   }

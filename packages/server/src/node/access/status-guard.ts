@@ -1,7 +1,7 @@
 import type { NodeStatus } from '@meridian/core/cluster/node-status';
 import { notInLayout } from '../runtime/errors.ts';
 import type { Service } from '../service/service.ts';
-import { RIGHTS, type ServiceMethod, type ServicePart } from './guarded-service.ts';
+import { PERMISSIONS, type ServiceMethod, type ServicePart } from './guarded-service.ts';
 
 /** Which parts of the service need the cluster's data. The others always answer, so that an operator can see and fix what is wrong. */
 const NEEDS_DATA = {
@@ -50,6 +50,9 @@ export function guardedByStatus<Whole extends Service>(
   };
   const subServices = (Object.keys(NEEDS_DATA) as ServicePart[])
     .filter((part) => NEEDS_DATA[part])
-    .map((part) => [part, Object.fromEntries(Object.keys(RIGHTS[part]).map((call) => [call, guarded(part, call)]))]);
+    .map((part) => [
+      part,
+      Object.fromEntries(Object.keys(PERMISSIONS[part]).map((call) => [call, guarded(part, call)])),
+    ]);
   return { ...service, ...(Object.fromEntries(subServices) as Pick<Service, DataPart>) };
 }

@@ -35,16 +35,16 @@ export class ClusterClock implements WallClock {
    * the earlier of the two in the middle.
    */
   wallMs(): number {
-    return this.#rightTimeMs(this.#clock.wallMs());
+    return this.#correctedTimeMs(this.#clock.wallMs());
   }
 
   /** How far this node's own clock is ahead of the cluster's; negative if it is behind. 0 if it is within `ERROR_MS_MAX`. */
   ownAheadMs(): number {
     const ownMs = this.#clock.wallMs();
-    return Math.floor(ownMs) - this.#rightTimeMs(ownMs);
+    return Math.floor(ownMs) - this.#correctedTimeMs(ownMs);
   }
 
-  #rightTimeMs(ownMs: number): number {
+  #correctedTimeMs(ownMs: number): number {
     const nowMs = this.#clock.monotonicMs();
     const lowestMs = nowMs + this.#lowestAheadMs;
     const highestMs = nowMs + this.#highestAheadMs;

@@ -2,12 +2,12 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { expect, it, vi } from 'vitest';
 import { optionsOf } from '../cluster.testing.ts';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
-import type { Reidentify, RightsCheck } from '../service/watch.ts';
+import type { PermissionCheck, Reidentify } from '../service/watch.ts';
 import { type Group, Subscriber } from './subscriber.ts';
 
 const FORBIDDEN = new MeridianError('FORBIDDEN', 'The right is missing.');
 
-const readerOf = (channel: string): RightsCheck => ({
+const readerOf = (channel: string): PermissionCheck => ({
   checkAhead: (wanted) => {
     if (!('key' in wanted) || wanted.key !== channel) throw FORBIDDEN;
   },

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import { type ChannelSink, type Delivery, permissionsToSubscribe, type Topic } from '../service/channels.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { RightsCheck } from '../service/watch.ts';
+import type { PermissionCheck } from '../service/watch.ts';
 
 /** All subscribers of one topic in one namespace. */
 export interface Group {
@@ -24,7 +24,7 @@ export class Subscriber {
   readonly #options: RequestOptions;
   readonly #dependencies: SubscriberDependencies;
   /** The client's identity at the last check of its rights. If the identity changes, all groups are checked again. */
-  #checked: RightsCheck | undefined;
+  #checked: PermissionCheck | undefined;
   /** The groups that were joined since the last check. They may have been authorized with an earlier token, so they are checked again. */
   readonly #unchecked = new Set<Group>();
   /** Set while the client's token is being verified. It buffers the messages that arrive until the result is known. */
@@ -37,7 +37,7 @@ export class Subscriber {
   }
 
   deliver(group: Group, delivery: Delivery, bytes: number): void {
-    this.checkRights();
+    this.checkPermissions();
     const held = this.#held;
     if (!held) {
       this.#send(group, delivery);
@@ -55,7 +55,7 @@ export class Subscriber {
   }
 
   /** Ends all of the client's subscriptions if it has lost the right to any of them. */
-  checkRights(): void {
+  checkPermissions(): void {
     if (this.#held) return;
     try {
       const client = this.sink.reidentify();
@@ -66,7 +66,7 @@ export class Subscriber {
     }
   }
 
-  async #checkLater(client: Promise<RightsCheck>): Promise<void> {
+  async #checkLater(client: Promise<PermissionCheck>): Promise<void> {
     const deliveries: (readonly [Group, Delivery])[] = [];
     this.#held = { deliveries, bytes: 0 };
     try {
@@ -78,7 +78,7 @@ export class Subscriber {
     for (const [group, delivery] of deliveries) this.#send(group, delivery);
   }
 
-  #check(client: RightsCheck): void {
+  #check(client: PermissionCheck): void {
     const isSame = client === this.#checked;
     if (isSame && this.#unchecked.size === 0) return;
     for (const { namespace, topic } of isSame ? this.#unchecked : this.groups)

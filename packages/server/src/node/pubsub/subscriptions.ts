@@ -146,7 +146,7 @@ export class Subscriptions {
         for (const { members } of topics.all()) for (const subscriber of members) subscriber.fail(error);
       }
     }
-    for (const subscriber of this.#subscribers.values()) subscriber.checkRights();
+    for (const subscriber of this.#subscribers.values()) subscriber.checkPermissions();
   }
 }
 

@@ -1,7 +1,7 @@
 import type { Grant } from '@meridian/core/cluster/access/grants';
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import type { Caller, RequestOptions } from './request.ts';
-import { onAccess, type Rights } from './rights.ts';
+import { onAccess, type PermissionRules } from './rights.ts';
 
 /**
  * Manages API tokens and roles. Those in the cluster file can be changed only by editing that file; the others are managed through these
@@ -44,7 +44,7 @@ export interface AccessService {
   ): Promise<{ readonly roles: number; readonly tokens: number }>;
 }
 
-export const ACCESS_RIGHTS: Rights<AccessService> = {
+export const ACCESS_PERMISSIONS: PermissionRules<AccessService> = {
   grants: { show: (guard) => guard.grants },
   tokens: onAccess(),
   createToken: onAccess('create token'),

@@ -5,7 +5,7 @@ import type { VersionVector } from '@meridian/core/record/causality/version-vect
 import type { BackupPlace } from '../../ports/backup-target.ts';
 import type { NamespaceChange } from './namespaces.ts';
 import type { RequestOptions } from './request.ts';
-import { onCluster, type Rights } from './rights.ts';
+import { onCluster, type PermissionRules } from './rights.ts';
 
 export interface BackupStart extends BackupPlace {
   /** Says that this cluster replaces the one of the same name that has used the place. Its copies are then the latest there. */
@@ -49,7 +49,7 @@ export interface RestoreService {
   ): Promise<RestoreCounts>;
 }
 
-export const RESTORE_RIGHTS: Rights<RestoreService> = {
+export const RESTORE_PERMISSIONS: PermissionRules<RestoreService> = {
   prepare: onCluster('admin', { act: 'restore namespace', target: 0 }),
   write: onCluster('admin'),
 };
@@ -90,7 +90,7 @@ export interface RestoreCounts {
   readonly postponed?: number;
 }
 
-export const BACKUP_RIGHTS: Rights<BackupService> = {
+export const BACKUP_PERMISSIONS: PermissionRules<BackupService> = {
   start: onCluster('admin', { act: 'start backup' }),
   status: onCluster('admin'),
 };

@@ -1,6 +1,6 @@
 import { textOfUtf8 } from '@meridian/core/base/texts';
 import type { RequestOptions } from './request.ts';
-import type { Right, Rights, WantedRight } from './rights.ts';
+import type { PermissionRule, PermissionRules, RequiredPermission } from './rights.ts';
 import type { Reidentify } from './watch.ts';
 
 /**
@@ -90,17 +90,17 @@ function keyOf(name: string): string {
 }
 
 /** The rights that a subscription needs for as long as it lasts. A pattern also needs `list`, because it reveals channel names. */
-export function permissionsToSubscribe(namespace: string, topic: Topic): readonly WantedRight[] {
+export function permissionsToSubscribe(namespace: string, topic: Topic): readonly RequiredPermission[] {
   if (topic.kind !== 'pattern') return [{ verb: 'read', namespace, key: keyOf(topic.name) }];
   return (['list', 'read'] as const).map((verb) => ({ verb, namespace, prefix: keyOf(topic.start) }));
 }
 
-const PUBLISHING: Right = {
+const PUBLISHING: PermissionRule = {
   check: (guard, caller, namespace: string, { name }: Channel) =>
     guard.check({ verb: 'write', namespace, key: keyOf(name) }, caller),
 };
 
-export const CHANNEL_RIGHTS: Rights<ChannelService> = {
+export const CHANNEL_PERMISSIONS: PermissionRules<ChannelService> = {
   publish: PUBLISHING,
   reach: PUBLISHING,
   subscribe: {

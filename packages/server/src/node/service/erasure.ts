@@ -1,6 +1,6 @@
 import type { StoreName } from '@meridian/core/base/ids';
 import type { Caller } from './request.ts';
-import { type Guard, onCluster, type Rights } from './rights.ts';
+import { type Guard, onCluster, type PermissionRules } from './rights.ts';
 
 /**
  * `remove` waits until the rows of deleted and expired keys are gone from this node's store. Once every node has done that, all of them
@@ -42,7 +42,7 @@ export interface ErasureService {
   status(caller: Caller): ErasureStatus;
 }
 
-export const ERASURE_RIGHTS: Rights<ErasureService> = {
+export const ERASURE_PERMISSIONS: PermissionRules<ErasureService> = {
   begin: onCluster('admin', { act: 'erase deleted keys' }),
   status: { ...onCluster('monitor'), show: withPermittedNames },
 };

@@ -2,7 +2,7 @@ import type { RegionName, StoreName } from '@meridian/core/base/ids';
 import type { ComparedCopy, ReplicaState } from '@meridian/core/base/replica-states';
 import type { NamespaceMode } from '@meridian/core/cluster/placement/namespace';
 import type { RequestOptions } from './request.ts';
-import type { Rights } from './rights.ts';
+import type { PermissionRules } from './rights.ts';
 
 /** How much of each value an inspection returns. */
 export const PREVIEW_BYTES_MAX = 1_024;
@@ -12,7 +12,7 @@ export interface InspectionService {
   inspect(namespace: string, key: string, options: RequestOptions): Promise<KeyInspection>;
 }
 
-export const INSPECTION_RIGHTS: Rights<InspectionService> = {
+export const INSPECTION_PERMISSIONS: PermissionRules<InspectionService> = {
   inspect: {
     check: (guard, caller, namespace: string, key: string) => {
       guard.check({ verb: 'read', namespace, key }, caller);

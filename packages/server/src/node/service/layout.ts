@@ -4,7 +4,7 @@ import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases
 import type { LayoutPlan } from '@meridian/core/cluster/placement/plan/layout-plan';
 import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
 import type { Caller, RequestOptions } from './request.ts';
-import { onCluster, type Rights } from './rights.ts';
+import { onCluster, type PermissionRules } from './rights.ts';
 
 export interface LayoutService {
   /**
@@ -51,7 +51,7 @@ export interface LayoutService {
   status(caller: Caller): LayoutChangeStatus;
 }
 
-export const LAYOUT_RIGHTS: Rights<LayoutService> = {
+export const LAYOUT_PERMISSIONS: PermissionRules<LayoutService> = {
   agreed: onCluster('monitor'),
   status: onCluster('monitor'),
   retire: onCluster('admin', { act: 'retire store', target: 0 }),

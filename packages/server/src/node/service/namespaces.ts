@@ -3,7 +3,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { NamespaceChange } from '@meridian/core/cluster/placement/namespace-settings';
 import type { KeyWriteResult, SeenValue } from './key-values.ts';
 import type { Caller, RequestOptions } from './request.ts';
-import { onCluster, onKey, onlyVisibleNamespaces, onNamespace, type Rights } from './rights.ts';
+import { onCluster, onKey, onlyVisibleNamespaces, onNamespace, type PermissionRules } from './rights.ts';
 
 export type { NamespaceChange };
 
@@ -45,7 +45,7 @@ export interface NonAtomic {
   readonly count: number;
 }
 
-export const NAMESPACE_RIGHTS: Rights<NamespaceService> = {
+export const NAMESPACE_PERMISSIONS: PermissionRules<NamespaceService> = {
   all: onlyVisibleNamespaces,
   find: { check: (guard, caller, name: string) => guard.checkAnythingIn(name, caller) },
   create: onNamespace('set namespace'),
@@ -66,7 +66,7 @@ export interface DropService {
   replace(name: string, id: string | undefined, options: RequestOptions): Promise<Namespace>;
 }
 
-export const DROP_RIGHTS: Rights<DropService> = {
+export const DROP_PERMISSIONS: PermissionRules<DropService> = {
   restorable: onlyVisibleNamespaces,
   drop: onNamespace('drop namespace'),
   purge: onNamespace('purge namespace'),
@@ -84,7 +84,7 @@ export interface LedgerService {
   restore(namespace: string, key: string, id: string, options: RequestOptions): Promise<KeyWriteResult>;
 }
 
-export const LEDGER_RIGHTS: Rights<LedgerService> = {
+export const LEDGER_PERMISSIONS: PermissionRules<LedgerService> = {
   list: onKey('read'),
   // Needs `read` as well, because the answer says whether the ledger has the value.
   restore: onKey('read', 'write'),

@@ -1,13 +1,13 @@
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Caller, RequestOptions } from './request.ts';
-import { onCluster, type Rights } from './rights.ts';
+import { onCluster, type PermissionRules } from './rights.ts';
 
 export interface ImportService {
   /** Merges records that were exported from this or another cluster into the stored ones, as replication would. */
   importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateResult>;
 }
 
-export const IMPORT_RIGHTS: Rights<ImportService> = {
+export const IMPORT_PERMISSIONS: PermissionRules<ImportService> = {
   importRecords: onCluster('admin', { act: 'import records' }),
 };
 
@@ -20,7 +20,7 @@ export interface ComparisonService {
   ): Promise<SyncResult>;
 }
 
-export const COMPARISON_RIGHTS: Rights<ComparisonService> = {
+export const COMPARISON_PERMISSIONS: PermissionRules<ComparisonService> = {
   compareRegions: onCluster('admin', { act: 'compare regions', target: 1 }),
 };
 
@@ -36,7 +36,7 @@ export interface StartedRefill {
   readonly store: StoreName;
 }
 
-export const REFILL_RIGHTS: Rights<RefillService> = {
+export const REFILL_PERMISSIONS: PermissionRules<RefillService> = {
   start: onCluster('admin', { act: 'refill store', target: 0 }),
 };
 
@@ -45,7 +45,7 @@ export interface ChangeService {
   after(since: number, limit: number, namespace: string | undefined, caller: Caller): Promise<ChangesResult>;
 }
 
-export const CHANGE_RIGHTS: Rights<ChangeService> = {
+export const CHANGE_PERMISSIONS: PermissionRules<ChangeService> = {
   after: onCluster('admin'),
 };
 

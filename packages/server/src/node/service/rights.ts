@@ -3,7 +3,7 @@ import type { Grant, Verb } from '@meridian/core/cluster/access/grants';
 import type { Caller, RequestOptions } from './request.ts';
 
 /** The access rule of one call of the service: the permission that it needs, and what the audit log says about it. */
-export interface Right {
+export interface PermissionRule {
   /**
    * Checks the client's permission before the call runs. `named` are the call's arguments.
    * @throws FORBIDDEN, UNAUTHENTICATED
@@ -28,12 +28,12 @@ export interface Right {
 }
 
 /** The access rule for each call of an interface. A new call does not compile until it has one. */
-export type Rights<Calls> = { readonly [Call in keyof Calls]: Right };
+export type PermissionRules<Calls> = { readonly [Call in keyof Calls]: PermissionRule };
 
 /**
  * The permission that a request needs, and the namespace or key for which it needs it. Without a namespace, it concerns the whole cluster.
  */
-export interface WantedRight {
+export interface RequiredPermission {
   readonly verb: Verb;
   readonly namespace?: string;
   readonly key?: string;
@@ -57,7 +57,7 @@ export interface Guard {
    * Throws unless the client has this permission. In access mode `log` it only logs the refusal, unless `strict` is set.
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
-  check(wanted: WantedRight, caller: Caller, strict?: boolean): void;
+  check(wanted: RequiredPermission, caller: Caller, strict?: boolean): void;
   /**
    * Throws unless the client has at least one permission in the namespace.
    * @throws FORBIDDEN, UNAUTHENTICATED
@@ -72,16 +72,16 @@ export interface Guard {
   sees(namespace: { readonly name: string }): boolean;
 }
 
-export const forEverybody: Right = {};
+export const forEverybody: PermissionRule = {};
 
-export const onKey = (...verbs: readonly Verb[]): Right => ({
+export const onKey = (...verbs: readonly Verb[]): PermissionRule => ({
   check: (guard, caller, namespace: string, key: string) => {
     for (const verb of verbs) guard.check({ verb, namespace, key }, caller);
   },
 });
 
 /** A turn makes writers wait, so it is ignored for a client that has no right to write or delete the key. */
-export const toReadKey: Right = {
+export const toReadKey: PermissionRule = {
   ...onKey('read'),
   guardArguments: (guard, caller, ...given: unknown[]) =>
     (caller as RequestOptions).turn === undefined || guard.mayChange(given[0] as string, given[1] as string)
@@ -100,17 +100,20 @@ export function withReadOnlyKeys(
   return readOnly.length === 0 ? caller : { ...caller, readOnlyKeys: [...new Set(readOnly)] };
 }
 
-export const onNamespace = (act: string): Right => ({
+export const onNamespace = (act: string): PermissionRule => ({
   check: (guard, caller, namespace: string) => guard.check({ verb: 'admin', namespace }, caller),
   act,
   target: 0,
 });
 
-export const onlyVisibleNamespaces: Right = {
+export const onlyVisibleNamespaces: PermissionRule = {
   show: (guard, namespaces: readonly { readonly name: string }[]) => namespaces.filter((one) => guard.sees(one)),
 };
 
-export const onCluster = (verb: 'monitor' | 'admin', acting: Pick<Right, 'act' | 'target'> = {}): Right => ({
+export const onCluster = (
+  verb: 'monitor' | 'admin',
+  acting: Pick<PermissionRule, 'act' | 'target'> = {},
+): PermissionRule => ({
   check: (guard, caller) => guard.check({ verb }, caller),
   ...acting,
 });
@@ -119,7 +122,7 @@ export const onCluster = (verb: 'monitor' | 'admin', acting: Pick<Right, 'act' |
  * The rule for managing tokens and roles. It is enforced even in access mode `log`: otherwise anybody could create a token that still
  * works once access control is enforced.
  */
-export const onAccess = (act?: string): Right => ({
+export const onAccess = (act?: string): PermissionRule => ({
   check: (guard, caller) => guard.check({ verb: 'admin' }, caller, true),
   ...(act === undefined ? {} : { act, target: 0 }),
 });

@@ -11,7 +11,7 @@ import type { LayoutService } from './layout.ts';
 import type { DropService, LedgerService, NamespaceService } from './namespaces.ts';
 import type { ChangeService, ComparisonService, ImportService, RefillService } from './replication.ts';
 import type { Caller } from './request.ts';
-import type { RequiredOnAnyKey, WantedRight } from './rights.ts';
+import type { RequiredOnAnyKey, RequiredPermission } from './rights.ts';
 import type { SeveralKeysService } from './several-keys.ts';
 import type { DemandService, SlowRequestService, StatusService, UpgradeService } from './status.ts';
 import type { TransactionService } from './transactions.ts';
@@ -62,7 +62,7 @@ export interface Service {
    * nothing, because each call is still checked.
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
-  checkAhead(wanted: WantedRight | RequiredOnAnyKey, caller: Caller): void;
+  checkAhead(wanted: RequiredPermission | RequiredOnAnyKey, caller: Caller): void;
   /** Whether the client may write or delete a key. Only then may a front end let others wait for it on that key. */
   mayChange(namespace: string, key: string): boolean;
 }

@@ -9,7 +9,7 @@ import {
 } from './key-values.ts';
 import type { Outcome } from './outcome.ts';
 import type { RequestOptions } from './request.ts';
-import { type Rights, withReadOnlyKeys } from './rights.ts';
+import { type PermissionRules, withReadOnlyKeys } from './rights.ts';
 
 /**
  * Reads and writes several distinct keys in one atomic step, in namespaces of both modes.
@@ -116,7 +116,7 @@ export function ensureStepBytes(bytes: number): void {
   if (bytes > STEP_BYTES_MAX) throw stepTooLarge();
 }
 
-export const SEVERAL_KEYS_RIGHTS: Rights<SeveralKeysService> = {
+export const SEVERAL_KEYS_PERMISSIONS: PermissionRules<SeveralKeysService> = {
   get: {
     check: (guard, caller, namespace: string, keys: readonly string[]) => {
       guard.checkAnythingIn(namespace, caller);

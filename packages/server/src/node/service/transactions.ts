@@ -1,7 +1,7 @@
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
 import { type KeyOperation, type KeyOperationResult, verbsFor } from './key-values.ts';
 import type { RequestOptions } from './request.ts';
-import { type Rights, withReadOnlyKeys } from './rights.ts';
+import { type PermissionRules, withReadOnlyKeys } from './rights.ts';
 
 export interface TransactionService {
   /**
@@ -44,7 +44,7 @@ export class TransactionFailed extends MeridianError {
   }
 }
 
-export const TRANSACTION_RIGHTS: Rights<TransactionService> = {
+export const TRANSACTION_PERMISSIONS: PermissionRules<TransactionService> = {
   run: {
     check: (guard, caller, namespace: string, { operations }: RequestedTransaction) => {
       guard.checkAnythingIn(namespace, caller);

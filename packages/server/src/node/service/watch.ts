@@ -2,7 +2,7 @@ import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import type { KeyReadResult, SeenValue } from './key-values.ts';
 import type { RequestOptions } from './request.ts';
-import { type Rights, toReadKey, type WantedRight } from './rights.ts';
+import { type PermissionRules, type RequiredPermission, toReadKey } from './rights.ts';
 
 export interface WatchService {
   /**
@@ -29,15 +29,15 @@ export interface Watch {
 }
 
 /** What can check the rights of a client. */
-export interface RightsCheck {
-  checkAhead(wanted: WantedRight, caller: RequestOptions): void;
+export interface PermissionCheck {
+  checkAhead(wanted: RequiredPermission, caller: RequestOptions): void;
 }
 
 /**
  * Identifies a client again, because connections outlive tokens. Returns the same object for as long as its rights are the same.
  * @throws UNAUTHENTICATED
  */
-export type Reidentify = () => RightsCheck | Promise<RightsCheck>;
+export type Reidentify = () => PermissionCheck | Promise<PermissionCheck>;
 
 /** The connection of a watcher. The node never queues events for it: if it has no room, the node reads them again later. */
 export interface WatchSink {
@@ -102,13 +102,13 @@ export type WatchEvent =
 export function permissionsToWatch(
   namespace: string,
   { scope, withValues }: Pick<WatchRequest, 'scope' | 'withValues'>,
-): readonly WantedRight[] {
+): readonly RequiredPermission[] {
   if (!scope.isPrefix) return [{ verb: 'read', namespace, key: scope.text }];
   const verbs = withValues ? (['list', 'read'] as const) : (['list'] as const);
   return verbs.map((verb) => ({ verb, namespace, prefix: scope.text }));
 }
 
-export const WATCH_RIGHTS: Rights<WatchService> = {
+export const WATCH_PERMISSIONS: PermissionRules<WatchService> = {
   open: {
     check: (guard, caller, namespace: string, asked: WatchRequest) => {
       for (const wanted of permissionsToWatch(namespace, asked)) guard.check(wanted, caller);

@@ -5,7 +5,7 @@ import type { Clock } from '../../ports/clock.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import type { KeyReadResult } from '../service/key-values.ts';
 import type { Level } from '../service/request.ts';
-import type { LongPollResult, ReadWait, RightsCheck, Watch, WatchSink } from '../service/watch.ts';
+import type { LongPollResult, PermissionCheck, ReadWait, Watch, WatchSink } from '../service/watch.ts';
 
 /**
  * After an event, the key is read again after pauses that double from the first time to the second. The read may go to another replica than
@@ -22,7 +22,7 @@ const POLL_MS = 250;
 
 interface WaitedKey {
   /** Checks the client's right first, if it is given. */
-  readonly read: (client?: RightsCheck, level?: Level) => KeyReadResult | Promise<KeyReadResult>;
+  readonly read: (client?: PermissionCheck, level?: Level) => KeyReadResult | Promise<KeyReadResult>;
   readonly watch: (sink: WatchSink) => Promise<Watch>;
   /** Counts the read as a watcher, although it has none. @throws RATE_LIMITED */
   readonly poll: () => Watch;
@@ -71,7 +71,7 @@ class MonotonicReads {
     this.#tagsAtMs = clock.monotonicMs();
   }
 
-  async next(client?: RightsCheck): Promise<LongPollResult> {
+  async next(client?: PermissionCheck): Promise<LongPollResult> {
     const askedAtMs = this.#clock.monotonicMs();
     const result = await this.#key.read(client);
     const { etag } = result.head;

@@ -5,8 +5,8 @@ import type { Sleeps } from '../runtime/sleeps.ts';
 import type { RequestOptions } from '../service/request.ts';
 import {
   type Freshness,
+  type PermissionCheck,
   permissionsToWatch,
-  type RightsCheck,
   type WatchEvent,
   type WatchRequest,
   type WatchSink,
@@ -59,7 +59,7 @@ export class Watcher {
   readonly #dependencies: WatcherDependencies;
   readonly #tag: string;
   /** The client as it was when its rights were checked last. */
-  #checked: RightsCheck | undefined;
+  #checked: PermissionCheck | undefined;
   #checking: Promise<void> | undefined;
   #progressDueAtMs: number;
   #firstSentAtMs: number | undefined;
@@ -111,7 +111,7 @@ export class Watcher {
     return false;
   }
 
-  #check(client: RightsCheck): true {
+  #check(client: PermissionCheck): true {
     if (client !== this.#checked)
       for (const wanted of permissionsToWatch(this.namespace, this.asked)) client.checkAhead(wanted, this.#options);
     this.#checked = client;

@@ -76,10 +76,10 @@ class Subscriptions implements ChannelSink {
     const { service } = this.#client.keyspace();
     const keys = isAboutKeys(topic) ? watchedBy(topic, selected) : undefined;
     if (keys && keys.database >= DATABASES) throw new RedisError('ERR DB index is out of range');
-    const rights = keys
+    const permissions = keys
       ? permissionsToWatch(namespaceOf(user, keys.database), { scope: keys.scope, withValues: false })
       : permissionsToSubscribe(user, topic);
-    for (const wanted of rights) service.checkAhead(wanted, options);
+    for (const wanted of permissions) service.checkAhead(wanted, options);
   }
 
   #add(topic: Topic): void | Promise<void> {

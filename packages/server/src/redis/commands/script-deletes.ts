@@ -97,11 +97,11 @@ export class ScriptDeletes {
     }
     this.#effects = effects.splice(0);
     const space = this.#client.keyspace();
-    const checkRights = () => {
+    const checkPermissions = () => {
       this.#obstacle = undefined;
       return space.budget.queue.run(eachWithPauses(this.unread, (key) => space.checkAhead('delete', key)));
     };
-    return this.#obstacle ? space.runNonAtomic('eval', this.#obstacle, checkRights) : checkRights();
+    return this.#obstacle ? space.runNonAtomic('eval', this.#obstacle, checkPermissions) : checkPermissions();
   }
 
   /** Takes the keys out of the step. With true replies, the script may delete fewer than it did with guesses, so those get one more try. */

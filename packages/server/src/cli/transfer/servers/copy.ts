@@ -83,8 +83,8 @@ export async function compare(copying: CopyContext, onProgress: (compared: numbe
         const check = async ({ rows }: ImportChunk): Promise<void> => {
           const wrong = new Set(await findMismatches(client, rows));
           for (const { key } of wrong) differing.add(key);
-          const right = rows.filter((row) => !wrong.has(row));
-          await Promise.all(regions.map((region) => region.waitUntilReplicated(right, findMismatches)));
+          const matching = rows.filter((row) => !wrong.has(row));
+          await Promise.all(regions.map((region) => region.waitUntilReplicated(matching, findMismatches)));
           compared += rows.length;
           onProgress(compared);
         };
