@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MERGE, READ } from '@meridian/core/protocol/calls';
 import {
   FOLLOW,
-  GREETING,
+  HELLO,
   type Message,
   ORIGIN,
   REPLICATION_BATCH,
@@ -191,7 +191,7 @@ describe('a connection to the peer port', () => {
     const impostor = stranger();
     expect(await impostor.handshake(HOST, claims())).toBe(true);
     await impostor.send(packed([ORIGIN, null, 'test', [], true, [], false]));
-    await impostor.send(packed([GREETING, 'no-such-store', 'no-such-store.xxxxxxxx', 1, true, []]));
+    await impostor.send(packed([HELLO, 'no-such-store', 'no-such-store.xxxxxxxx', 1, true, []]));
     await impostor.send(packed([FOLLOW, 'no-such-store.xxxxxxxx', 'no-such-store.yyyyyyyy', 0, 0, true, 1]));
     await impostor.send(
       packed([

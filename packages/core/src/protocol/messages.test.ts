@@ -50,7 +50,7 @@ describe('the protocol', () => {
     ]) {
       expect(wireShapes()).toContain(shape.name);
     }
-    for (let kind = wire.GREETING; kind <= wire.ECHO; kind++) expect(wireShapes()).toContain(`(${kind}, `);
+    for (let kind = wire.HELLO; kind <= wire.ECHO; kind++) expect(wireShapes()).toContain(`(${kind}, `);
   });
 });
 
@@ -88,7 +88,7 @@ const calls = {
 };
 const request = (call: unknown) => [wire.REQUEST, 1, 'request-1', 500, call];
 const messages: Readonly<Record<string, readonly unknown[]>> = {
-  greeting: [wire.GREETING, 'us-1', 'us-1.a1', 7, true, vector],
+  hello: [wire.HELLO, 'us-1', 'us-1.a1', 7, true, vector],
   follow: [wire.FOLLOW, 'us-1.a1', 'eu-1.b2', 7, 5, false, 1],
   changes: [wire.REPLICATION_BATCH, 'us-1.a1', 'eu-1.b2', 5, 7, true, rows, 1],
   applied: [wire.APPLIED, 'us-1.a1', 'eu-1.b2', 7, 7],
@@ -139,7 +139,7 @@ describe.each(each)('a message of kind %s', (_name, message) => {
 });
 
 describe('extra fields', () => {
-  const greeting = messages.greeting as unknown as wire.Greeting;
+  const greeting = messages.hello as unknown as wire.Hello;
   const extended = withExtras(greeting, [[EXTRA.versions, '1.2.3']]);
 
   it('can follow any message', () => {

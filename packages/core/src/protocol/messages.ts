@@ -39,7 +39,7 @@ import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from './protocol.ts';
  * `extra-fields.ts`.
  */
 
-export const GREETING = 0;
+export const HELLO = 0;
 export const FOLLOW = 1;
 export const REPLICATION_BATCH = 2;
 export const APPLIED = 3;
@@ -66,8 +66,8 @@ export const ORIGIN = 19;
  * The claims let the receiver detect that it runs on an old copy of its disk: the sender then claims more of the receiver's writes than the
  * receiver has. The receiver takes a new store id in that case.
  */
-const greeting = tuple(
-  { kind: only(GREETING) },
+const hello = tuple(
+  { kind: only(HELLO) },
   { storeName },
   { storeId },
   { sequence },
@@ -242,7 +242,7 @@ const origin = tuple(
 );
 
 const messages = [
-  greeting,
+  hello,
   follow,
   changes,
   applied,
@@ -274,7 +274,7 @@ export function messageOf(version: number): Shape<readonly [number, ...unknown[]
 export const message = messageOf(PROTOCOL_VERSION);
 export type Message = ValueOf<(typeof messages)[number]>;
 export type MessageKind = Message[typeof KIND];
-export type Greeting = ValueOf<typeof greeting>;
+export type Hello = ValueOf<typeof hello>;
 export type Follow = ValueOf<typeof follow>;
 export type ReplicationBatch = ValueOf<typeof changes>;
 

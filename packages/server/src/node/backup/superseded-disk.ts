@@ -1,5 +1,5 @@
 import type { BackupTarget } from '../../ports/backup-target.ts';
-import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
+import { OLD_COPY_HELLOS_MS } from '../runtime/limits.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { listBackup } from './listing.ts';
@@ -8,7 +8,7 @@ import { isAheadOfDisk } from './own-segments.ts';
 type Dependencies = Pick<NodeContext, 'clock' | 'self' | 'status' | 'store'>;
 
 /** A rolled-back disk that reaches its peers takes writes within this time, so it raises no alarm. */
-const VERIFIED_MS_MAX = 2 * GREETINGS_OF_COPY_MS;
+const VERIFIED_MS_MAX = 2 * OLD_COPY_HELLOS_MS;
 
 /** Whether another disk has backed up this store since this disk last did. @throws BackupTargetError */
 export async function isSuperseded(

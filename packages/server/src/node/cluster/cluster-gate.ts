@@ -1,7 +1,7 @@
 import type { NodeName, StoreId } from '@meridian/core/base/ids';
 import type { StoreOrigin } from '@meridian/core/cluster/cluster-identity';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { GREETING, type Message, ORIGIN, PING, PING_FIELD } from '@meridian/core/protocol/messages';
+import { HELLO, type Message, ORIGIN, PING, PING_FIELD } from '@meridian/core/protocol/messages';
 import { CLUSTER_ID_SINCE } from '@meridian/core/protocol/protocol';
 import type { Lane, TransportHandler } from '../../ports/transport.ts';
 import type { Membership } from './membership.ts';
@@ -122,7 +122,7 @@ export class ClusterGate extends WrappedTransport {
         storeId: message[PING_FIELD.storeId],
         reachesStore: message[PING_FIELD.isServing],
       });
-    if (this.#supportsOrigin(from) || (message[KIND] !== GREETING && message[KIND] !== PING)) return;
+    if (this.#supportsOrigin(from) || (message[KIND] !== HELLO && message[KIND] !== PING)) return;
     // A greeting has these fields in the same places.
     const [storeId, claims] = [message[PING_FIELD.storeId], message[PING_FIELD.claims]];
     this.#onOrigin(from, this.#membership.originOfOlderRelease([storeId, ...claims.map(([id]) => id)]));

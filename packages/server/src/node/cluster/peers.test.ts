@@ -1,6 +1,6 @@
 import type { NodeName, RegionName, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
-import { GREETING, PING } from '@meridian/core/protocol/messages';
+import { HELLO, PING } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
@@ -35,7 +35,7 @@ function peersOfUs() {
     const met = peer(name);
     peers.onMessage(met.node);
     met.isUp = true;
-    return peers.greeted(met, [GREETING, met.storeName, store, sequence as Sequence, true, []]);
+    return peers.recordHello(met, [HELLO, met.storeName, store, sequence as Sequence, true, []]);
   };
   const passMs = async (ms: number): Promise<void> => {
     let isOver = false;
@@ -87,7 +87,7 @@ describe('the peers of a node', () => {
 
   it('know whether any node has sent a greeting, and whether all have sent a greeting and a ping', () => {
     const { peers, peer, meet } = peersOfUs();
-    const known = () => [peers.isAnyGreeted, peers.areAllMet];
+    const known = () => [peers.hasAnyHello, peers.areAllMet];
     expect(known()).toEqual([false, false]);
     meet('eu-1');
     expect(known()).toEqual([true, false]);

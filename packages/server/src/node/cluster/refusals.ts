@@ -35,7 +35,7 @@ export class Rejections {
     const connected = all.filter(({ isUp }) => isUp).length;
     const rejections = all.flatMap(({ isUp, rejection }) => (!isUp && isLasting(rejection) ? rejection : []));
     if (rejections.filter(({ isStranger }) => isStranger).length > connected) return true;
-    return rejections.length > connected && (2 * rejections.length > all.length + 1 || !this.#peers.isAnyGreeted);
+    return rejections.length > connected && (2 * rejections.length > all.length + 1 || !this.#peers.hasAnyHello);
   }
 
   /**

@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { GREETING, type Message } from '@meridian/core/protocol/messages';
+import { HELLO, type Message } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { expect, it, vi } from 'vitest';
 import type { TransportHandler } from '../../ports/transport.ts';
@@ -16,7 +16,7 @@ it('hides a node of the last release until it is admitted, and forgets it when i
   );
   await gate.start(stub({ onUp: heard, onDown: heard, onMessage: heard, onPartialMessage: heard }));
   const wire: TransportHandler = start.mock.lastCall?.[0];
-  const greeting = [GREETING] as unknown as Message;
+  const greeting = [HELLO] as unknown as Message;
   wire.onUp(OLD, PROTOCOL_VERSION_MIN);
   wire.onPartialMessage?.(OLD);
   wire.onMessage(OLD, greeting);

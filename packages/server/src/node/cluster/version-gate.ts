@@ -1,7 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { announcedVersions, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { GREETING, type Message, PING } from '@meridian/core/protocol/messages';
+import { HELLO, type Message, PING } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Log } from '../../ports/log.ts';
 import type { ConnectionRejection, Lane, Transport, TransportHandler } from '../../ports/transport.ts';
@@ -16,7 +16,7 @@ const UNFINISHED: ConnectionRejection = {
 
 /** A node of 0.6.0 that is connected, but not admitted. */
 interface Waiting {
-  greeting?: Message;
+  hello?: Message;
   isRejected?: true;
 }
 
@@ -57,7 +57,7 @@ export class VersionGate extends WrappedTransport {
       onMessage: (from, message) => {
         const waiting = this.#waiting.get(from);
         if (!waiting) handler.onMessage(from, message);
-        else if (message[KIND] === GREETING) waiting.greeting = message;
+        else if (message[KIND] === HELLO) waiting.hello = message;
         else if (message[KIND] === PING) this.#judge(from, waiting, message, handler);
       },
     });
@@ -69,7 +69,7 @@ export class VersionGate extends WrappedTransport {
       this.#waiting.delete(node);
       if (waiting.isRejected) handler.onRejected?.(node, undefined);
       handler.onUp(node, PROTOCOL_VERSION_MIN);
-      if (waiting.greeting) handler.onMessage(node, waiting.greeting);
+      if (waiting.hello) handler.onMessage(node, waiting.hello);
       handler.onMessage(node, ping);
     } else if (!waiting.isRejected) {
       waiting.isRejected = true;

@@ -137,7 +137,7 @@ export class PeerMessages implements TransportHandler {
 }
 
 function isHeartbeat(kind: wire.MessageKind): boolean {
-  return kind === wire.GREETING || kind === wire.PING || kind === wire.PONG;
+  return kind === wire.HELLO || kind === wire.PING || kind === wire.PONG;
 }
 
 /** Whether a peer sends this kind of message only as a reply, which proves that it receives this node's messages. */

@@ -8,7 +8,7 @@ import { dot, record, sibling, vector } from '@meridian/core/record/entries/reco
 import { describe, expect, it } from 'vitest';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { beginChange, untilStable } from '../layout/rebalance/changing-cluster.testing.ts';
-import { FIRST_GREETING_MS, REMOVED_LISTED_MS } from '../runtime/limits.ts';
+import { FIRST_HELLO_MS, REMOVED_LISTED_MS } from '../runtime/limits.ts';
 import { putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
 import { RemovedSummaries } from '../store/notes/removed-notes.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
@@ -194,7 +194,7 @@ describe('deleted and expired records', () => {
       cluster.member('ap-1').disk = copy;
       await cluster.start('ap-1');
       // By then it has found that it is older than the others remember.
-      await cluster.time.sleep(FIRST_GREETING_MS);
+      await cluster.time.sleep(FIRST_HELLO_MS);
       for (let seconds = 0; seconds < 20; seconds++) {
         for (const node of NODES) expect(await cluster.get(node, 'key-3')).toEqual([]);
         await cluster.time.sleep(1_000);

@@ -1,5 +1,5 @@
 import { type NodeName, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import type { Greeting } from '@meridian/core/protocol/messages';
+import type { Hello } from '@meridian/core/protocol/messages';
 import type { Peer } from '../cluster/peer.ts';
 import type { Repair } from '../repair/repair.ts';
 import type { Replication } from '../replication/replication.ts';
@@ -7,32 +7,32 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'log' | 'losses' | 'peers' | 'store'>;
 
-export interface GreetingParts {
+export interface HelloCollaborators {
   readonly replication: Pick<Replication, 'identity' | 'receiver'>;
   readonly repair: Pick<Repair, 'pending'>;
 }
 
 /** Acts on the greeting of a peer, which names its store: subscribes to that store's changes, and notices if it is on another disk. */
-export class Greetings {
+export class HelloHandler {
   readonly #context: Dependencies;
-  readonly #collaborators: GreetingParts;
+  readonly #collaborators: HelloCollaborators;
   readonly #misplaced = new Set<NodeName>();
 
-  constructor(context: Dependencies, collaborators: GreetingParts) {
+  constructor(context: Dependencies, collaborators: HelloCollaborators) {
     this.#context = context;
     this.#collaborators = collaborators;
   }
 
-  onGreeting(peer: Peer, greeting: Greeting): void {
+  onHello(peer: Peer, hello: Hello): void {
     const { peers } = this.#context;
     const { identity, receiver } = this.#collaborators.replication;
-    const [, storeName] = greeting;
+    const [, storeName] = hello;
     if (storeName !== peer.storeName) {
       this.#reportMisplaced(peer, storeName);
       return;
     }
-    const isFirst = !peers.isAnyGreeted;
-    const formerId = peers.greeted(peer, greeting) ?? this.#formerIdOf(peer);
+    const isFirst = !peers.hasAnyHello;
+    const formerId = peers.recordHello(peer, hello) ?? this.#formerIdOf(peer);
     if (this.shutOutIfLost(peer)) return;
     identity.compareWith(peer);
     if (!peers.sharesStore(peer)) {

@@ -1,7 +1,7 @@
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import { READ } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { GREETING, type Message, PING, PING_FIELD, PONG } from '@meridian/core/protocol/messages';
+import { HELLO, type Message, PING, PING_FIELD, PONG } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -11,7 +11,7 @@ describe('greetings and pings', () => {
   it('introduce a node by its ping if its greeting was lost', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.crash('eu-1');
-      cluster.passes = (_from, _to, message) => message[KIND] !== GREETING;
+      cluster.passes = (_from, _to, message) => message[KIND] !== HELLO;
       await cluster.start('eu-1');
       await cluster.settle();
       await cluster.put('eu-1', 'key', 'value');
@@ -28,7 +28,7 @@ describe('greetings and pings', () => {
       const { transport } = cluster.member('us-1').process ?? {};
       const stranger = 'other-1.strangers' as StoreId;
       for (const message of [
-        [GREETING, 'other-1' as StoreName, stranger, 5, true, []],
+        [HELLO, 'other-1' as StoreName, stranger, 5, true, []],
         [PING, 1, stranger, 5, true, [], 0, true],
       ]) {
         transport?.handler?.onMessage(cluster.member('eu-1').name, message as never);

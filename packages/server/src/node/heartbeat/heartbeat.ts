@@ -2,7 +2,7 @@
 
 import { storeNameOf } from '@meridian/core/base/ids';
 import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
-import { GREETING, PING, PING_FIELD, type Ping, PONG, type Pong } from '@meridian/core/protocol/messages';
+import { HELLO, PING, PING_FIELD, type Ping, PONG, type Pong } from '@meridian/core/protocol/messages';
 import { vectorEntries } from '@meridian/core/protocol/vector-entries';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { MessageHandlers } from '../cluster/handlers.ts';
@@ -16,7 +16,7 @@ import { gradesFor } from '../store/health/slow-parts.ts';
 import { reportOthersProgress } from '../store/shared-store-nodes.ts';
 import { abandonUnusedTimeline, followTimelineIn } from '../store/shared-timelines.ts';
 import { ClaimExchange } from './claim-exchange.ts';
-import { type GreetingParts, Greetings } from './greetings.ts';
+import { type HelloCollaborators, HelloHandler } from './greetings.ts';
 import { learnIncomplete, learnLosses } from './loss-reports.ts';
 import { ownState, type StateSources } from './own-state.ts';
 import { collectReports, deliverReports, type Reporters } from './reports.ts';
@@ -24,7 +24,7 @@ import { UnansweredPings } from './unanswered-pings.ts';
 
 type Dependencies = StateSources & Reporters & Pick<NodeContext, 'appliedSequences' | 'calls' | 'catchUp' | 'log'>;
 
-interface Collaborators extends GreetingParts {
+interface Collaborators extends HelloCollaborators {
   readonly replication: Pick<Replication, 'identity' | 'receiver' | 'sender'>;
   readonly layout: Pick<LayoutManager, 'copiedHere'>;
   readonly catalogMonitor: Pick<CatalogMonitor, 'onPing'>;
@@ -36,8 +36,8 @@ interface Collaborators extends GreetingParts {
  * replication progress, prove that it is alive, and measure round trips.
  */
 export class Heartbeat {
-  readonly messages: MessageHandlers<typeof GREETING | typeof PING | typeof PONG> = {
-    [GREETING]: (greeting, peer) => this.#greetings.onGreeting(peer, greeting),
+  readonly messages: MessageHandlers<typeof HELLO | typeof PING | typeof PONG> = {
+    [HELLO]: (hello, peer) => this.#helloHandler.onHello(peer, hello),
     [PING]: (ping, peer) => {
       const { replication, catalogMonitor } = this.#collaborators;
       this.#onPing(peer, ping);
@@ -48,7 +48,7 @@ export class Heartbeat {
   };
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
-  readonly #greetings: Greetings;
+  readonly #helloHandler: HelloHandler;
   readonly #unanswered: UnansweredPings;
   readonly #claims = new ClaimExchange();
   /** Set when this node begins to shut down. Its pings then ask peers to send their requests to other nodes. */
@@ -59,7 +59,7 @@ export class Heartbeat {
   constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
     this.#collaborators = collaborators;
-    this.#greetings = new Greetings(context, collaborators);
+    this.#helloHandler = new HelloHandler(context, collaborators);
     this.#unanswered = new UnansweredPings(context.clock);
   }
 
@@ -68,7 +68,7 @@ export class Heartbeat {
     this.#claims.onUp(peer);
     this.#context.quotas.reportAllAgain();
     this.#context.log.info({ event: 'peer.connected', peer: peer.node, peerRegion: peer.region }, 'peer connected');
-    this.greet(peer);
+    this.sendHello(peer);
   }
 
   onDown(peer: Peer, reason: string, isStopping: boolean): void {
@@ -90,12 +90,12 @@ export class Heartbeat {
     return this.#context.status.mayReplicate || !this.#context.peers.sharesStore(peer);
   }
 
-  greet(peer: Peer): void {
+  sendHello(peer: Peer): void {
     if (!this.#maySendTo(peer)) return;
     const { self, store, bootstrap, appliedSequences } = this.#context;
     const claims = vectorEntries(appliedSequences.claims());
     this.#context.links.send(peer.node, [
-      GREETING,
+      HELLO,
       self.store,
       store.id,
       store.sequence,
@@ -195,8 +195,8 @@ export class Heartbeat {
     if (peer.storeId !== storeId) {
       // The peer's greeting was lost, because its ping names a store id that this node has not been told. Use the ping as the greeting,
       // since it has the same fields.
-      this.#greetings.onGreeting(peer, [
-        GREETING,
+      this.#helloHandler.onHello(peer, [
+        HELLO,
         storeNameOf(storeId),
         storeId,
         sequence,
@@ -207,7 +207,7 @@ export class Heartbeat {
     }
     peers.recordPing(peer, ping, claims);
     peer.hasDifferentPlacement = this.#hasDifferentPlacement(peer);
-    if (this.#greetings.shutOutIfLost(peer)) return;
+    if (this.#helloHandler.shutOutIfLost(peer)) return;
     this.#context.upgrade.onPing(peer);
     if (peers.sharesStore(peer)) followTimelineIn(this.#context, peer.node, ping);
     identity.compareWith(peer);

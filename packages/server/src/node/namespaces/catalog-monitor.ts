@@ -5,7 +5,7 @@ import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import type { Peer } from '../cluster/peer.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { notReady } from '../runtime/errors.ts';
-import { FIRST_GREETING_MS, PING_MS, SILENCE_MS } from '../runtime/limits.ts';
+import { FIRST_HELLO_MS, PING_MS, SILENCE_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { untilReady } from '../store/health/readiness.ts';
@@ -63,7 +63,7 @@ export class CatalogMonitor {
     context.peers.listen((silentMs) => (silentMs < Number.POSITIVE_INFINITY || !context.store.isNew) && this.#onGap());
     this.#isDefaultUnverified = context.store.isNew;
     if (this.#isDefaultUnverified && context.peers.count > 0)
-      this.#firstPing = { came: Promise.withResolvers(), untilMs: this.#tickedAtMs + FIRST_GREETING_MS };
+      this.#firstPing = { came: Promise.withResolvers(), untilMs: this.#tickedAtMs + FIRST_HELLO_MS };
   }
 
   /**

@@ -40,7 +40,7 @@ interface Collaborators {
   readonly gate: WriteGate;
   readonly knownStores: Strong['knownStores'];
   /** Called when a peer must be told this store's id again. */
-  readonly greet: (peer: Peer) => void;
+  readonly sendHello: (peer: Peer) => void;
 }
 
 export interface Replication {
@@ -57,8 +57,8 @@ export interface Replication {
 /** Builds the replication streams, and the check of this store's id, on which they depend. */
 export function buildReplication(context: Dependencies, collaborators: Collaborators): Replication {
   const { peers, store, status } = context;
-  const { random, limits = STREAM_LIMITS, gate, knownStores, greet } = collaborators;
-  const identity = new StoreIdentity(context, gate, { greet, followAllAgain: () => receiver.followAllAgain() });
+  const { random, limits = STREAM_LIMITS, gate, knownStores, sendHello } = collaborators;
+  const identity = new StoreIdentity(context, gate, { sendHello, followAllAgain: () => receiver.followAllAgain() });
   const sender = new StreamSender(context, {
     limits,
     onOwnWriteMissing: (seen, isSurelyBehind) => identity.takeNewIdIfBehind(seen, isSurelyBehind),

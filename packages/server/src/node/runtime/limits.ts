@@ -27,9 +27,9 @@ export const UNFLAGGED_MS = 8_000;
 /**
  * How long a restarted store delays its first write, to hear whether a peer has seen writes of this store that are missing from its disk.
  */
-export const FIRST_GREETING_MS = 1_000;
+export const FIRST_HELLO_MS = 1_000;
 /** How long a store whose disk may be an old copy waits to hear from all other stores. If one does not answer, the store takes a new id. */
-export const GREETINGS_OF_COPY_MS = 3_000;
+export const OLD_COPY_HELLOS_MS = 3_000;
 
 /** The batch and window sizes of a replication stream. The simulator uses small ones, so that a few keys fill many batches. */
 export interface StreamLimits {

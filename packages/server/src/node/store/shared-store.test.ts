@@ -3,7 +3,7 @@
 import { KIND } from '@meridian/core/protocol/message-fields';
 import {
   COMMITTED,
-  GREETING,
+  HELLO,
   type Message,
   REPLICATION_BATCH,
   REPLICATION_BATCH_FIELD,
@@ -458,7 +458,7 @@ describe('two nodes on one store', () => {
           await time.sleep(20);
           const { transport } = cluster.member(first).process ?? {};
           const { store } = cluster.member('us-1').process ?? {};
-          const greeting = [GREETING, 'us-1', store?.id, store?.sequence, true, []];
+          const greeting = [HELLO, 'us-1', store?.id, store?.sequence, true, []];
           transport?.handler?.onMessage(cluster.member('us-1').name, greeting as unknown as Message);
           database(cluster).release(turn);
         }

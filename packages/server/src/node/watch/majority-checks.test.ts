@@ -3,7 +3,7 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { majorityOf } from '@meridian/core/cluster/placement/quorum';
 import { describe, expect, it, vi } from 'vitest';
 import type { StoreComparison } from '../repair/compare-stores.ts';
-import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
+import { OLD_COPY_HELLOS_MS } from '../runtime/limits.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
 import { replicasOn } from '../store/catalog/replicas.testing.ts';
 import { manualClock, SILENT_LOG, stub } from '../store/context.testing.ts';
@@ -71,7 +71,7 @@ describe('a watched strong namespace', () => {
     ['all stores stream', { serving: ['eu', 'ap'] }],
     ['no majority is up', { serving: [] }],
     ['the other store is being bootstrapped', { isBootstrapped: false }],
-    ['the other store has just started', { upAtMs: NOW_MS - GREETINGS_OF_COPY_MS }],
+    ['the other store has just started', { upAtMs: NOW_MS - OLD_COPY_HELLOS_MS }],
     ['the layout changes', { isChanging: true }],
     ['not all registers were taken', { isTaken: false }],
   ])('gets no freshness from a comparison if %s', async (_name, situation) => {

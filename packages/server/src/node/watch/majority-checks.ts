@@ -3,7 +3,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Peer } from '../cluster/peer.ts';
 import { quorumProblem } from '../kv/listing/listed-stores.ts';
 import type { Repair } from '../repair/repair.ts';
-import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
+import { OLD_COPY_HELLOS_MS } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
 import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
@@ -73,7 +73,7 @@ export class MajorityChecks {
 
   async #compare(namespace: Namespace, beganAtMs: number): Promise<boolean> {
     // A store that has just started may yet find that its disk is an old copy.
-    const counts = (peer: Peer): boolean => this.#isServing(peer) && peer.upAtMs < beganAtMs - GREETINGS_OF_COPY_MS;
+    const counts = (peer: Peer): boolean => this.#isServing(peer) && peer.upAtMs < beganAtMs - OLD_COPY_HELLOS_MS;
     const asked = this.#holders(namespace).filter(counts);
     if (!this.#isMajority(namespace, asked)) return false;
     const areTaken = await Promise.all(

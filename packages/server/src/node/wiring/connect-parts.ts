@@ -66,7 +66,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     limits: options.streamLimits,
     gate,
     knownStores: strong.knownStores,
-    greet: (peer) => heartbeat.greet(peer),
+    sendHello: (peer) => heartbeat.sendHello(peer),
   });
   const { linkOwner, awaitedClaims } = replication;
   const eventual = buildEventual(context, { awaitedClaims, view: strong.view });

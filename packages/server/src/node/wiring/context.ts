@@ -14,7 +14,7 @@ import { Links } from '../links/links.ts';
 import { RequestLimiter } from '../rate-limits/request-limits.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { notReadyToWrite } from '../runtime/errors.ts';
-import { CACHE_LIMITS, GREETINGS_OF_COPY_MS, LINK_LIMITS } from '../runtime/limits.ts';
+import { CACHE_LIMITS, LINK_LIMITS, OLD_COPY_HELLOS_MS } from '../runtime/limits.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
 import { sleep } from '../runtime/timing.ts';
 import { Bootstrap, type RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
@@ -103,7 +103,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     // merging advances its sequence, which would hide the loss.
     readyToMerge: () =>
       store.shared && !status.mayReplicate
-        ? untilWritable({ askToWrite: gate.wait }, new Deadline(clock, GREETINGS_OF_COPY_MS), notReadyToWrite)
+        ? untilWritable({ askToWrite: gate.wait }, new Deadline(clock, OLD_COPY_HELLOS_MS), notReadyToWrite)
         : undefined,
     addChosen: above.addChosen,
     onOwnWriteMissing: above.onOwnWriteMissing,

@@ -4,7 +4,7 @@ import { type Layout, type LayoutRegion, layoutFingerprint } from '@meridian/cor
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { GREETING, type Message, PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { HELLO, type Message, PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../../test/simulation/ports/seeded-random.ts';
@@ -373,7 +373,7 @@ describe('a bootstrap', () => {
     const peers = new Peers(nodes, 'us-1' as NodeName, clock, () => false);
     for (const peer of peers.all()) {
       const id = peer.region === 'eu' ? eu : ap;
-      peers.greeted(peer, [GREETING, peer.storeName, id, 5 as Sequence, areBootstrapped, []]);
+      peers.recordHello(peer, [HELLO, peer.storeName, id, 5 as Sequence, areBootstrapped, []]);
     }
     return peers;
   }

@@ -4,7 +4,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import { isCutOff } from '../../cluster/cut-off.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { Peers } from '../../cluster/peers.ts';
-import { FIRST_GREETING_MS, SUSPECT_MS } from '../../runtime/limits.ts';
+import { FIRST_HELLO_MS, SUSPECT_MS } from '../../runtime/limits.ts';
 import type { DeferredClaims } from './deferred-claims.ts';
 
 interface Dependencies {
@@ -74,7 +74,7 @@ export class CatchUp {
   /** The first node of a new cluster has lost nobody. */
   get isCutOff(): boolean {
     const { bootstrap, peers, region } = this.#context;
-    const isNew = !peers.isAnyGreeted && !bootstrap.isBootstrapped() && bootstrap.isNeverBootstrapped;
+    const isNew = !peers.hasAnyHello && !bootstrap.isBootstrapped() && bootstrap.isNeverBootstrapped;
     return !isNew && isCutOff(peers, region);
   }
 
@@ -116,7 +116,7 @@ export class CatchUp {
     const backlog = this.#backlogs.get(name);
     const spentMs = clock.monotonicMs() - this.#returnedAtMs;
     const isServing = peers.isStoreServing(name);
-    if (!backlog) return spentMs < (isServing ? STREAM_START_MS : FIRST_GREETING_MS);
+    if (!backlog) return spentMs < (isServing ? STREAM_START_MS : FIRST_HELLO_MS);
     const { cursor, applied } = this.#positionOf(backlog.id);
     if (!isServing || applied >= backlog.to) return false;
     const done = Math.min(1, (cursor - backlog.from) / Math.max(1, backlog.to - backlog.from));

@@ -2,7 +2,7 @@
 
 import type { StoreName } from '@meridian/core/base/ids';
 import { quorumOf, type Replica } from '@meridian/core/cluster/placement/by-distance';
-import { FIRST_GREETING_MS } from '../../runtime/limits.ts';
+import { FIRST_HELLO_MS } from '../../runtime/limits.ts';
 import { isDoneWithin } from '../../runtime/timing.ts';
 import type { NodeContext } from '../context.ts';
 
@@ -27,6 +27,6 @@ export function untilConnected(
   stores: readonly StoreName[],
   needed: number,
 ): Promise<unknown> {
-  const meetingMs = (lifecycle.startedAtMs ?? 0) + FIRST_GREETING_MS - clock.monotonicMs();
+  const meetingMs = (lifecycle.startedAtMs ?? 0) + FIRST_HELLO_MS - clock.monotonicMs();
   return isDoneWithin(clock, meetingMs, () => stores.filter((store) => peers.isStoreLive(store)).length >= needed);
 }

@@ -47,7 +47,7 @@ export class LiveFacts implements NodeFacts {
   }
 
   get hasMetPeer(): boolean {
-    return this.#from.peers.isAnyGreeted;
+    return this.#from.peers.hasAnyHello;
   }
 
   get isOfOtherCluster(): boolean {

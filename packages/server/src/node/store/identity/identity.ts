@@ -3,7 +3,7 @@ import { EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/versio
 import type { CancelTimer } from '../../../ports/clock.ts';
 import { StoreFullError } from '../../../ports/store.ts';
 import { claimsOf, type Peer } from '../../cluster/peer.ts';
-import { FIRST_GREETING_MS, GREETINGS_OF_COPY_MS } from '../../runtime/limits.ts';
+import { FIRST_HELLO_MS, OLD_COPY_HELLOS_MS } from '../../runtime/limits.ts';
 import { inBackground } from '../../runtime/timing.ts';
 import type { Rollback } from '../bootstrap/own-writes.ts';
 import type { NodeContext } from '../context.ts';
@@ -45,7 +45,7 @@ interface Renewal {
 
 export interface IdentityEvents {
   /** Sends a peer the handshake with this store's id and replication progress. */
-  greet(peer: Peer): void;
+  sendHello(peer: Peer): void;
   /** Subscribes to every peer's replication stream again, because this store has a new id or is being bootstrapped. */
   followAllAgain(): void;
 }
@@ -123,20 +123,20 @@ export class StoreIdentity {
   /** Nodes of one database greet each other only once they are verified. If they start together, only another store can do that. */
   get #isWaitFutile(): boolean {
     const { peers, catalog, clock } = this.#context;
-    const isSilent = ({ isUp, upAtMs }: Peer): boolean => isUp && clock.monotonicMs() - upAtMs >= FIRST_GREETING_MS;
-    if (this.#mustRenew || this.#isStopped || peers.isAnyGreeted || !peers.sharingStore().some(isSilent)) return false;
+    const isSilent = ({ isUp, upAtMs }: Peer): boolean => isUp && clock.monotonicMs() - upAtMs >= FIRST_HELLO_MS;
+    if (this.#mustRenew || this.#isStopped || peers.hasAnyHello || !peers.sharingStore().some(isSilent)) return false;
     return peers.otherStores().every(([name]) => catalog.layout.isRetiredAndAway(name));
   }
 
   /** Whether this node has exchanged handshakes with all peers, or has waited for them long enough. */
   get hasMetOthers(): boolean {
     const { peers, clock } = this.#context;
-    const isOver = clock.monotonicMs() - this.#waitingSinceMs >= this.#greetingTimeoutMs;
+    const isOver = clock.monotonicMs() - this.#waitingSinceMs >= this.#helloTimeoutMs;
     return peers.count === 0 || peers.areAllMet || isOver;
   }
 
-  get #greetingTimeoutMs(): number {
-    return this.#mayBeCopy ? GREETINGS_OF_COPY_MS : FIRST_GREETING_MS;
+  get #helloTimeoutMs(): number {
+    return this.#mayBeCopy ? OLD_COPY_HELLOS_MS : FIRST_HELLO_MS;
   }
 
   #waitForPeers(): void {
@@ -147,8 +147,8 @@ export class StoreIdentity {
     // the store take a new id.
     this.#gate.holdUnconditionally();
     this.#cancelTimer();
-    this.#cancelTimer = clock.timer(this.#greetingTimeoutMs, () => {
-      if (peers.isAnyGreeted) this.#stopWaiting();
+    this.#cancelTimer = clock.timer(this.#helloTimeoutMs, () => {
+      if (peers.hasAnyHello) this.#stopWaiting();
       else this.#gate.holdUntilWanted(() => (this.#mayBeCopy ? this.#renewCopy() : this.#renewAsPrecaution()));
     });
   }
@@ -164,8 +164,8 @@ export class StoreIdentity {
     const { peers, clock } = this.#context;
     // If a new id is pending, there is nothing to decide: a failed attempt to store it has already scheduled its retry.
     if (!this.#gate.isHeld || this.#mustRenew) return;
-    const leftMs = this.#waitingSinceMs + GREETINGS_OF_COPY_MS - clock.monotonicMs();
-    if (!this.#mustAskAll || peers.areAllStoresGreeted) this.#openIfCurrent();
+    const leftMs = this.#waitingSinceMs + OLD_COPY_HELLOS_MS - clock.monotonicMs();
+    if (!this.#mustAskAll || peers.hasHelloFromAllStores) this.#openIfCurrent();
     else if (this.#mayBeCopy) this.#renewCopy();
     else if (leftMs > 0) this.#stopWaitingIn(leftMs);
     // A store has not answered, so take a new id as a precaution. Skip the bootstrap, because probably nothing was lost, and quorums may
@@ -226,7 +226,7 @@ export class StoreIdentity {
     this.#recordHeldAtStart();
     this.#recordFile();
     this.#gate.open();
-    for (const peer of this.#context.peers.sharingStore()) if (peer.isUp) this.#events.greet(peer);
+    for (const peer of this.#context.peers.sharingStore()) if (peer.isUp) this.#events.sendHello(peer);
   }
 
   /**
@@ -380,7 +380,7 @@ export class StoreIdentity {
       const { bootstrap, peers } = this.#context;
       // Every other reason for a new id begins a bootstrap.
       const isOnlyPrecaution = bootstrap.isBootstrapped();
-      if (wasFull && isOnlyPrecaution && peers.isAnyGreeted && peers.areAllStoresGreeted) this.#dropPrecaution();
+      if (wasFull && isOnlyPrecaution && peers.hasAnyHello && peers.hasHelloFromAllStores) this.#dropPrecaution();
       else this.#renewAsPrecaution();
     });
   }
@@ -478,7 +478,7 @@ export class StoreIdentity {
     // Only a bootstrap brings lost rows back.
     const { bootstrap, incompleteStores } = this.#context;
     if (incompleteStores.has(id) && bootstrap.isBootstrapped()) await incompleteStores.add([store.id]);
-    for (const peer of peers.all()) if (peer.isUp) this.#events.greet(peer);
+    for (const peer of peers.all()) if (peer.isUp) this.#events.sendHello(peer);
     this.#events.followAllAgain();
   }
 

@@ -6,7 +6,7 @@ import { decodeReplies } from '@meridian/core/consensus/codec/register-reply-cod
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import type { Accept, Member, Prepare, Query, Question } from '@meridian/core/consensus/paxos/messages';
 import { REGISTER } from '@meridian/core/protocol/calls';
-import { GREETING } from '@meridian/core/protocol/messages';
+import { HELLO } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../cluster.testing.ts';
 import { raisedFloor } from '../../store/notes/register-floors.ts';
@@ -34,7 +34,7 @@ const accept = (round: number, members: Accept['members'] = [EU]): Accept => ({
 function greet({ peers }: AcceptorAlone, id: string): void {
   const peer = peers.get('eu-1' as NodeName);
   if (!peer) throw new Error('eu-1 is no peer');
-  peers.greeted(peer, [GREETING, EU.name, id as StoreId, 5 as Sequence, true, []]);
+  peers.recordHello(peer, [HELLO, EU.name, id as StoreId, 5 as Sequence, true, []]);
 }
 
 describe('an acceptor', () => {

@@ -1,5 +1,5 @@
 import type { NodeName, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
-import { GREETING } from '@meridian/core/protocol/messages';
+import { HELLO } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onAcceptor } from './durable-acceptor.testing.ts';
 
@@ -26,7 +26,7 @@ describe('the ids by which a store knows the others', () => {
       const { known, peers } = acceptor.restarted();
       expect(known.idOf(EU)).toBe(SECOND);
       const peer = peers.get('eu-1' as NodeName);
-      if (peer) peers.greeted(peer, [GREETING, EU, 'eu-1.dddd' as StoreId, 5 as Sequence, true, []]);
+      if (peer) peers.recordHello(peer, [HELLO, EU, 'eu-1.dddd' as StoreId, 5 as Sequence, true, []]);
       expect(known.idOf(EU)).toBe('eu-1.dddd');
     }));
 
@@ -34,7 +34,7 @@ describe('the ids by which a store knows the others', () => {
     onAcceptor(async ({ known, peers, store }) => {
       const peer = peers.get('eu-1' as NodeName);
       if (!peer) throw new Error('eu-1 is no peer');
-      const greeted = (id: StoreId) => peers.greeted(peer, [GREETING, EU, id, 5 as Sequence, true, []]);
+      const greeted = (id: StoreId) => peers.recordHello(peer, [HELLO, EU, id, 5 as Sequence, true, []]);
       await known.learn(FIRST);
       greeted(FIRST);
       expect(known.idOf(EU)).toBe(FIRST);
