@@ -6,8 +6,8 @@ import {
   recreated,
   restored,
   versionByClock,
-  withFilling,
   withoutExpired,
+  withRestoreTarget,
   withSettings,
   withVersionsAbove,
 } from './namespace-changes.ts';
@@ -40,7 +40,7 @@ it('stores the fields of a definition in the order of earlier releases', () => {
   expect(fieldsOf(oldestIn(dropped(SHOP, 100, 50)))).toBe(
     `${hidden} localReads keepDeletedSeconds atomicOnly versionBase formerIds droppedAtMs keptUntilMs`,
   );
-  expect(fieldsOf(oldestIn(withFilling(SHOP, {}, { generation: 1 }, 100, 50)))).toBe(
+  expect(fieldsOf(oldestIn(withRestoreTarget(SHOP, {}, { generation: 1 }, 100, 50)))).toBe(
     `${hidden} keepDeletedSeconds atomicOnly droppedAtMs keptUntilMs isFilling localReads versionBase`,
   );
 });
@@ -94,7 +94,7 @@ describe('a dropped namespace', () => {
 
 describe('a namespace that is filled from a backup', () => {
   const filling = (present: Definition | undefined, settings = {}, inBackup: BackedUpNamespace = { generation: 1 }) =>
-    oldestIn(withFilling(present, settings, inBackup, 100, 50));
+    oldestIn(withRestoreTarget(present, settings, inBackup, 100, 50));
 
   it('has the given settings, and otherwise those of the namespace that it replaces', () => {
     expect(filling(undefined, SETTINGS)).toMatchObject({ ...SETTINGS, isFilling: true, keptUntilMs: 150 });

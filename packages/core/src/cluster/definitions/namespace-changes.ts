@@ -101,7 +101,7 @@ export function dropped(definition: Definition, nowMs: number, keepMs: number): 
  *
  * It gets a higher generation and higher versions than the namespace in the backup, so that no ETag of that one satisfies an `If-Match`.
  */
-export function withFilling(
+export function withRestoreTarget(
   definition: Definition | undefined,
   change: NamespaceChange,
   inBackup: BackedUpNamespace,
@@ -112,7 +112,7 @@ export function withFilling(
   const { localReads, ...settings } = { ...settingsOf(former), ...storedValues(change) };
   const isStrong = settings.mode === 'strong';
   const generation = Math.max(lastGenerationOf(former), inBackup.generation) + 1;
-  const filling: KeptDrop = {
+  const restoreTarget: KeptDrop = {
     generation,
     ...settings,
     droppedAtMs: nowMs,
@@ -122,7 +122,7 @@ export function withFilling(
     versionBase: nextVersionBase([inBackup, former, ...(former.kept ?? [])], nowMs),
     formerIds: isStrong ? inBackup.ids : undefined,
   };
-  return { ...former, kept: [...(former.kept ?? []), filling], lastGeneration: generation };
+  return { ...former, kept: [...(former.kept ?? []), restoreTarget], lastGeneration: generation };
 }
 
 /** The definition after a dropped namespace becomes the live one again. `drop` must be an element of `definition.kept`. */

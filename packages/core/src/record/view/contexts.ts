@@ -172,12 +172,12 @@ export function contextAfter(record: VersionedRecord, before: Context | undefine
 type FieldTotals = ReadonlyMap<number, Totals>;
 
 function withAmountsOf(known: FieldTotals, bare: FieldTotals): FieldTotals {
-  const filled = (digest: number, store: StoreId, total: Total): readonly [StoreId, Total] => {
+  const withSentAmount = (digest: number, store: StoreId, total: Total): readonly [StoreId, Total] => {
     const sent = known.get(digest)?.get(store);
     return [store, sent?.sequence === total.sequence ? sent : total];
   };
   return new Map(
-    [...bare].map(([digest, totals]) => [digest, new Map([...totals].map((one) => filled(digest, ...one)))]),
+    [...bare].map(([digest, totals]) => [digest, new Map([...totals].map((one) => withSentAmount(digest, ...one)))]),
   );
 }
 

@@ -103,7 +103,7 @@ async function runBenchmark(run: Run): Promise<BenchReport> {
   stop.throwIfAborted();
   const created = await namespace.create(settingsLike(model, flags));
   const records = new Records(flags.recordSize);
-  await fill(run, { records, count: flags.records, stop });
+  await preload(run, { records, count: flags.records, stop });
   const { regions, ownLoad } = await measure({
     targets,
     connection: {
@@ -162,7 +162,7 @@ async function targetOf(client: MeridianClient): Promise<Target> {
 }
 
 /** Loads the records, and waits until each endpoint has them. A missing access right makes this fail, before anything is measured. */
-async function fill({ flags, dependencies, clients, namespace }: Run, loading: LoadOptions): Promise<void> {
+async function preload({ flags, dependencies, clients, namespace }: Run, loading: LoadOptions): Promise<void> {
   const { stderr } = dependencies;
   const shown = { stderr, json: flags.json === true };
   const own = clients.map(({ endpoint }) => clientAt(endpoint, flags, dependencies, namespace.name));

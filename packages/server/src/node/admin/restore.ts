@@ -1,7 +1,7 @@
 import { sameBytes } from '@meridian/core/base/bytes';
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, NO_SEQUENCE, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
-import { type BackedUpNamespace, withFilling } from '@meridian/core/cluster/definitions/namespace-changes';
+import { type BackedUpNamespace, withRestoreTarget } from '@meridian/core/cluster/definitions/namespace-changes';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
@@ -35,7 +35,7 @@ import type { KeyWrite } from '../store/writes/next-record.ts';
 type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'placement' | 'seal' | 'upgrade' | 'valueCompressor'>;
 
 /** A namespace that a restore has prepared is removed if the restore is not completed within this time. */
-const FILL_MS_MAX = 7 * 24 * 3_600_000;
+const RESTORE_MS_MAX = 7 * 24 * 3_600_000;
 
 /** What a read gets if no replica that answers has the writes of its session. */
 const NOT_ARRIVED: readonly string[] = ['SESSION_NOT_COVERED', 'REPLICA_UNAVAILABLE'];
@@ -82,7 +82,7 @@ export class Restore implements RestoreService {
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#collaborators.definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
-      const changed = withFilling(former, settings, inBackup, nowMs, FILL_MS_MAX);
+      const changed = withRestoreTarget(former, settings, inBackup, nowMs, RESTORE_MS_MAX);
       const { placement } = changed.kept?.at(-1) ?? changed;
       ensureLasting(placement, this.#context);
       return changed;

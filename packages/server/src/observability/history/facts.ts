@@ -45,8 +45,8 @@ export function factsOf(metrics: WatchedMetrics): Facts {
     "This node's clock is out of sync.",
     "This node's clock is in sync again.",
   );
-  const filling = metrics.isFilled ? 'Bootstrap complete.' : 'Bootstrapping: copying data from other replicas.';
-  facts.set('filling', { kind: 'change', text: filling, isExpected: metrics.isFilled });
+  const bootstrapText = metrics.isFilled ? 'Bootstrap complete.' : 'Bootstrapping: copying data from other replicas.';
+  facts.set('filling', { kind: 'change', text: bootstrapText, isExpected: metrics.isFilled });
   const isStable = layout.phase === 'stable';
   const change = isStable ? 'The layout change has ended.' : 'A layout change is in progress.';
   facts.set('layout', { kind: 'change', text: change, isExpected: isStable });
