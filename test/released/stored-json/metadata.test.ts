@@ -52,7 +52,7 @@ describe('a stored loss', () => {
       const accepted = lossesOf(store, 4, 901);
       expect(accepted.known).toEqual([loss]);
       expect(accepted.open).toEqual([]);
-      expect([DISK, store.id].map((id) => accepted.shutsOut(id))).toEqual([true, false]);
+      expect([DISK, store.id].map((id) => accepted.isStoreFenced(id))).toEqual([true, false]);
       expect(isFenced(stub({ id: DISK, metadataEntry: (name: string) => store.metadataEntry(name) }))).toBe(true);
     }));
 

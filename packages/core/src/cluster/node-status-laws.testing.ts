@@ -13,7 +13,7 @@ const isInside = (is: NodeFacts): boolean =>
   !(
     is.isOfOtherCluster ||
     is.hasLeft ||
-    is.isShutOut ||
+    is.isFenced ||
     is.isFileDisputed ||
     is.isRejectedWhileEmpty ||
     is.isEmptyAndAlone ||
@@ -28,7 +28,7 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
   'no sequence is given out or sent while the disk may be an older copy': ({ mayWrite, mayReplicate }, is) =>
     mayReplicate === is.isVerified && mayWrite === (is.isVerified && isInside(is)),
   'a store votes unless it may have forgotten something, or was given up': ({ mayVote, isCounted }, is) =>
-    mayVote === (is.isBootstrapped && is.isVerified && !is.isShutOut && !is.isOfOtherCluster) &&
+    mayVote === (is.isBootstrapped && is.isVerified && !is.isFenced && !is.isOfOtherCluster) &&
     isCounted === (mayVote && is.hasMetPeer),
   'a node is ready unless its clients would wait, fail, or fare better elsewhere': ({ isReady }, is) =>
     isReady ===

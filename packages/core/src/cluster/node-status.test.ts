@@ -13,7 +13,7 @@ describe('the status of a node', () => {
     [{ store: 'unreachable', lastWrite: 'failed' }, ['no-database']],
     [{ lastWrite: 'no-room', isCutOff: true, isCatchingUp: true }, ['cut-off', 'disk-full']],
     [{ isBootstrapped: false, isBootstrapLate: true, isVerified: false }, ['verifying']],
-    [{ isShutOut: true, hasOpenLoss: true, isCutOff: true }, ['shut-out']],
+    [{ isFenced: true, hasOpenLoss: true, isCutOff: true }, ['shut-out']],
     [{ hasCorruptFiles: true, lastWrite: 'failed', hasOpenLoss: true }, ['damaged', 'majority-lost']],
   ])('tells causes before their effects: %o', (facts, troubles) => {
     expect(statusOf({ ...WELL, ...facts }).troubles).toEqual(troubles);

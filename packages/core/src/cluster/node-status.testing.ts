@@ -7,7 +7,7 @@ export const WELL: NodeFacts = {
   hasMetPeer: true,
   isOfOtherCluster: false,
   hasLeft: false,
-  isShutOut: false,
+  isFenced: false,
   isFileDisputed: false,
   isStranger: false,
   isRejectedWhileEmpty: false,

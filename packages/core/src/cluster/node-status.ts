@@ -14,7 +14,7 @@ export interface NodeFacts {
   /** The layout does not have this node any more. */
   readonly hasLeft: boolean;
   /** An operator has accepted the loss of the disk on which it runs. */
-  readonly isShutOut: boolean;
+  readonly isFenced: boolean;
   /** Its cluster file places keys in a way that the cluster has not agreed on. */
   readonly isFileDisputed: boolean;
   /** Its peers do not know it, or it is new and reaches none of the older stores. */
@@ -90,7 +90,7 @@ const RULES = {
     reason: 'it has left the cluster',
   },
   'shut-out': {
-    when: (facts) => facts.isShutOut,
+    when: (facts) => facts.isFenced,
     forbids: ['read', 'write', 'vote'],
     isReady: false,
     subject: 'node',
@@ -182,7 +182,7 @@ const RULES = {
   },
   'majority-lost': {
     // A node that is shut out never learns that the loss has been accepted.
-    when: (facts) => facts.hasOpenLoss && !facts.isShutOut,
+    when: (facts) => facts.hasOpenLoss && !facts.isFenced,
     forbids: [],
     isReady: true,
     subject: 'cluster',

@@ -120,7 +120,7 @@ export class Peer {
    */
   hasDifferentPlacement = false;
   /** Whether its disk, or this node's, was given up as lost. The two then exchange nothing but pings. */
-  isShutOut = false;
+  isFenced = false;
   /** How far the peer's store has got in an online change of the layout. */
   progress: LayoutProgress = NO_PROGRESS;
   /** How many keys and bytes the peer's store has received in the current change of the layout. */

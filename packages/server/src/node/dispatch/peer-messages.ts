@@ -124,7 +124,7 @@ export class PeerMessages implements TransportHandler {
       if (message[KIND] === wire.RESPONSE) calls.onResponse(from, message);
       return;
     }
-    if (peer.isShutOut && !isHeartbeat(message[KIND])) return;
+    if (peer.isFenced && !isHeartbeat(message[KIND])) return;
     if (isReply(message[KIND])) peers.replied(peer);
     if (message[KIND] === wire.FOLLOW) {
       this.#collaborators.notices.onPeerReconnected();

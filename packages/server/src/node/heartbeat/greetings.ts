@@ -33,7 +33,7 @@ export class HelloHandler {
     }
     const isFirst = !peers.hasAnyHello;
     const formerId = peers.recordHello(peer, hello) ?? this.#formerIdOf(peer);
-    if (this.shutOutIfLost(peer)) return;
+    if (this.fenceIfLost(peer)) return;
     identity.compareWith(peer);
     if (!peers.sharesStore(peer)) {
       receiver.follow(peer);
@@ -44,10 +44,10 @@ export class HelloHandler {
   }
 
   /** Shuts the peer out if the loss of its disk, or of this store's, was accepted. Returns whether it is shut out. */
-  shutOutIfLost(peer: Peer): boolean {
+  fenceIfLost(peer: Peer): boolean {
     const { losses } = this.#context;
-    peer.isShutOut = losses.isOwnDiskShutOut || losses.shutsOut(peer.storeId);
-    return peer.isShutOut;
+    peer.isFenced = losses.isOwnDiskFenced || losses.isStoreFenced(peer.storeId);
+    return peer.isFenced;
   }
 
   #reportMisplaced({ node, storeName }: Peer, theirs: StoreName): void {

@@ -207,7 +207,7 @@ export class Heartbeat {
     }
     peers.recordPing(peer, ping, claims);
     peer.hasDifferentPlacement = this.#hasDifferentPlacement(peer);
-    if (this.#helloHandler.shutOutIfLost(peer)) return;
+    if (this.#helloHandler.fenceIfLost(peer)) return;
     this.#context.upgrade.onPing(peer);
     if (peers.sharesStore(peer)) followTimelineIn(this.#context, peer.node, ping);
     identity.compareWith(peer);

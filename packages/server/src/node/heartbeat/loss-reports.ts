@@ -15,12 +15,12 @@ import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
 export function lossFields(losses: readonly Loss[]): Extras {
-  const lost = losses.map(({ stores, namespaces, mark, placedBy, shutOut = [] }) => [
+  const lost = losses.map(({ stores, namespaces, mark, placedBy, shutOut: fenced = [] }) => [
     stores,
     namespaces,
     mark,
     placedBy,
-    shutOut,
+    fenced,
   ]);
   const marks = rollbackMarks(losses);
   return [
@@ -56,12 +56,12 @@ export function learnLosses({ losses, log }: Pick<NodeContext, 'losses' | 'log'>
   const reported = extraOf(ping, EXTRA.losses, announcedLosses);
   if (!reported) return;
   const marks = extraOf(ping, EXTRA.rollbackMarks, announcedMarks) ?? [];
-  const lost = reported.map(([stores, namespaces, mark, placedBy, shutOut]) => ({
+  const lost = reported.map(([stores, namespaces, mark, placedBy, fenced]) => ({
     stores,
     namespaces,
     mark,
     placedBy,
-    shutOut,
+    shutOut: fenced,
     isRollback: marks.includes(mark),
   }));
   inBackground(log, 'noting a loss', losses.learn(lost));

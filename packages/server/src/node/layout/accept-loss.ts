@@ -35,7 +35,7 @@ export async function acceptLoss(
   options: RequestOptions,
 ): Promise<AcceptedLoss> {
   const { losses, clusterClock, log } = context;
-  if (losses.isOwnDiskShutOut) await reinstateOnlyStore(context, rollbackOfAll(context));
+  if (losses.isOwnDiskFenced) await reinstateOnlyStore(context, rollbackOfAll(context));
   const { open } = losses;
   const unnoticed = open.length === 0 || open.some(({ isRollback }) => isRollback) ? [rollbackOfAll(context)] : [];
   const all = [...open, ...unnoticed];

@@ -34,7 +34,7 @@ async function lossesOf(situation: Situation) {
     self: { store: 'us' },
     store: { id: 'us.new', positions: { has: (id) => id === 'us.renamed' } },
     incompleteStores: { ids: () => [], has: () => false },
-    losses: { add, save, shutsOut: () => false },
+    losses: { add, save, isStoreFenced: () => false },
     appliedSequences: { claims: () => vector({}) },
     lostKeys: { salvage: { stage: 'filling' } },
     bootstrap: { isBootstrapped: () => given.isBootstrapped, isNeverBootstrapped: !given.isCorrupt },

@@ -6,12 +6,12 @@ import { olderStores, seemsOlder, seenByAny } from './older-disks.ts';
 
 it('believes no retired or shut out witness, and nothing about a disk whose loss was accepted', () => {
   const witness = (node: string, seen: number) =>
-    stub<Peer>({ node, isShutOut: node === 'shut out', applied: vector({ 'us.a': seen, 'lost.a': 1 }) });
+    stub<Peer>({ node, isFenced: node === 'shut out', applied: vector({ 'us.a': seen, 'lost.a': 1 }) });
   const all = [witness('well', 2), witness('retired', 3), witness('shut out', 4)];
   const seen = seenByAny(
     stub({
       appliedSequences: { claims: () => vector({ 'eu.a': 1 }) },
-      losses: { shutsOut: (id) => id === 'lost.a' },
+      losses: { isStoreFenced: (id) => id === 'lost.a' },
       peers: { all: () => all.values(), isRetired: (peer) => peer === all[1] },
     }),
   );

@@ -12,9 +12,9 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'losses
 
 /** The highest claims of all stores, except about disks whose loss was accepted. */
 export function seenByAny({ appliedSequences, losses, peers }: Dependencies): VersionVector {
-  const witnesses = [...peers.all()].filter((peer) => !peers.isRetired(peer) && !peer.isShutOut);
+  const witnesses = [...peers.all()].filter((peer) => !peers.isRetired(peer) && !peer.isFenced);
   const seen = witnesses.reduce((all, { applied }) => join(all, applied), appliedSequences.claims());
-  return new Map([...seen].filter(([id]) => !losses.shutsOut(id)));
+  return new Map([...seen].filter(([id]) => !losses.isStoreFenced(id)));
 }
 
 /** The stores that have come back with an older disk, and have not caught up yet. This store may be among them. */

@@ -58,8 +58,8 @@ export class LiveFacts implements NodeFacts {
     return this.#from.placement.node(this.#from.self.node) === undefined;
   }
 
-  get isShutOut(): boolean {
-    return this.#from.losses.isOwnDiskShutOut;
+  get isFenced(): boolean {
+    return this.#from.losses.isOwnDiskFenced;
   }
 
   get isFileDisputed(): boolean {

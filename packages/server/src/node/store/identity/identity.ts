@@ -393,7 +393,7 @@ export class StoreIdentity {
     if (this.#isRenewing) return;
     this.#mustRenew = false;
     // What they said during an attempt was ignored.
-    for (const peer of this.#context.peers.all()) if (peer.storeId && !peer.isShutOut) this.compareWith(peer);
+    for (const peer of this.#context.peers.all()) if (peer.storeId && !peer.isFenced) this.compareWith(peer);
     this.#stopWaiting();
   }
 
@@ -419,7 +419,7 @@ export class StoreIdentity {
   ): void {
     const { store, log, losses } = this.#context;
     // Under a new id, the peers would let a lost disk in again.
-    if (losses.isOwnDiskShutOut) return;
+    if (losses.isOwnDiskFenced) return;
     this.#isRenewing = true;
     this.#mustRenew = true;
     this.#gate.hold(cause.currentUpTo !== undefined);

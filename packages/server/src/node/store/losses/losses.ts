@@ -80,12 +80,12 @@ export class Losses {
   }
 
   /** Whether this id belongs to a disk whose loss has been accepted. */
-  shutsOut(id: StoreId | undefined): boolean {
-    return id !== undefined && this.known.some(({ shutOut }) => shutOut?.includes(id));
+  isStoreFenced(id: StoreId | undefined): boolean {
+    return id !== undefined && this.known.some(({ shutOut: fenced }) => fenced?.includes(id));
   }
 
-  get isOwnDiskShutOut(): boolean {
-    return this.known.length > 0 && this.shutsOut(this.#dependencies.store.id);
+  get isOwnDiskFenced(): boolean {
+    return this.known.length > 0 && this.isStoreFenced(this.#dependencies.store.id);
   }
 
   /** The loss for which a register is refused. Definitions never are, because accepting a loss changes them. */
@@ -150,7 +150,7 @@ export class Losses {
 
 /** Like `Losses.isOwnDiskShutOut`, for a store that no node uses yet. */
 export function isFenced(store: Store): boolean {
-  return lossesIn(store.metadataEntry(LOSSES_ENTRY)).some(({ shutOut }) => shutOut?.includes(store.id));
+  return lossesIn(store.metadataEntry(LOSSES_ENTRY)).some(({ shutOut: fenced }) => fenced?.includes(store.id));
 }
 
 export function storesIn(losses: readonly Loss[]): readonly StoreName[] {

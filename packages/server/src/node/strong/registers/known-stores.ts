@@ -69,7 +69,7 @@ export class KnownStores {
       learned.id = id;
     }
     const peer = this.#peers.ofStore(name);
-    const reported = peer?.isShutOut ? undefined : peer?.storeId;
+    const reported = peer?.isFenced ? undefined : peer?.storeId;
     return reported === undefined || learned.former.has(reported) ? id : reported;
   };
 
