@@ -36,13 +36,13 @@ async function restart(cluster: TestCluster, nodes: readonly string[]): Promise<
 /** The survivor sees one write after the copies, and misses the next. `comeBack` starts the others, while the survivor is still cut off. */
 function onOlderMajority(comeBack: (cluster: TestCluster, clients: StrongClients) => Promise<void>): Promise<void> {
   const play = async (clients: StrongClients, cluster: TestCluster) => {
-    const putBack = copyDisks(cluster, MOST);
+    const rolledBack = copyDisks(cluster, MOST);
     await nextToken(clients);
     await cluster.settle();
     isolate(cluster, SURVIVOR);
     await cluster.settle();
     const lost = await nextToken(clients);
-    putBack();
+    rolledBack();
     await comeBack(cluster, clients);
     cluster.heal();
     await cluster.time.sleep(WAIT_MS);
@@ -98,13 +98,13 @@ export function databasesNoticeInTurn(): Promise<void> {
 /** The stores have taken new ids right after the copies, so all lost writes belong to ids that the copies do not know. */
 export function idsHaveChangedSinceTheCopies(): Promise<void> {
   return onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
-    const putBack = copyDisks(cluster, MOST);
+    const rolledBack = copyDisks(cluster, MOST);
     for (const node of ALL) cluster.crash(node);
     copyDisks(cluster, MOST)();
     for (const node of ALL) await restart(cluster, [node]);
     await nextToken(clients);
     await cluster.settle();
-    putBack();
+    rolledBack();
     await restart(cluster, MOST);
     await rejects(nextToken(clients), REJECTION);
   });
@@ -113,10 +113,10 @@ export function idsHaveChangedSinceTheCopies(): Promise<void> {
 /** Each older disk catches up before the next comes. Later most disks move at once, and are bootstrapped as a precaution. */
 export function movedDisksAreNoLoss(): Promise<void> {
   return onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
-    for (const putBack of MOST.map((node) => copyDisks(cluster, [node]))) {
+    for (const rolledBack of MOST.map((node) => copyDisks(cluster, [node]))) {
       await nextToken(clients);
       await cluster.settle();
-      putBack();
+      rolledBack();
       await restart(cluster, ALL);
     }
     isolate(cluster, SURVIVOR);
@@ -131,10 +131,10 @@ export function movedDisksAreNoLoss(): Promise<void> {
 
 export function onlyReplicaComesBackOlder(): Promise<void> {
   return onStrongCluster({ us: 1, eu: 1 }, { placement: { us: 1 } }, async (clients, cluster) => {
-    const putBack = copyDisks(cluster, ['us-1']);
+    const rolledBack = copyDisks(cluster, ['us-1']);
     const lost = await nextToken(clients);
     await cluster.settle();
-    putBack();
+    rolledBack();
     await restart(cluster, ['us-1']);
     await rejects(nextToken(clients), REJECTION);
     deepStrictEqual((await acceptLoss(cluster, 'eu-1')).namespaces, ['exact']);
@@ -149,9 +149,9 @@ export function allDisksComeBackOlder(): Promise<void> {
       await cluster.node('eu-1').service.namespaces.put('late', { mode: 'strong' }, optionsOf());
       return Number((await cluster.put('eu-1', 'lock', 'taken', { in: 'late', level: 'strong' })).head.version);
     };
-    const putBack = copyDisks(cluster, ALL);
+    const rolledBack = copyDisks(cluster, ALL);
     const [lost, lostOfLate] = [await nextToken(clients), await firstOfLate()];
-    putBack();
+    rolledBack();
     await restart(cluster, ALL);
     cluster.crash('ap-1');
     await cluster.settle();

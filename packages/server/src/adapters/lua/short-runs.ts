@@ -79,14 +79,14 @@ export class ShortRuns {
       for (const [at, outcome] of outcomes.entries()) batch[at]?.resolve(outcome);
       // A speculative run has no side effects, so the runs without an outcome can safely be retried.
       if (outcomes.length < batch.length)
-        this.#putBack(batch.slice(outcomes.length), batch[outcomes.length - 1]?.owner);
+        this.#requeue(batch.slice(outcomes.length), batch[outcomes.length - 1]?.owner);
     } finally {
       clearInterval(watching);
     }
   }
 
   /** Queues unfinished runs again. The runs of `slow`, the owner whose run used up the time of the batch, move to the back. */
-  #putBack(left: readonly Waiting[], slow: object | undefined): void {
+  #requeue(left: readonly Waiting[], slow: object | undefined): void {
     const all = [...left, ...this.#waiting];
     this.#waiting = [...all.filter(({ owner }) => owner !== slow), ...all.filter(({ owner }) => owner === slow)];
   }

@@ -195,7 +195,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     const decide = (transaction: SharedTransaction): CommitChanges | undefined => {
       const decision = this.#decide(transaction, requests);
       // If a large update leaves no room for the rest, they come first in the next transaction.
-      this.#putBack(requests.slice(decision.ran));
+      this.#requeue(requests.slice(decision.ran));
       requests = requests.slice(0, decision.ran);
       changes = decision.changes;
       bytesPerKey = bytesPerKeyOf(transaction, keys, requests, changes);
@@ -212,7 +212,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
         },
         (failure: unknown) => {
           if (failure instanceof NewerStateKnown) {
-            this.#putBack(requests);
+            this.#requeue(requests);
             this.#ended(0);
             return;
           }
@@ -274,7 +274,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     return { requests: this.#queue.splice(0, count), keys };
   }
 
-  #putBack(requests: readonly Request[]): void {
+  #requeue(requests: readonly Request[]): void {
     this.#queue.unshift(...requests);
     for (const request of requests) this.#waiting += sizeOf(request);
   }

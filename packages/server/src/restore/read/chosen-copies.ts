@@ -55,13 +55,13 @@ export function undoneAmong(
   segments: readonly Segment[],
   layout: LayoutDefinition | undefined,
 ): readonly StoreCopy[] {
-  const putBack = putBackAmong(copies, segments);
-  if (putBack.length < quorumOf(storesOf(layout).length)) return [];
-  return copies.filter(({ point }) => putBack.every(({ first }) => point.atMs < (first?.start.atMs ?? 0)));
+  const rolledBack = rolledBackAmong(copies, segments);
+  if (rolledBack.length < quorumOf(storesOf(layout).length)) return [];
+  return copies.filter(({ point }) => rolledBack.every(({ first }) => point.atMs < (first?.start.atMs ?? 0)));
 }
 
 /** The copies of stores that have started with less than an older copy had seen of them, and have not got that back. */
-export function putBackAmong(copies: readonly StoreCopy[], segments: readonly Segment[]): readonly StoreCopy[] {
+export function rolledBackAmong(copies: readonly StoreCopy[], segments: readonly Segment[]): readonly StoreCopy[] {
   return copies.filter(({ first, summary, point, beganAtMs }) => {
     if (!first || Math.min(beganAtMs, point.atMs) < first.start.atMs) return false;
     const { id, sequence, atMs } = first.start;
@@ -106,9 +106,11 @@ export function forkedAmong(copies: readonly StoreCopy[], listing: BackupListing
   return copies.filter(({ first, point, beganAtMs }) => {
     const forks = forksOf(point.id, listing).filter((copy) => copy <= beganAtMs);
     if (!first || forks.length === 0) return false;
-    const putBackByMs = believable(Math.min(Math.max(...forks), first.start.atMs), point);
+    const rolledBackByMs = believable(Math.min(Math.max(...forks), first.start.atMs), point);
     // No disk remembers the segments of release 0.6.0, so beside a copy of that release, the note proves nothing.
-    return copies.some((other) => other.summary && other.point.store !== point.store && other.point.atMs < putBackByMs);
+    return copies.some(
+      (other) => other.summary && other.point.store !== point.store && other.point.atMs < rolledBackByMs,
+    );
   });
 }
 

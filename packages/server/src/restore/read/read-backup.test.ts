@@ -261,18 +261,18 @@ describe('an older copy', () => {
 
   it('is left out if most disks were put back since, and is in doubt if fewer were', async () => {
     const claims = { [US]: 9 as Sequence, [EU]: 9 as Sequence };
-    const putBack = (id: string): Copy => [
+    const rolledBack = (id: string): Copy => [
       id,
       3,
       [written('kept', US, 1)],
       { start: { id: id as StoreId, sequence: 5 as Sequence, atMs: hour(2) } },
     ];
-    const copies: Copy[] = [[AP, 1, [written('undone', US, 9)], { claims }], putBack(US)];
+    const copies: Copy[] = [[AP, 1, [written('undone', US, 9)], { claims }], rolledBack(US)];
     // So far, only a wrong clock may have made it look like that.
     expect(await restored(copies)).toBe('kept1 undone9');
     copies.push([US, 1, [], {}], [EU, 1, [], {}]);
     expect(await restored(copies)).toBe('disks-put-back');
-    expect(await restored([...copies, putBack(EU)])).toBe('kept1');
+    expect(await restored([...copies, rolledBack(EU)])).toBe('kept1');
   });
 
   it('is in doubt if most disks were put back, took new ids, and were restarted before their next copy', async () => {

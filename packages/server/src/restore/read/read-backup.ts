@@ -17,9 +17,9 @@ import {
   departedAmong,
   forkedAmong,
   lostAmong,
-  putBackAmong,
   regressedAmong,
   retiredAmong,
+  rolledBackAmong,
   undoneAmong,
 } from './chosen-copies.ts';
 import { takeFromCuts } from './cut-points.ts';
@@ -153,14 +153,14 @@ async function finish(reading: BackupReading, rows: MergedRows, listing: BackupL
   const { backup, segments, allowsMissing, isOneKey } = reading;
   const ofCuts = await takeFromCuts(rows, backup.target, segments, readCut, allowsMissing || isOneKey);
   rows.caveats.push(...ofCuts.filter((warning) => warning.kind === 'went-on'));
-  const putBack = [
-    ...putBackAmong(rows.copies, reading.segments),
+  const rolledBack = [
+    ...rolledBackAmong(rows.copies, reading.segments),
     ...forkedAmong(rows.copies, listing),
     ...regressedAmong(rows.copies, reading.segments, await rows.layout()),
   ];
-  if (putBack.length > 0)
+  if (rolledBack.length > 0)
     for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
-      rows.sourceOf(id).risks.add(id, 'disks-put-back', putBack);
+      rows.sourceOf(id).risks.add(id, 'disks-put-back', rolledBack);
   const takesLost = (id: NamespaceId): boolean => !rows.sourceOf(id).risks.leavesOut(id, 'no-cut-before-loss');
   return [...([...rows.recovered].some(takesLost) ? ofLosses : []), ...ofCuts, ...incompleteWarnings(rows)];
 }

@@ -165,7 +165,7 @@ export class TransactionQueue {
   }
 
   /** Those that were given up fail, and the rest of their batch is the next to run. */
-  #putBack(jobs: readonly Job[]): void {
+  #requeue(jobs: readonly Job[]): void {
     for (const job of jobs.toReversed()) {
       job.cancelTimer = undefined;
       if (isGivenUp(job)) job.outcome.reject(permitExpired());
@@ -182,7 +182,7 @@ export class TransactionQueue {
       for (const [at, job] of jobs.entries())
         job.outcome.resolve(ended && { outcome: ended.outcomes[at] as TransactionOutcome, values: ended.values });
     } catch (error) {
-      if (error instanceof MustReroute) this.#putBack(jobs);
+      if (error instanceof MustReroute) this.#requeue(jobs);
       else for (const job of jobs) job.outcome.reject(error);
     }
     for (const key of keys) this.#busy.delete(key);
