@@ -3,7 +3,7 @@ import { ALL_GRANTS } from '@meridian/core/cluster/access/grants';
 import type { ComponentChildren, VNode } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';
 import { Backups } from './backups.tsx';
-import { BusyKeys } from './busy-keys.tsx';
+import { HotKeys } from './busy-keys.tsx';
 import { Connection } from './connection.ts';
 import { failureText, isRejected, needsToken } from './failure.ts';
 import { Keys } from './keys/keys.tsx';
@@ -94,7 +94,7 @@ function Views({ endpoint, connection, rights: permissions, namespaces }: ViewsP
           go={go}
         />
       )}
-      {view === 'Requests' && <BusyKeys connection={connection} />}
+      {view === 'Requests' && <HotKeys connection={connection} />}
       {view === 'Requests' && <SlowRequests connection={connection} />}
       {view === 'Backups' && <Backups connection={connection} />}
     </Frame>

@@ -8,7 +8,7 @@ const EVERY_MS = 3_000;
 const SHOWN_MAX = 10;
 
 /** It shows nothing while no key stands out, or the client may list none. */
-export function BusyKeys({ connection }: { readonly connection: Connection }): VNode | null {
+export function HotKeys({ connection }: { readonly connection: Connection }): VNode | null {
   const ask = useCallback(() => connection.client().busiestKeys(), [connection]);
   const { value: keys } = usePolling(ask, EVERY_MS);
   if (!keys?.length) return null;

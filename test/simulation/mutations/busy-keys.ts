@@ -3,7 +3,7 @@ import { type Mutation, scenario } from './mutation.ts';
 const STRONG = 'packages/server/src/node/strong';
 
 /** The region in which a busy key meets. */
-export const BUSY_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
+export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'busy-key-leaves-its-region': {
     rule: 'a key that only one region uses meets there',
     edits: [{ file: `${STRONG}/busy-keys/hot-keys.ts`, find: 'region === preferred', replacement: 'false' }],

@@ -1,7 +1,7 @@
 import { ABSENT_STORE_MUTATIONS } from './absent-stores.ts';
 import { BACKUP_MUTATIONS } from './backups.ts';
 import { BURST_MUTATIONS } from './bursts.ts';
-import { BUSY_KEY_MUTATIONS } from './busy-keys.ts';
+import { HOT_KEY_MUTATIONS } from './busy-keys.ts';
 import { CLIENT_MUTATIONS } from './client.ts';
 import { COUNTER_MUTATIONS } from './counters.ts';
 import { GUESS_MUTATIONS } from './guesses.ts';
@@ -65,7 +65,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...RETRY_MUTATIONS,
   ...CLIENT_MUTATIONS,
   ...OFFER_MUTATIONS,
-  ...BUSY_KEY_MUTATIONS,
+  ...HOT_KEY_MUTATIONS,
   ...BURST_MUTATIONS,
   ...SESSION_MUTATIONS,
   ...SETTING_MUTATIONS,

@@ -17,7 +17,7 @@ const LANES_MAX = 256;
 const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)[^/]+$/;
 
 /** A key that has unfinished writes. */
-interface BusyKey {
+interface KeyWrites {
   calls: number;
   lanes: number;
   readonly freeLanes: number[];
@@ -29,7 +29,7 @@ interface Call {
   readonly request: HttpRequest;
   /** `undefined` for a batch, which gets no ticket. */
   readonly namespace: string | undefined;
-  readonly key: BusyKey;
+  readonly key: KeyWrites;
   slot?: Slot | undefined;
   /** Drawn when the first copy leaves the queue, so that a burst takes no more lanes than it has requests in flight. */
   id?: WriteId;
@@ -41,7 +41,7 @@ export class WriteIds implements Sender {
   readonly #sender: Sender;
   readonly #timeoutMs: number;
   readonly #tickets = new Tickets();
-  readonly #keys = new Map<string, BusyKey>();
+  readonly #keys = new Map<string, KeyWrites>();
   /** Drawn on first use, because edge runtimes forbid randomness outside of a request. */
   #client: string | undefined;
   #sequence = 0;
@@ -68,7 +68,7 @@ export class WriteIds implements Sender {
   }
 
   #write(request: HttpRequest, path: string, namespace: string): Promise<HttpAnswer> {
-    const key: BusyKey = this.#keys.get(path) ?? {
+    const key: KeyWrites = this.#keys.get(path) ?? {
       calls: 0,
       lanes: 0,
       freeLanes: [],

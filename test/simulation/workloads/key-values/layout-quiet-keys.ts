@@ -7,7 +7,7 @@ import type { Clients } from './clients.ts';
 
 const WRITERS = 3;
 /** Registers that other clients use all the time. */
-const BUSY_KEYS = ['r0', 'r1', 'r2'];
+const HOT_KEYS = ['r0', 'r1', 'r2'];
 /** More often the one whose keys are on one store only. */
 const NAMESPACES = [...ALL_NAMESPACES, SINGLE_NAMESPACE, SINGLE_NAMESPACE, SINGLE_NAMESPACE];
 
@@ -57,7 +57,7 @@ export class QuietKeys implements KeysInChange {
   /** Reads and writes busy registers at one node. The history shows if it took other replicas for a majority than the rest. */
   async useBusyAt(member: Member): Promise<void> {
     const { strong } = this.#clients;
-    const places = STRONG_NAMESPACES.flatMap((namespace) => BUSY_KEYS.map((key) => ({ namespace, key })));
+    const places = STRONG_NAMESPACES.flatMap((namespace) => HOT_KEYS.map((key) => ({ namespace, key })));
     await Promise.all(
       places.map((place) => (this.#random.chance(0.5) ? strong.read(member, place) : strong.write(member, place))),
     );

@@ -33,7 +33,7 @@ const MachineMetrics = model('MachineFigures', {
     { description: 'Digests of the settings and the secret in use, and of the layout in the cluster file.' },
   ),
 });
-const BusyKey = model('BusyKey', { namespace: Type.String(), key: Type.String(), perSecond: Type.Number() });
+const HotKey = model('BusyKey', { namespace: Type.String(), key: Type.String(), perSecond: Type.Number() });
 const TestAlert = model('TestAlert', {
   problem: nullable(Type.String({ description: 'The reason that delivery failed.' })),
 });
@@ -67,10 +67,7 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
       description: 'Estimated from samples of the last minute. Includes only keys that the caller may list.',
       querystring: NoQuery,
       response: responses({
-        200: jsonResponse(
-          'Sorted by request rate, highest first.',
-          model('BusyKeyList', { keys: Type.Array(BusyKey) }),
-        ),
+        200: jsonResponse('Sorted by request rate, highest first.', model('BusyKeyList', { keys: Type.Array(HotKey) })),
       }),
     },
     respond: (service, options) => ({ body: { keys: service.demand.hottestKeys(options) } }),

@@ -1,4 +1,4 @@
-import type { BusyKey, DemandService } from '../service/status.ts';
+import type { DemandService, HotKey } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
 
 /** One use of a key in so many is looked at, on average. */
@@ -72,7 +72,7 @@ export class Demand implements DemandService {
     this.#sinceMs = [nowMs, isRecent ? sinceMs : nowMs];
   }
 
-  hottestKeys(): readonly BusyKey[] {
+  hottestKeys(): readonly HotKey[] {
     this.#age();
     const { catalog, clock } = this.#context;
     const [current, previous] = this.#periods;

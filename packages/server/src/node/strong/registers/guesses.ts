@@ -58,12 +58,12 @@ export class OptimisticReads {
   /** Returns `undefined` if the key should be read linearizably. Never rejects. */
   async of(key: RecordKey, request: RunningRequest): Promise<OptimisticRead | undefined> {
     if (this.#context.catalog.isReplicaHere(key)) return this.here(key);
-    return this.#isBusy(key) ? undefined : this.#elsewhere(key, request).catch(() => undefined);
+    return this.#isContended(key) ? undefined : this.#elsewhere(key, request).catch(() => undefined);
   }
 
   /** The values of all keys, which need not be of one moment, or `undefined` unless each has a guess. */
   async ofAll(keys: readonly RecordKey[], request: RunningRequest): Promise<readonly OptimisticRead[] | undefined> {
-    if (keys.some((key) => this.#isBusy(key))) return undefined;
+    if (keys.some((key) => this.#isContended(key))) return undefined;
     const all: OptimisticRead[] = [];
     let bytes = 0;
     for (let at = 0; at < keys.length; at += KEYS_AT_ONCE)
@@ -79,7 +79,7 @@ export class OptimisticReads {
 
   /** The guess of this node's own store, which must be a replica of the key. */
   async here(key: RecordKey, hasTurn = false): Promise<OptimisticRead | undefined> {
-    if ((!hasTurn && this.#isBusy(key)) || !this.#isSteadilyConnected(key) || this.#isMajorityNear(key))
+    if ((!hasTurn && this.#isContended(key)) || !this.#isSteadilyConnected(key) || this.#isMajorityNear(key))
       return undefined;
     const [chosen, accepted = null] = await this.#collaborators.localRequests.latestValues(key);
     if (chosen === undefined || isChanging(chosen, accepted)) return undefined;
@@ -116,7 +116,7 @@ export class OptimisticReads {
   }
 
   /** The reads of a busy key wait for their turns, which a guess would jump. */
-  #isBusy(key: RecordKey): boolean {
+  #isContended(key: RecordKey): boolean {
     return this.#collaborators.hotKeys.isHot(key) || this.#collaborators.turns.isHeld(key);
   }
 
