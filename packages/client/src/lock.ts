@@ -134,7 +134,7 @@ class Lock {
   #lossTimer: ReturnType<typeof setTimeout> | undefined;
   #renewing: Promise<void> | undefined;
   /** Set once it has a place in the line. */
-  #turn: WithTurn | undefined;
+  #reservation: WithTurn | undefined;
 
   constructor(key: LockedKey, ttlSeconds: number) {
     this.#key = key;
@@ -158,10 +158,10 @@ class Lock {
         if (fence !== undefined) return fence;
         [hasResponded, failing] = [true, undefined];
         if (waited() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
-        this.#turn = { [TURN]: this.#holder };
+        this.#reservation = { [TURN]: this.#holder };
         await this.#key.untilTurn(Math.min(HOLD_MS, waitMs - waited()), {
           ...this.#optionsOfRequest(signal),
-          ...this.#turn,
+          ...this.#reservation,
         });
       } catch (error) {
         hasResponded ||= error instanceof MeridianRequestError || wasQueued(error) || this.#age !== undefined;
@@ -182,9 +182,9 @@ class Lock {
         ifNoneMatch: '*',
         ttlSeconds: this.#ttlSeconds,
         ...this.#optionsOfRequest(undefined),
-        ...this.#turn,
+        ...this.#reservation,
         // The first try is a call like any other. Later, those behind it in the line would wait too.
-        [SKIPS_QUEUE]: this.#turn !== undefined,
+        [SKIPS_QUEUE]: this.#reservation !== undefined,
       } as const;
       ({ head } = await this.#key.create({ holder: this.#holder }, conditions));
       this.#age = age;
@@ -290,8 +290,8 @@ class Lock {
     clearTimeout(this.#lossTimer);
     await this.#renewing;
     // Those behind it in the line need not wait for it.
-    if (this.#turn && !this.#renewing)
-      void this.#key.untilTurn(0, { timeoutMs: CLEAN_UP_MS_MAX, ...this.#turn }).catch(() => undefined);
+    if (this.#reservation && !this.#renewing)
+      void this.#key.untilTurn(0, { timeoutMs: CLEAN_UP_MS_MAX, ...this.#reservation }).catch(() => undefined);
     if (this.#age === undefined) return;
     // The tag may be outdated, or another node may answer.
     const failure = (await this.#remove(this.#etag)) && (await this.#remove());

@@ -1,7 +1,7 @@
 import { pause } from './patience.ts';
 
 /** How long a call waits for each call ahead of it. An edge runtime may have dropped one, or one may itself wait for this call. */
-const TURN_MS_MAX = 1_000;
+const WAIT_PER_CALL_MS_MAX = 1_000;
 
 /** Lets the calls of one client that have lost a race for a key try again one after the other, instead of racing each other again. */
 export class RetryQueue {
@@ -10,7 +10,7 @@ export class RetryQueue {
   /** Runs `work` after the earlier calls with this name, or once it has waited too long. */
   async run<Result>(name: string, signal: AbortSignal | undefined, work: () => Promise<Result>): Promise<Result> {
     const queue = this.#queues.get(name) ?? new Set();
-    const [previous, waitMs] = [[...queue].at(-1), TURN_MS_MAX * queue.size];
+    const [previous, waitMs] = [[...queue].at(-1), WAIT_PER_CALL_MS_MAX * queue.size];
     let leave = (): void => undefined;
     const own = new Promise<void>((resolve) => {
       leave = resolve;

@@ -71,7 +71,7 @@ export class FrontEnds {
   }
 
   /** Sends the steps to the keys with this prefix in each namespace, and returns the replies. Each node sees all earlier steps. */
-  async inTurn(prefix: string, steps: readonly Step[]): Promise<readonly string[]> {
+  async scheduleDecode(prefix: string, steps: readonly Step[]): Promise<readonly string[]> {
     const replies: string[] = [];
     for (const [at, step] of steps.entries()) {
       for (const kind of KINDS) replies.push(await this.#take(kind, prefix, step));

@@ -47,7 +47,7 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'turns-stay-behind': {
     rule: 'a node ends its turns on a key that has moved to another region',
-    edits: [{ file: `${STRONG}/busy-keys/hot-keys.ts`, find: 'this.#turns.vacate(key);', replacement: ';' }],
+    edits: [{ file: `${STRONG}/busy-keys/hot-keys.ts`, find: 'this.#reservations.vacate(key);', replacement: ';' }],
     foundBy: scenario('busy-keys-by-region', 'regionJoinsAndLeavesUpdates'),
   },
   'move-home-unheeded': {
@@ -76,7 +76,11 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'waiting-region-forgotten': {
     rule: 'a region whose request waits for a turn counts as a user',
     edits: [
-      { file: `${STRONG}/busy-keys/hot-keys.ts`, find: 'new Set(this.#turns.nodesInQueue(key))', replacement: '[]' },
+      {
+        file: `${STRONG}/busy-keys/hot-keys.ts`,
+        find: 'new Set(this.#reservations.nodesInQueue(key))',
+        replacement: '[]',
+      },
     ],
     foundBy: scenario('busy-keys-by-region', 'regionThatWaitsCountsAsAUser'),
   },
@@ -96,7 +100,7 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${STRONG}/registers/register-requests.ts`,
-        find: '&& this.#local.hasTurn(call)',
+        find: '&& this.#local.hasReservation(call)',
         replacement: '&& false',
       },
     ],

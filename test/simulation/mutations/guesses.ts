@@ -40,7 +40,7 @@ export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'guess-of-busy-key': {
     rule: 'no guess jumps the turns of a busy key',
-    edits: [{ file: GUESSES, find: '(!hasTurn && this.#isContended(key)) || ', replacement: '' }],
+    edits: [{ file: GUESSES, find: '(!hasReservation && this.#isContended(key)) || ', replacement: '' }],
     foundBy: scenario('guesses', 'signsOfAWrongGuess'),
   },
   'guess-while-cut-off': {

@@ -112,8 +112,8 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/busy-keys/turns.ts',
-        find: 'if (caller.usedMs >= caller.turnMs)\n      caller.turnMs',
-        replacement: 'if (false) caller.turnMs',
+        find: 'if (caller.usedMs >= caller.reservationMs)\n      caller.reservationMs',
+        replacement: 'if (false) caller.reservationMs',
       },
     ],
     foundBy: scenario('busy-keys', 'slowFunctionsCommit'),

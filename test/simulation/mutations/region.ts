@@ -150,8 +150,8 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/key-turns.ts',
-        find: 'if (this.#turns.size === 0) return store();',
-        replacement: 'if (turn === undefined) return store();',
+        find: 'if (this.#reservations.size === 0) return store();',
+        replacement: 'if (reservation === undefined) return store();',
       },
     ],
     foundBy: scenario('region', 'everyNodeGetsItsTurn'),

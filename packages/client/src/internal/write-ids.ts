@@ -78,14 +78,14 @@ export class WriteIds implements Sender {
     if (key.calls++ === 0) this.#keys.set(path, key);
     const isBatch = request.method === 'POST' && request.keyPath === undefined;
     const call: Call = { request, namespace: isBatch ? undefined : namespace, key };
-    return this.#sendInTurn(call).finally(() => {
+    return this.#sendWithinKeyLimit(call).finally(() => {
       if (call.id) key.freeLanes.push(call.id.lane);
       call.slot?.release();
       if (--key.calls === 0) this.#keys.delete(path);
     });
   }
 
-  #sendInTurn(call: Call): Promise<HttpAnswer> {
+  #sendWithinKeyLimit(call: Call): Promise<HttpAnswer> {
     const { request, namespace = '', key } = call;
     const [startedMs, timeoutMs] = [performance.now(), request.timeoutMs ?? this.#timeoutMs];
     const claim = this.#tickets.has(namespace) ? claimOf(request, startedMs, timeoutMs) : undefined;

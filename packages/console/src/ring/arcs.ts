@@ -1,6 +1,6 @@
 /** The point at a fraction of a circle around the origin, clockwise from the top. */
-export function pointAt(turn: number, radius: number): string {
-  const angle = 2 * Math.PI * turn;
+export function pointAt(fraction: number, radius: number): string {
+  const angle = 2 * Math.PI * fraction;
   return [Math.sin(angle), -Math.cos(angle)].map((part) => Math.round(100 * radius * part) / 100).join(' ');
 }
 

@@ -68,7 +68,7 @@ function Circle({ stores, chosen, count, partition }: CircleProps): VNode {
     ...(moving.size === 0 ? [] : [{ look: 'moves', text: `${countText(moving.size)} moving` }]),
   ];
   const positionOf = chosen ? (real: number): number => real : groupedPositions(stores);
-  const turn = partition === undefined ? undefined : (positionOf(partition) + 0.5) / count;
+  const markerFraction = partition === undefined ? undefined : (positionOf(partition) + 0.5) / count;
   return (
     <svg class="circle" viewBox="-105 -105 210 210" role="img" aria-label={lines.map(({ text }) => text).join(', ')}>
       <circle class="track" r={RADIUS} />
@@ -84,8 +84,11 @@ function Circle({ stores, chosen, count, partition }: CircleProps): VNode {
       ))}
       {!chosen && stores.length > 1 && <ArcMarks stores={stores} count={count} />}
       <path class="moving" d={arcsOf([...moving].map(positionOf), count, MOVING_RADIUS)} />
-      {turn !== undefined && (
-        <path class="position" d={`M${pointAt(turn, RADIUS - 18)}L${pointAt(turn, MOVING_RADIUS + 5)}`} />
+      {markerFraction !== undefined && (
+        <path
+          class="position"
+          d={`M${pointAt(markerFraction, RADIUS - 18)}L${pointAt(markerFraction, MOVING_RADIUS + 5)}`}
+        />
       )}
       {lines.map(({ look, text }, at) => (
         <text key={look} class={look} y={18 * (at - lines.length / 2) + 13}>

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { ERRORS, MeridianError } from '@meridian/core/base/errors';
 import { closeWithin } from './connection/closing.ts';
 import { STATUS_CODES } from './connection/node-http.ts';
-import { currentResponse, incompleteRequest, onTurn } from './connection/node-internals.ts';
+import { currentResponse, incompleteRequest, onBecomingCurrent } from './connection/node-internals.ts';
 import { lastPipelined } from './connection/pipelining.ts';
 import { dateText } from './connection/plain/plain-response.ts';
 import { BODY_BYTES_PER_SECOND_MIN, HEADER_BYTES_MAX } from './limits.ts';
@@ -36,7 +36,7 @@ export function handleClientError(
   } else if (last) {
     // This node does not read the rest of a request while earlier ones wait, so the delay is not the client's fault. Node
     // reports a late request only once, so its time starts again with its turn.
-    onTurn(last.response, () => {
+    onBecomingCurrent(last.response, () => {
       const check = () => {
         if (!last.request.complete) handleClientError(error, socket, requestId, requestTimeoutMs);
       };

@@ -6,7 +6,7 @@ import { enableTls } from '../admission/tls-connections.ts';
 import { handleClientError, rejectConnect, rejectPlaintext } from './client-errors.ts';
 import { closeUnlessResponding, closeWhenSent } from './connection/closing.ts';
 import { allowHalfOpen } from './connection/node-internals.ts';
-import { beginInTurn } from './connection/pipelining.ts';
+import { enqueuePipelined } from './connection/pipelining.ts';
 import { type PlainHandling, plainRequestFilter } from './connection/plain/plain-connection.ts';
 import { PlainFirstServer } from './connection/plain/plain-first-server.ts';
 import { HOST } from './connection/plain/plain-request.ts';
@@ -47,7 +47,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
     if (request.socket.writableEnded) return;
     if (isEndUncertain(request)) response.shouldKeepAlive = false;
     // Without a socket, the response has to wait for earlier ones. This is rare.
-    if (response.socket === null) beginInTurn(begin, request, response);
+    if (response.socket === null) enqueuePipelined(begin, request, response);
     else begin(request, response);
   });
   const server = new PlainFirstServer(

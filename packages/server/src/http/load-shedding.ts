@@ -23,7 +23,7 @@ interface Queued {
  */
 export function queued(http: HttpContext, next: RequestListener): Queued {
   const handle: RequestListener = (request, response) => {
-    http.spans?.of(request)?.onTurn();
+    http.spans?.of(request)?.onDequeued();
     try {
       next(request, response);
     } catch (thrown) {

@@ -51,7 +51,7 @@ class OpenSpan {
   readonly #parent: TraceParent;
   readonly #scheme: string;
   readonly #startMs = performance.now();
-  #turnMs: number | undefined;
+  #dequeuedMs: number | undefined;
   #requestId: string | undefined;
   #route: string | undefined;
   #error: MeridianError | undefined;
@@ -61,8 +61,8 @@ class OpenSpan {
     this.#scheme = scheme;
   }
 
-  onTurn(): void {
-    this.#turnMs = performance.now();
+  onDequeued(): void {
+    this.#dequeuedMs = performance.now();
   }
 
   onRoute({ id, routeOptions }: FastifyRequest): void {
@@ -100,7 +100,7 @@ class OpenSpan {
         'meridian.missing_regions': Array.isArray(missing) ? missing.map(String) : undefined,
         ...this.trace.attributes,
       },
-      waits: [{ name: 'queue', startMs, endMs: this.#turnMs ?? endMs }, ...this.trace.end(endMs)],
+      waits: [{ name: 'queue', startMs, endMs: this.#dequeuedMs ?? endMs }, ...this.trace.end(endMs)],
     };
   }
 }

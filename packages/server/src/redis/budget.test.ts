@@ -169,15 +169,21 @@ function countReads({ keyValues, severalKeys }: Service): () => number {
     update(namespace, key, { decide, schedule: (read) => schedule(() => counted(read)) }, options);
   const getAll = severalKeys.get.bind(severalKeys);
   severalKeys.get = (namespace, keys, options) =>
-    getAll(namespace, keys, { ...options, inTurn: (work) => options.inTurn?.(() => counted(work)) as never });
+    getAll(namespace, keys, {
+      ...options,
+      scheduleDecode: (work) => options.scheduleDecode?.(() => counted(work)) as never,
+    });
   const commit = severalKeys.commit.bind(severalKeys);
   severalKeys.commit = (namespace, operations, options) =>
-    commit(namespace, operations, { ...options, inTurn: (work) => options.inTurn?.(() => counted(work)) as never });
+    commit(namespace, operations, {
+      ...options,
+      scheduleDecode: (work) => options.scheduleDecode?.(() => counted(work)) as never,
+    });
   const updateAll = severalKeys.update.bind(severalKeys);
   severalKeys.update = (namespace, keys, updater, options) =>
     updateAll(namespace, keys, updater, {
       ...options,
-      inTurn: (work) => options.inTurn?.(() => counted(work)) as never,
+      scheduleDecode: (work) => options.scheduleDecode?.(() => counted(work)) as never,
     });
   return () => most;
 }

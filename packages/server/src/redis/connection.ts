@@ -45,7 +45,7 @@ export class Connection implements LimitedConnection, Outlet {
   heldBytes = 0;
   readonly #socket: Socket;
   readonly #client: Client;
-  readonly #turns: ConnectionHost;
+  readonly #host: ConnectionHost;
   readonly #parser: CommandParser;
   readonly #pipeline: Pipeline;
   /** The part of the answers that is being written, and how much of it the socket has taken. */
@@ -64,11 +64,11 @@ export class Connection implements LimitedConnection, Outlet {
   #quietMs = 0;
   #stalledMs = 0;
 
-  constructor(socket: Socket, client: Client, turns: ConnectionHost) {
+  constructor(socket: Socket, client: Client, host: ConnectionHost) {
     this.address = socket.remoteAddress ?? '';
     this.#socket = socket;
     this.#client = client;
-    this.#turns = turns;
+    this.#host = host;
     this.#parser = new CommandParser(client.frontEnd.limits);
     const onProgress = (): void => {
       this.#flushSoon();
@@ -190,8 +190,8 @@ export class Connection implements LimitedConnection, Outlet {
   #wake(): void {
     if (this.#isScheduled || !this.#canBegin) return;
     this.#isScheduled = true;
-    if (!this.#client.frontEnd.pauses.wasPaused()) this.#turns.schedule(this);
-    else afterNextTurn(() => (this.#socket.readableEnded ? this.#dropAfterPause() : this.#turns.schedule(this)));
+    if (!this.#client.frontEnd.pauses.wasPaused()) this.#host.schedule(this);
+    else afterNextTurn(() => (this.#socket.readableEnded ? this.#dropAfterPause() : this.#host.schedule(this)));
   }
 
   /** A client that has closed its side may still read. It is told, unless it could take the error for the reply to a command that has run. */
@@ -261,7 +261,7 @@ export class Connection implements LimitedConnection, Outlet {
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
-    this.#turns.flushSoon(this);
+    this.#host.flushSoon(this);
   }
 
   /** Writes what is ready, and decides how to go on. Returns how many bytes it has written. */
@@ -333,6 +333,6 @@ export class Connection implements LimitedConnection, Outlet {
       ? 0
       : this.#parser.heldBytes + this.#pipeline.heldBytes + this.#part.length + this.#plannedBytes + queued;
     this.#client.budget.setUnsent(this.#socket.destroyed ? 0 : this.#unsentBytes);
-    if (this.heldBytes !== before) this.#turns.hold(this.heldBytes - before);
+    if (this.heldBytes !== before) this.#host.hold(this.heldBytes - before);
   }
 }

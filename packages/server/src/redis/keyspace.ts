@@ -106,7 +106,7 @@ export class Keyspace {
   /** The fields are named one by one, because a spread would take a tenth of the time of a read. */
   #optionsOfRead(onDecompress: Reserve, isTentative = false): RequestOptions {
     const { requestId, address, level, isDefaultLevel, timeoutMs, isOrderedWithUpdates, lastWrites } = this.options;
-    const inTurn = this.#inTurn;
+    const scheduleDecode = this.#inWorkQueue;
     return {
       requestId,
       address,
@@ -117,12 +117,12 @@ export class Keyspace {
       lastWrites,
       takesFields: true,
       onDecompress,
-      inTurn,
+      scheduleDecode,
       isTentative,
     };
   }
 
-  readonly #inTurn: RequestOptions['inTurn'] = (work) => this.budget.queue.call(work);
+  readonly #inWorkQueue: RequestOptions['scheduleDecode'] = (work) => this.budget.queue.call(work);
 
   #reservedOnceRead(
     readResult: KeyReadResult | Promise<KeyReadResult>,

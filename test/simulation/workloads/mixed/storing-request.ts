@@ -1,4 +1,4 @@
-import { KeyTurns } from '@meridian/server/node/eventual/key-turns';
+import { KeyReservations } from '@meridian/server/node/eventual/key-turns';
 
 /*
  * A store is not told which request a write belongs to, and the node does not show it, because the nodes of one database forward writes to
@@ -7,8 +7,8 @@ import { KeyTurns } from '@meridian/server/node/eventual/key-turns';
 
 let current: string | undefined;
 
-const whenUnreserved = Reflect.get(KeyTurns.prototype, 'whenUnreserved');
-KeyTurns.prototype.whenUnreserved = function (this: KeyTurns, writes, request, store) {
+const whenUnreserved = Reflect.get(KeyReservations.prototype, 'whenUnreserved');
+KeyReservations.prototype.whenUnreserved = function (this: KeyReservations, writes, request, store) {
   return whenUnreserved.bind(this)(writes, request, () => {
     current = request.requestId;
     try {

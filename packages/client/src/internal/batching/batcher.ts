@@ -118,7 +118,7 @@ export class Batcher {
     const { isRead, timeoutMs } = call;
     if (group.length === 1) return resolve({ leftMs: timeoutMs });
     const deadlineMs = performance.now() + timeoutMs;
-    const whole = await this.#inTurn(call, texts).catch((error: unknown) => ({ error }));
+    const whole = await this.#sendWithinLimit(call, texts).catch((error: unknown) => ({ error }));
     const leftMs = deadlineMs - performance.now();
     const responses = 'status' in whole ? splitBatchResponse(whole, group.length) : undefined;
     if (responses) {
@@ -136,7 +136,7 @@ export class Batcher {
     for (const one of group) one.resolve(goesAlone ? { leftMs } : failureOf(whole));
   }
 
-  async #inTurn(call: Candidate, texts: readonly Json[]): Promise<HttpAnswer> {
+  async #sendWithinLimit(call: Candidate, texts: readonly Json[]): Promise<HttpAnswer> {
     const { timeoutMs } = call;
     if (texts.length < CALLS_MAX) return call.send(requestOf(call, texts), timeoutMs);
     const claim = { startedMs: performance.now(), timeoutMs, overtimeMs: 0, signal: undefined };

@@ -64,7 +64,7 @@ export function editValue(
 }
 
 /** Applies several edits, one after another. If one is refused, so are all. */
-export function editValueInTurn(
+export function applyEditsInOrder(
   current: PlainValue | undefined,
   edits: readonly Edit[],
   wallMs: number,

@@ -12,7 +12,7 @@ const IDLE_MS = 30_000;
 const BUSY: ScriptEnd = { kind: 'stopped', limit: 'busy' };
 
 interface Waiting extends Pick<ScriptHost, 'owner' | 'namespace'> {
-  readonly enter: (hasTurn: boolean) => void;
+  readonly enter: (hasSlot: boolean) => void;
 }
 
 /** A pool of threads for scripts that need a dedicated one. Each owner gets one thread at a time, so that no client can take them all. */
@@ -25,7 +25,7 @@ export class LongRuns {
   #isClosed = false;
 
   async run(run: ScriptRun, host: ScriptHost): Promise<ScriptEnd> {
-    if (!(await this.#turn(host))) return BUSY;
+    if (!(await this.#acquireSlot(host))) return BUSY;
     try {
       return this.#isClosed ? BUSY : await this.#runOn(this.#thread(), run, host);
     } finally {
@@ -43,12 +43,12 @@ export class LongRuns {
    * Waits until the owner may use a thread. Gives up with `false` after twice the time limit of a script. The scripts that were running at
    * the start have ended by then, so a longer wait means that other scripts were queued ahead.
    */
-  #turn({ owner, namespace, msMax }: ScriptHost): Promise<boolean> {
+  #acquireSlot({ owner, namespace, msMax }: ScriptHost): Promise<boolean> {
     return new Promise((resolve) => {
-      const enter = (hasTurn: boolean): void => {
+      const enter = (hasSlot: boolean): void => {
         clearTimeout(late);
         this.#waiting.delete(waiting);
-        resolve(hasTurn);
+        resolve(hasSlot);
       };
       const [waiting, late] = [{ owner, namespace, enter }, setTimeout(enter, 2 * msMax, false)];
       this.#waiting.add(waiting);

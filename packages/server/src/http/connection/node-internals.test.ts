@@ -18,7 +18,7 @@ import {
   currentResponse,
   incompleteRequest,
   interceptInput,
-  onTurn,
+  onBecomingCurrent,
   readMore,
   releaseInput,
   replaceClose,
@@ -80,7 +80,7 @@ it('a socket names the response that it sends, and pipelined responses wait for 
   expect(Object.hasOwn(socket, '_httpMessage')).toBe(true);
   expect(currentResponse(socket)).toBe(first);
   expect(second.socket).toBeNull();
-  const turn = new Promise<void>((resolve) => onTurn(second, resolve));
+  const turn = new Promise<void>((resolve) => onBecomingCurrent(second, resolve));
   first.end();
   await turn;
   expect(currentResponse(socket)).toBe(second);

@@ -37,7 +37,7 @@ export function incompleteRequest(socket: Socket): IncomingMessage | undefined {
 }
 
 /** Calls `listener` when `response` becomes the one that its connection sends. */
-export function onTurn(response: ServerResponse, listener: () => void): void {
+export function onBecomingCurrent(response: ServerResponse, listener: () => void): void {
   response.once('socket', listener);
 }
 

@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { PIPELINED_MAX, READ_AHEAD_MAX } from '../limits.ts';
-import { currentResponse, onTurn } from './node-internals.ts';
+import { currentResponse, onBecomingCurrent } from './node-internals.ts';
 import { isRead } from './plain/plain-request.ts';
 import { PlainResponse } from './plain/plain-response.ts';
 
@@ -13,7 +13,7 @@ const queues = new WeakMap<Socket, PipelineQueue>();
  * before its turn never begins. Neither does a write if the client has closed its side by then: the client may have given up
  * and sent the same write to another node.
  */
-export function beginInTurn(begin: RequestListener, request: IncomingMessage, response: ServerResponse): void {
+export function enqueuePipelined(begin: RequestListener, request: IncomingMessage, response: ServerResponse): void {
   const { socket } = request;
   let queue = queues.get(socket);
   if (!queue) {
@@ -75,7 +75,7 @@ class PipelineQueue {
     };
     this.#waiting.push(pipelined);
     if (this.#waiting.length === PIPELINED_MAX) this.#pause();
-    onTurn(response, () => this.#advance());
+    onBecomingCurrent(response, () => this.#advance());
     if (pipelined.hasBegun) this.#begin(request, response);
   }
 

@@ -76,7 +76,7 @@ export class WriterWatch {
   /** Call it before a copy decides where to continue. @throws BackupTargetError, StoreFailedError */
   check(target: BackupTarget): Promise<void> {
     this.#target = target;
-    return this.#inTurn(() => this.#check(target));
+    return this.#enqueue(() => this.#check(target));
   }
 
   /** Checks the target that was last used. Its errors are left to the next copy. */
@@ -94,7 +94,7 @@ export class WriterWatch {
   async enter(target: BackupTarget, after: CopyEnd): Promise<void> {
     // Without the log, an entry could not name its parent.
     if (this.#endOf(after) || this.#denied === 'list') return;
-    await this.#inTurn(async () => {
+    await this.#enqueue(async () => {
       if (await this.#add(target, after)) this.#ends = [...this.#ends, after].slice(-COPIES_MAX);
     });
   }
@@ -109,7 +109,7 @@ export class WriterWatch {
     return this.#ends.find((one) => copyKey(one) === copyKey(copy));
   }
 
-  #inTurn(step: () => Promise<void>): Promise<void> {
+  #enqueue(step: () => Promise<void>): Promise<void> {
     const done = this.#lastStep.then(step);
     this.#lastStep = done.catch(() => undefined);
     return done;

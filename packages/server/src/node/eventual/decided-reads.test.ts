@@ -45,7 +45,7 @@ it('an answer of the decider ages on its way, and a higher level adds to it', as
 
 it('ends an unused turn here and at the decider', () => {
   const { reads, request, call, end } = besideDecider();
-  reads.endTurn([storedKey('a')], 'mine', request);
+  reads.endReservation([storedKey('a')], 'mine', request);
   expect([end.mock.lastCall, call.mock.lastCall?.[3]]).toEqual([['mine'], [READ_STEP, [], 'mine']]);
 });
 

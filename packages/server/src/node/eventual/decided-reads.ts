@@ -15,7 +15,7 @@ import type { HedgedAttempt } from '../runtime/timing.ts';
 import { ensureStepBytes, NotAtomic, stepTooLarge } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type DeciderContext, hasChoiceOfDecider, routeOf } from './deciders.ts';
-import type { KeyTurns } from './key-turns.ts';
+import type { KeyReservations } from './key-turns.ts';
 import { catchUpWithNeighbours, mayLagNeighbours } from './neighbours.ts';
 import { NO_TOKEN, type RecordReads } from './record-reads.ts';
 import { countsAllRegions } from './record-writes.ts';
@@ -34,18 +34,18 @@ type Count = ((bytes: number) => void) | undefined;
 export class DecidedReads {
   readonly #context: Dependencies;
   readonly #reads: RecordReads;
-  readonly #turns: KeyTurns;
+  readonly #reservations: KeyReservations;
 
-  constructor(context: Dependencies, reads: RecordReads, turns: KeyTurns) {
+  constructor(context: Dependencies, reads: RecordReads, reservations: KeyReservations) {
     this.#context = context;
     this.#reads = reads;
-    this.#turns = turns;
+    this.#reservations = reservations;
   }
 
   /** The answer has what the decider has, and all that the request's level promises. */
   read(key: RecordKey, token: SessionToken, request: RunningRequest): ReadOutcome | Promise<ReadOutcome> {
-    const { level, turn } = request;
-    const isNeeded = turn !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
+    const { level, turn: reservation } = request;
+    const isNeeded = reservation !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
     if (!isNeeded) return this.#reads.read(key, token, request);
     const decided = this.#atDecider([key], { ...request, level: 'eventual' }, undefined);
     if (level !== 'eventual') return this.#alsoAtLevel(decided, key, token, request);
@@ -78,31 +78,32 @@ export class DecidedReads {
   }
 
   /** Ends a turn in which nothing was written. If that fails, the turn soon ends by itself. */
-  endTurn(
+  endReservation(
     keys: readonly RecordKey[],
-    turn: string,
+    reservation: string,
     { requestId, timeoutMs }: Pick<RunningRequest, 'requestId' | 'timeoutMs'>,
   ): void {
     const { calls } = this.#context;
-    this.#turns.end(turn);
+    this.#reservations.end(reservation);
     const [peer] = keys.length > 0 ? routeOf(this.#context, keys).peers : [];
-    if (peer) calls.call(peer.node, requestId, timeoutMs, [READ_STEP, [], turn], readStepResult).catch(() => undefined);
+    if (peer)
+      calls.call(peer.node, requestId, timeoutMs, [READ_STEP, [], reservation], readStepResult).catch(() => undefined);
   }
 
   async onCall(
     from: NodeName,
-    [, keys, turn]: ReadStepCall,
+    [, keys, reservation]: ReadStepCall,
     requestId: string,
     deadline: Deadline,
   ): Promise<ReadStepResult> {
     const { catalog, localStore, peers } = this.#context;
-    if (turn !== null && keys.length === 0) this.#turns.end(turn);
+    if (reservation !== null && keys.length === 0) this.#reservations.end(reservation);
     if (!keys.every((key) => catalog.isReplicaHere(key))) throw noReplicaHere();
     const { timeoutMs } = deadline;
-    const request = { requestId, level: 'eventual', timeoutMs, deadline, turn: turn ?? undefined } as const;
-    if (turn !== null && keys.length > 0 && peers.sharingStore().some(({ node }) => node === from)) {
+    const request = { requestId, level: 'eventual', timeoutMs, deadline, turn: reservation ?? undefined } as const;
+    if (reservation !== null && keys.length > 0 && peers.sharingStore().some(({ node }) => node === from)) {
       // That node reads the database itself.
-      await this.#turns.takeHere(turn, keys, request);
+      await this.#reservations.takeHere(reservation, keys, request);
       return [localStore.storeId, null, []];
     }
     try {
@@ -132,9 +133,15 @@ export class DecidedReads {
 
   async #at(peer: Peer, keys: readonly RecordKey[], request: RunningRequest, count: Count): Promise<Outcomes | null> {
     const { calls, clock } = this.#context;
-    const { requestId, deadline, turn = null } = request;
+    const { requestId, deadline, turn: reservation = null } = request;
     const startedAtMs = clock.monotonicMs();
-    const result = await calls.call(peer.node, requestId, deadline.leftMs, [READ_STEP, keys, turn], readStepResult);
+    const result = await calls.call(
+      peer.node,
+      requestId,
+      deadline.leftMs,
+      [READ_STEP, keys, reservation],
+      readStepResult,
+    );
     if (!result) return null;
     const [store, behindMs, records] = result;
     count?.(records.reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0));
@@ -156,11 +163,11 @@ export class DecidedReads {
       const found = this.#reads.read(keys[0] as RecordKey, NO_TOKEN, request);
       return found instanceof Promise ? found.then((later) => [later]) : [found];
     };
-    const { turn } = request;
+    const { turn: reservation } = request;
     const lagging = keys.filter((key) => mayLagNeighbours(this.#context, key));
-    if (keys.length === 0 || (turn === undefined && lagging.length === 0)) return read();
+    if (keys.length === 0 || (reservation === undefined && lagging.length === 0)) return read();
     const prepare = async (): Promise<void> => {
-      if (turn !== undefined) await this.#turns.take(turn, keys, request);
+      if (reservation !== undefined) await this.#reservations.take(reservation, keys, request);
       if (lagging.length > 0)
         await catchUpWithNeighbours(this.#context, lagging, request).catch((error: unknown) => {
           if (isForPeer) throw error;

@@ -7,7 +7,7 @@ import { AbsentRecords } from './absent-records.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
 import { DecidedReads } from './decided-reads.ts';
 import { DivertedWrites } from './diverted-writes.ts';
-import { KeyTurns } from './key-turns.ts';
+import { KeyReservations } from './key-turns.ts';
 import { ReadBeforeWrite } from './read-before-write.ts';
 import { RecordReads } from './record-reads.ts';
 import { RecordWrites } from './record-writes.ts';
@@ -44,10 +44,10 @@ export function buildEventual(context: Dependencies, { awaitedClaims, view }: Co
   const absentRecords = new AbsentRecords(context);
   const diverted = new DivertedWrites(context);
   const recordReads = new RecordReads(context, absentRecords, diverted, (key, bytes) => view.ofBytes(key, bytes));
-  const turns = new KeyTurns(context);
-  const decidedReads = new DecidedReads(context, recordReads, turns);
+  const reservations = new KeyReservations(context);
+  const decidedReads = new DecidedReads(context, recordReads, reservations);
   const readBeforeWrite = new ReadBeforeWrite(context, recordReads, absentRecords);
-  const recordWrites = new RecordWrites(context, readBeforeWrite, awaitedClaims, turns, diverted);
+  const recordWrites = new RecordWrites(context, readBeforeWrite, awaitedClaims, reservations, diverted);
   return {
     recordReads,
     decidedReads,

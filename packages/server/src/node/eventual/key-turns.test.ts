@@ -4,10 +4,13 @@ import { codeOf, optionsOf } from '../cluster.testing.ts';
 import { begin } from '../runtime/deadline.ts';
 import { storedKey, stub } from '../store/context.testing.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
-import { KeyTurns } from './key-turns.ts';
+import { KeyReservations } from './key-turns.ts';
 
 function turnsAt({ clock }: StoreAlone, isVerified = true) {
-  const [turns, key] = [new KeyTurns(stub({ clock, status: statusWith(() => ({ isVerified })) })), storedKey('a')];
+  const [turns, key] = [
+    new KeyReservations(stub({ clock, status: statusWith(() => ({ isVerified })) })),
+    storedKey('a'),
+  ];
   const request = (more = {}) => begin(clock, optionsOf({ timeoutMs: 9_000, ...more }));
   return {
     take: () => turns.takeHere('mine', [key], request()),

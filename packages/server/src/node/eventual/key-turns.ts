@@ -9,7 +9,7 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'peers' | 'self' | 'status'>;
 
-interface Turn {
+interface Reservation {
   readonly unlock: () => void;
   readonly beganAtMs: number;
   readonly keys: readonly RecordKey[];
@@ -19,20 +19,20 @@ interface Turn {
 }
 
 /** A turn ends by itself this long after its last read, because its node may be gone. */
-const TURN_MS = 1_000;
+const RESERVATION_MS = 1_000;
 /** A request that begins later than this into its turn has to queue again. */
-const TURN_MS_MAX = 2_000;
+const RESERVATION_MS_MAX = 2_000;
 
 /**
  * Turns on the keys that this store decides. A read-modify-write that has lost a conflict takes one, and other writes then wait until it has
  * written. Otherwise it could lose to them for ever, above all from another node. Turns only give fairness: what keeps an update right is
  * the check in the store's transaction.
  */
-export class KeyTurns {
+export class KeyReservations {
   readonly #context: Dependencies;
   readonly #locks: KeyLocks;
   /** The turns that have begun, by name. */
-  readonly #turns = new Map<string, Turn>();
+  readonly #reservations = new Map<string, Reservation>();
 
   constructor(context: Dependencies) {
     this.#context = context;
@@ -48,10 +48,10 @@ export class KeyTurns {
     const siblings = peers.sharingStore().flatMap((peer) => (peers.gradeOf(peer) === WELL ? peer.node : []));
     for (const node of [self.node, ...siblings].sort()) {
       if (node === self.node) await this.takeHere(name, keys, request);
-      else await this.#ask(node, name, keys, Math.ceil(Math.min(TURN_MS / 2, request.deadline.leftMs / 4)));
+      else await this.#ask(node, name, keys, Math.ceil(Math.min(RESERVATION_MS / 2, request.deadline.leftMs / 4)));
     }
-    const turn = this.#turns.get(name);
-    if (turn) turn.siblings = siblings;
+    const reservation = this.#reservations.get(name);
+    if (reservation) reservation.siblings = siblings;
   }
 
   /** Without keys, it ends the turn. */
@@ -63,10 +63,13 @@ export class KeyTurns {
 
   /** The same at this node alone. */
   takeHere(name: string, keys: readonly RecordKey[], { deadline }: RunningRequest): Promise<void> {
-    const timer = (): CancelTimer => this.#context.clock.timer(TURN_MS, () => this.end(name));
-    const known = this.#turns.get(name);
+    const timer = (): CancelTimer => this.#context.clock.timer(RESERVATION_MS, () => this.end(name));
+    const known = this.#reservations.get(name);
     // A client that only reads must not keep the writers out for ever.
-    if (known && (deadline.startedAtMs - known.beganAtMs > TURN_MS_MAX || !known.keys.includes(keys[0] as RecordKey)))
+    if (
+      known &&
+      (deadline.startedAtMs - known.beganAtMs > RESERVATION_MS_MAX || !known.keys.includes(keys[0] as RecordKey))
+    )
       this.end(name);
     else if (known) {
       known.cancelTimer();
@@ -77,7 +80,12 @@ export class KeyTurns {
       const untilEnded = () =>
         new Promise<void>((unlock) => {
           this.end(name);
-          this.#turns.set(name, { unlock, keys, beganAtMs: this.#context.clock.monotonicMs(), cancelTimer: timer() });
+          this.#reservations.set(name, {
+            unlock,
+            keys,
+            beganAtMs: this.#context.clock.monotonicMs(),
+            cancelTimer: timer(),
+          });
           begin();
         });
       this.#locks.hold({ namespace: '', isExclusive: true, timeoutMs: deadline.leftMs }, keys, untilEnded).catch(fail);
@@ -85,23 +93,23 @@ export class KeyTurns {
   }
 
   end(name: string): void {
-    const turn = this.#turns.get(name);
-    this.#turns.delete(name);
-    turn?.cancelTimer();
-    turn?.unlock();
-    for (const node of turn?.siblings ?? []) void this.#ask(node, name, [], TURN_MS);
+    const reservation = this.#reservations.get(name);
+    this.#reservations.delete(name);
+    reservation?.cancelTimer();
+    reservation?.unlock();
+    for (const node of reservation?.siblings ?? []) void this.#ask(node, name, [], RESERVATION_MS);
   }
 
   /** Runs `store` when it is nobody else's turn on these keys. If it is the request's own, a success ends it. */
   whenUnreserved<Result>(
     writes: readonly { readonly key: RecordKey }[],
-    { turn, deadline }: RunningRequest,
+    { turn: reservation, deadline }: RunningRequest,
     store: () => Promise<readonly Result[]>,
   ): Promise<readonly Result[]> {
-    if (this.#turns.size === 0) return store();
-    if (turn !== undefined && this.#turns.has(turn))
+    if (this.#reservations.size === 0) return store();
+    if (reservation !== undefined && this.#reservations.has(reservation))
       return store().then((results) => {
-        if (!results.some((result) => result instanceof Error)) this.end(turn);
+        if (!results.some((result) => result instanceof Error)) this.end(reservation);
         return results;
       });
     const keys = writes.map(({ key }) => key);

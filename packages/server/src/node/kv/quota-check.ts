@@ -4,7 +4,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import { type Context, hasSeen } from '@meridian/core/record/causality/context';
 import type { Edit } from '@meridian/core/record/edits/edit';
-import { addedBytesMax, editValueInTurn, type PlainValue } from '@meridian/core/record/edits/edit-value';
+import { addedBytesMax, applyEditsInOrder, type PlainValue } from '@meridian/core/record/edits/edit-value';
 import { isLive, type Sibling } from '@meridian/core/record/entries/record';
 import { editsOf, valueIn } from '@meridian/core/record/mutation';
 import { plainBytesOf, type TypedBytes } from '@meridian/core/record/values/compressed-value';
@@ -102,7 +102,7 @@ export class QuotaCheck {
     if (write.isDelete) return -bytesOf({ ...write, valueBytes: replacedBytes });
     if (!write.edits) return Math.max(0, write.valueBytes - replacedBytes);
     const decompressing = { ...this.#context.valueCompressor.synchronous, compress: (value: TypedBytes) => value };
-    const edited = editValueInTurn(live[0] as PlainValue, write.edits, wallMs, decompressing);
+    const edited = applyEditsInOrder(live[0] as PlainValue, write.edits, wallMs, decompressing);
     // An edit that is going to be refused anyway needs no room.
     return typeof edited === 'string' || !edited.value ? 0 : Math.max(0, plainBytesOf(edited.value) - replacedBytes);
   }

@@ -98,10 +98,10 @@ export class Reads {
       const token = this.#collaborators.tokens.openSession(request.session);
       const build = (outcome: ReadOutcome, at: number): KeyReadResult | Promise<KeyReadResult> =>
         this.#decompress(this.#buildResult(namespace, keys[at] as RecordKey, token, outcome, request), request);
-      const showInTurn = (outcome: ReadOutcome, at: number) =>
-        request.inTurn?.(() => build(outcome, at)) ?? build(outcome, at);
+      const buildInTimeSlice = (outcome: ReadOutcome, at: number) =>
+        request.scheduleDecode?.(() => build(outcome, at)) ?? build(outcome, at);
       const toReadResult = (outcome: ReadOutcome, at: number): KeyReadResult | Promise<KeyReadResult> =>
-        mayTakeLong(outcome.record) ? showInTurn(outcome, at) : build(outcome, at);
+        mayTakeLong(outcome.record) ? buildInTimeSlice(outcome, at) : build(outcome, at);
       const fetched = this.#collaborators.decidedReads.readTogether(keys, request, count);
       if (!(fetched instanceof Promise)) return mapAll(fetched, toReadResult);
       return fetched.then((later) => {
@@ -116,14 +116,14 @@ export class Reads {
     namespace: Namespace,
     key: RecordKey,
     record: VersionedRecord | undefined,
-    { takesFields, inTurn }: RequestOptions,
+    { takesFields, scheduleDecode: inTimeSlice }: RequestOptions,
   ): readonly SeenValue[] | Promise<readonly SeenValue[]> {
     if (!record) return NO_VALUES;
     const build = (): readonly SeenValue[] | Promise<readonly SeenValue[]> => {
       const values = this.#valuesOf(namespace, key, record, { takesFields });
       return values.some(isCompressed) ? this.#context.valueCompressor.decompress(values) : values;
     };
-    return inTurn && mayTakeLong(record) ? inTurn(build) : build();
+    return inTimeSlice && mayTakeLong(record) ? inTimeSlice(build) : build();
   }
 
   #measured<Result extends KeyReadResult | readonly KeyReadResult[]>(

@@ -19,7 +19,12 @@ export class Transactions implements TransactionService {
   ): Promise<TransactionResult> {
     checkLimits(operations);
     const committed = await this.#writes.commit(name, { kind: 'transaction', operations, forUpdate }, options);
-    const { outcomes, isRepeat = false, hasTurn = false, isGuess: isOptimistic = false } = committed;
-    return { results: outcomes as readonly KeyOperationResult[], isRepeat, hasTurn, isGuess: isOptimistic };
+    const { outcomes, isRepeat = false, hasTurn: hasReservation = false, isGuess: isOptimistic = false } = committed;
+    return {
+      results: outcomes as readonly KeyOperationResult[],
+      isRepeat,
+      hasTurn: hasReservation,
+      isGuess: isOptimistic,
+    };
   }
 }

@@ -1,6 +1,6 @@
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { editRejectionError } from '@meridian/core/record/edits/edit-refusals';
-import { editValueInTurn, type PlainValue } from '@meridian/core/record/edits/edit-value';
+import { applyEditsInOrder, type PlainValue } from '@meridian/core/record/edits/edit-value';
 import type { WallClock } from '../../ports/clock.ts';
 import type { PutValue, SeenValue, Updated, UpdateMutation } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -33,7 +33,7 @@ export function wholeMutationOf(
       : undefined
     : found && plainValueOf(found);
   const prepared = edits.map((edit) => withDefaultTtl(edit, namespace));
-  const edited = editValueInTurn(start, prepared, wallMs, {
+  const edited = applyEditsInOrder(start, prepared, wallMs, {
     ...valueCompressor.synchronous,
     compress: (value) => value,
   });

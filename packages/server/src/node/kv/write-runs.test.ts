@@ -41,9 +41,9 @@ it('a step whose read cannot be shown still reports its writes', () =>
   onCluster({ us: 1 }, async (cluster) => {
     const { severalKeys } = cluster.node('us-1').service;
     await cluster.put('us-1', 'large', 'x'.repeat(5_000));
-    const inTurn = () => Promise.reject(new Error('This read has failed.'));
+    const scheduleDecode = () => Promise.reject(new Error('This read has failed.'));
     const operations = [{ key: 'large', action: 'get' }, putting('new', 'one') as StepOperation] as const;
-    const outcomes = await severalKeys.commit('default', operations, optionsOf({ inTurn }));
+    const outcomes = await severalKeys.commit('default', operations, optionsOf({ scheduleDecode }));
     expect(outcomes).toEqual([new Error('This read has failed.'), expect.objectContaining({ existed: false })]);
     expect(await cluster.get('us-1', 'new')).toEqual(['one']);
   }));

@@ -63,7 +63,7 @@ export class LayoutAgreement {
     this.#default = ofDefault;
     this.job = new Job(context, {
       name: 'layout-agreement',
-      onTurn: () => this.#watchDifference(),
+      onCheck: () => this.#watchDifference(),
       isDue: () => this.#isDue(),
       pass: () => this.#pass(),
     });

@@ -36,7 +36,7 @@ export class DefaultNamespace {
     this.#isOn = !keepsOldDefaults;
     this.job = new Job(context, {
       name: 'default-namespace',
-      onTurn: () => this.#serveIfSettled(),
+      onCheck: () => this.#serveIfSettled(),
       isDue: () => this.#isDue(),
       pass: () => this.settle(SETTLE),
     });

@@ -35,7 +35,7 @@ export class CorruptRecords {
       name: 'damaged-records',
       everyMs: () => REPLACE_EVERY_MS,
       retryMs: { min: REPLACE_EVERY_MS, max: 2 * REPLACE_EVERY_MS },
-      onTurn: () => this.#expireReport(reportedMs),
+      onCheck: () => this.#expireReport(reportedMs),
       isDue: () => this.#foundAtMs.size > 0,
       pass: () => this.#replaceEach(),
       backlog: () => this.#foundAtMs.size,

@@ -27,7 +27,7 @@ export class CorruptStore {
     const { store, lostKeys, bootstrap } = context;
     this.job = new Job(context, {
       name: 'damaged-files',
-      onTurn: () => (store.corruptFiles ? this.#onCorruption(store.corruptFiles) : this.#expireReport(reportedMs)),
+      onCheck: () => (store.corruptFiles ? this.#onCorruption(store.corruptFiles) : this.#expireReport(reportedMs)),
       isDue: () => !store.corruptFiles && lostKeys.salvage?.stage === 'filling' && bootstrap.isBootstrapped(),
       pass: () => this.#end(),
     });

@@ -126,12 +126,12 @@ export class PendingComparisons {
       this.#needSecondComparison.add(other);
     }
     inBackground(log, 'comparing', scheduleComparisons(store, others));
-    this.job.turnAfter(COMPARE_AFTER_MS);
+    this.job.checkAfter(COMPARE_AFTER_MS);
   }
 
   /** Sessions wait for the comparisons after a retirement, so these begin without the usual pause. */
   hurryAfterRetirement(): void {
-    if (this.#retirements.hasNewlyDue()) this.job.turnAfter(0);
+    if (this.#retirements.hasNewlyDue()) this.job.checkAfter(0);
   }
 
   /** Whether an anti-entropy comparison with any store is pending. If so, this store may lack writes that other stores hold. */

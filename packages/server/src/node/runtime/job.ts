@@ -37,7 +37,7 @@ export interface Work {
   /** The pause before the first turn, if that is another. */
   readonly firstMs?: () => number;
   /** Called at each turn, even during a pass or a backoff. It keeps the part's books, or begins items with `Job.track`. */
-  readonly onTurn?: () => void;
+  readonly onCheck?: () => void;
   /** Whether there is work. It must be cheap, and change nothing. Without it, there always is. */
   readonly isDue?: () => boolean;
   /** Does the work that is due. A long pass ends early once `Job.isStopped` is set. */
@@ -84,7 +84,7 @@ export class Job {
 
   start(): void {
     const delayMs = (this.#work.firstMs ?? this.#work.everyMs)?.();
-    if (delayMs !== undefined) this.turnAfter(delayMs);
+    if (delayMs !== undefined) this.checkAfter(delayMs);
   }
 
   /** Begins nothing more. It does not wait for a running pass, which may hang on a disk or a peer. */
@@ -112,23 +112,23 @@ export class Job {
   }
 
   onTick(): void {
-    if (!this.#work.everyMs && !this.#isStopped && this.#takeTurn() && this.mayRun) this.run();
+    if (!this.#work.everyMs && !this.#isStopped && this.#checkForWork() && this.mayRun) this.run();
   }
 
   /** Moves the next turn of a job with `everyMs`. That turn does not wait for a pass that is still running. */
-  turnAfter(delayMs: number): void {
+  checkAfter(delayMs: number): void {
     const { pass, everyMs } = this.#work;
     if (this.#isStopped || !everyMs) return;
     this.#cancelTimer();
     this.#cancelTimer = this.#context.clock.timer(delayMs, () => {
-      if (this.#takeTurn() && pass) this.#begin(pass);
-      else this.turnAfter(everyMs());
+      if (this.#checkForWork() && pass) this.#begin(pass);
+      else this.checkAfter(everyMs());
     });
   }
 
   /** Returns whether work is due. */
-  #takeTurn(): boolean {
-    this.#work.onTurn?.();
+  #checkForWork(): boolean {
+    this.#work.onCheck?.();
     const isDue = this.#work.isDue?.() ?? true;
     // The work may have become needless, or another node may have done it.
     if (!isDue && this.#running === 0) this.#unfinishedSinceMs = this.#failing = undefined;
@@ -146,7 +146,7 @@ export class Job {
     void this.#watch(pass, (end) => {
       const pauseMs = this.#backoffMs() ?? this.#pauseMs(end, this.#nowMs - startedAtMs);
       this.#pausedUntilMs = this.#nowMs + pauseMs;
-      this.turnAfter(pauseMs);
+      this.checkAfter(pauseMs);
     });
   }
 

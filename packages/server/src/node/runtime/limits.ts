@@ -52,7 +52,7 @@ export const STREAM_LIMITS: StreamLimits = {
 };
 
 /** Turns on busy keys of strong namespaces. */
-export const TURN_LIMITS = {
+export const RESERVATION_LIMITS = {
   /** How long a caller has from its read to its write at first, and at most after it has needed longer. */
   firstMs: 1_000,
   msMax: 10_000,

@@ -23,7 +23,7 @@ import type { BackgroundTask } from '../runtime/background-task.ts';
 import type { LeaseHolders } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
 import { HotKeys } from './busy-keys/hot-keys.ts';
-import { Turns } from './busy-keys/turns.ts';
+import { Reservations } from './busy-keys/turns.ts';
 import type { ChosenFlags } from './registers/chosen/chosen-flags.ts';
 import type { ChosenNotices } from './registers/chosen/chosen-notices.ts';
 import { Learner } from './registers/chosen/learner.ts';
@@ -189,17 +189,17 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
 
   // Busy keys, and transactions.
   const statusNotices = new StatusNotices(context, intents);
-  const turns = new Turns(clock);
-  const hotKeys = new HotKeys(context, statusNotices, turns);
+  const reservations = new Reservations(clock);
+  const hotKeys = new HotKeys(context, statusNotices, reservations);
   const intentResolver = new IntentResolver(context, intents, statusNotices, hotKeys);
   const markerSweep = new MarkerSweep(context, intents, intentResolver, () => unfinished.scanAgain());
   const snapshots = new Snapshots(intents);
   const coordinator = new Coordinator(context, { ...intents, snapshots, intentResolver, hotKeys, random });
-  const transactions = new TransactionRouting(context, coordinator, hotKeys, turns, intentResolver.window);
+  const transactions = new TransactionRouting(context, coordinator, hotKeys, reservations, intentResolver.window);
 
   // Requests for one key.
-  const local = new LocalRequests(context, { proposer, reads, intentReads, acceptor, hotKeys, turns });
-  const optimisticReads = new OptimisticReads(context, { localRequests: local, hotKeys, turns });
+  const local = new LocalRequests(context, { proposer, reads, intentReads, acceptor, hotKeys, turns: reservations });
+  const optimisticReads = new OptimisticReads(context, { localRequests: local, hotKeys, turns: reservations });
   const requests = new RegisterRequests(context, local, hotKeys, optimisticReads);
 
   return {

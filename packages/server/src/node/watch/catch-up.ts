@@ -64,7 +64,7 @@ export class WatcherCatchUp {
       this.#waiting.delete(watcher);
       // A store may answer without a turn of the event loop, and requests must get theirs.
       await yieldToOthers(clock);
-      const next = await this.#turn(watcher).catch((error: unknown) => watcher.fail(error));
+      const next = await this.#step(watcher).catch((error: unknown) => watcher.fail(error));
       if (next === 'again') this.#waiting.add(watcher);
       if (next === 'later') clock.timer(RETRY_MS, () => this.add(watcher));
       if (next === 'blocked') this.addWhenItTakesEvents(watcher);
@@ -73,7 +73,7 @@ export class WatcherCatchUp {
   }
 
   /** Reads one page from each source. */
-  async #turn(watcher: Watcher): Promise<Next> {
+  async #step(watcher: Watcher): Promise<Next> {
     if (!watcher.takesEvents()) return 'blocked';
     const { views, moves, pages } = this.#dependencies;
     const { namespace, own } = watcher;

@@ -175,7 +175,7 @@ export class Watches implements WatchService {
     const { catalog, clock } = this.#context;
     const known = turn === undefined ? undefined : catalog.get(namespace);
     if (turn !== undefined && known?.mode === 'eventual')
-      this.#collaborators.decidedReads.endTurn([recordKey(known.id, key)], turn, options);
+      this.#collaborators.decidedReads.endReservation([recordKey(known.id, key)], turn, options);
     if (known?.mode !== 'strong') return this.#readWhenChanged(namespace, key, waiting, options);
     const deadline = new Deadline(clock, waiting.waitMs);
     const inLine = (ms: number) =>

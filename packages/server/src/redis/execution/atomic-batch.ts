@@ -62,25 +62,25 @@ export async function inAtomicBatch(
   } catch (thrown) {
     addMissing(step, thrown);
   }
-  return options.isReadOnly ? search(step) : searchInTurn(step);
+  return options.isReadOnly ? search(step) : searchSerialized(step);
 }
 
 /**
  * The node's locks are released between attempts. So scripts that name a key after a counter would keep taking the number that another has
  * just found, unless they take turns.
  */
-async function searchInTurn(step: AtomicBatch): Promise<Reply> {
+async function searchSerialized(step: AtomicBatch): Promise<Reply> {
   const { frontEnd, budget, name, options, service } = step.space;
   const untilMs = frontEnd.clock.wallMs() + options.timeoutMs;
   const keys = step.read.filter((key) => service.mayChange(name, key)).map((key) => `${name} ${key}`);
   const [outcome] = await frontEnd.searches.run(keys, budget.queue, () =>
-    Promise.allSettled([frontEnd.clock.wallMs() < untilMs ? search(step) : Promise.reject(NO_TURN)]),
+    Promise.allSettled([frontEnd.clock.wallMs() < untilMs ? search(step) : Promise.reject(QUEUE_TIMEOUT)]),
   );
   if (outcome.status === 'rejected') throw outcome.reason;
   return outcome.value;
 }
 
-const NO_TURN = rejection(
+const QUEUE_TIMEOUT = rejection(
   'RATE_LIMITED',
   'Too many scripts are waiting for the same keys. Nothing was written. Try again later.',
 );
@@ -149,12 +149,12 @@ async function attempt(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
   const { severalKeys } = space.service;
   space.ensureConnected();
   if (read.length === 0 && !replaced?.length) return run(step, [], reserve);
-  const inTurn = space.budget.queue.call.bind(space.budget.queue);
+  const scheduleDecode = space.budget.queue.call.bind(space.budget.queue);
   const options = {
     ...space.options,
     takesFields: true,
     onDecompress: reserve,
-    inTurn,
+    scheduleDecode,
     isLargeStep: read.length > step.named,
     isTentative: step.options.isTentative,
   };

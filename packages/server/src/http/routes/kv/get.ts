@@ -18,7 +18,7 @@ import {
   reidentifier,
   serviceOf,
   withOptimisticRead,
-  withTurn,
+  withReservation,
 } from '../../request/call.ts';
 import { wantedForm } from '../../request/media.ts';
 import { isAllowedPage } from '../../response/cors.ts';
@@ -100,7 +100,7 @@ function read(
   reply: FastifyReply,
 ): void | Promise<void> {
   const key = keyOf(request);
-  const options = withTurn(readOptionsOf(http, request, reply.raw), request);
+  const options = withReservation(readOptionsOf(http, request, reply.raw), request);
   const codings = request.headers['accept-encoding'];
   const takesCompressed = (type: string): boolean =>
     (type === JSON_MEDIA || formOf(request, type) === 'bytes') &&

@@ -187,8 +187,9 @@ function fitTogether(first: QueuedUpdate, other: QueuedUpdate): boolean {
 
 /** A batch has one read and one write. So no update of it may have an option that changes what these return, store or check. */
 function mayShare(options: RequestOptions): boolean {
-  const { session, conditions, writeId, turn, rejectsOverlap, takesCompressed } = options;
+  const { session, conditions, writeId, turn: reservation, rejectsOverlap, takesCompressed } = options;
   return (
-    !isRelaxed(options) && (session ?? conditions ?? writeId ?? turn ?? rejectsOverlap ?? takesCompressed) === undefined
+    !isRelaxed(options) &&
+    (session ?? conditions ?? writeId ?? reservation ?? rejectsOverlap ?? takesCompressed) === undefined
   );
 }

@@ -42,7 +42,7 @@ export class StoreSteps {
     this.#collaborators = collaborators;
     this.job = new Job(context, {
       name: 'rebalancing',
-      onTurn: () => this.#onTurn(),
+      onCheck: () => this.#onCheck(),
       isDue: () => this.#due() !== undefined,
       pass: () => this.#pass(),
       backlog: () => keysToCopy(context),
@@ -50,7 +50,7 @@ export class StoreSteps {
     });
   }
 
-  #onTurn(): void {
+  #onCheck(): void {
     const { catalog, log } = this.#context;
     const running = catalog.layout.savedRunning;
     if (catalog.layout.isChanging) inBackground(log, 'counting copied keys', recordBootstrapProgress(this.#context));

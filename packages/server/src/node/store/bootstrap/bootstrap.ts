@@ -115,7 +115,7 @@ export class Bootstrap {
     this.skipped = new SkippedStores(dependencies.store, dependencies.catalog);
     this.job = new Job(dependencies, {
       name: 'bootstrap',
-      onTurn: () => this.onProgress(),
+      onCheck: () => this.onProgress(),
       isDue: () => !this.isBootstrapped(),
       behindAfterMs: WHOLE_STORE_MS,
     });

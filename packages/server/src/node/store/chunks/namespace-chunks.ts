@@ -43,7 +43,7 @@ export class NamespaceChunks {
   async next(after: RecordKey): Promise<PlacedChunk> {
     const isStale = (): boolean => this.#chunkAfter(after).isStale;
     // A scan that is under way may be of this very chunk.
-    if (isStale()) await this.#inTurn(async () => isStale() && this.#scan(this.#chunkAfter(after), 0));
+    if (isStale()) await this.#enqueueScan(async () => isStale() && this.#scan(this.#chunkAfter(after), 0));
     return this.#chunkAfter(after);
   }
 
@@ -95,10 +95,10 @@ export class NamespaceChunks {
    * that case the scan goes on through them for about `forMs`, and leaves the remaining ones for later. @throws StoreFailedError
    */
   scan(after: RecordKey, forMs: number): Promise<void> {
-    return this.#inTurn(() => this.#scan(this.#chunkAfter(after), forMs));
+    return this.#enqueueScan(() => this.#scan(this.#chunkAfter(after), forMs));
   }
 
-  #inTurn<Result>(scan: () => Promise<Result>): Promise<Result> {
+  #enqueueScan<Result>(scan: () => Promise<Result>): Promise<Result> {
     const scanned = this.#lastScan.then(scan);
     this.#lastScan = scanned.catch(() => undefined);
     return scanned;

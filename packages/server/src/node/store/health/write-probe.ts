@@ -18,7 +18,7 @@ export class WriteProbe {
     this.#context = context;
     this.job = new Job(context, {
       name: 'write-probe',
-      onTurn: () => this.#report(context.clock.monotonicMs()),
+      onCheck: () => this.#report(context.clock.monotonicMs()),
       isDue: () => this.#isDue(),
       pass: () => this.#probe(),
       retryMs: { min: TRY_AGAIN_MS, max: TRY_AGAIN_MS },

@@ -448,7 +448,7 @@ export class StoreIdentity {
         const isFull = error instanceof StoreFullError;
         if (isFull) {
           this.#context.localStore.recordFailure(error);
-          this.#gate.turnAway(storeFull());
+          this.#gate.failWaiting(storeFull());
         }
         this.#cancelTimer();
         this.#cancelTimer = this.#context.clock.timer(RENEW_AGAIN_MS, () => again(isFull));

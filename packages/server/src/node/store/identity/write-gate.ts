@@ -61,7 +61,7 @@ export class WriteGate {
   }
 
   /** Fails the writes that wait now. The gate stays closed, and later writes wait again. */
-  turnAway(error: Error): void {
+  failWaiting(error: Error): void {
     if (this.#held === undefined || this.#isRejected) return;
     this.#held.reject(error);
     this.#held = newHold();

@@ -2,13 +2,13 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { onStore, type StoreAlone } from '../../store/store.testing.ts';
 import { LockWaiters } from './lock-waiters.ts';
-import { Turns } from './turns.ts';
+import { Reservations } from './turns.ts';
 
 const KEY = 'locks.1\0door' as RecordKey;
 
 function lineOn({ clock, time }: StoreAlone) {
   const lock = { isFree: false };
-  const turns = new Turns(clock);
+  const turns = new Reservations(clock);
   const waiters = new LockWaiters({
     clock,
     turns,

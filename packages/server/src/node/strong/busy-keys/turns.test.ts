@@ -1,14 +1,14 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { blank } from '@meridian/core/consensus/transactions/markers';
 import { expect, it } from 'vitest';
-import { TURN_LIMITS } from '../../runtime/limits.ts';
+import { RESERVATION_LIMITS } from '../../runtime/limits.ts';
 import { onStore, type StoreAlone } from '../../store/store.testing.ts';
-import { Turns } from './turns.ts';
+import { Reservations } from './turns.ts';
 
-const { firstMs, msMax } = TURN_LIMITS;
+const { firstMs, msMax } = RESERVATION_LIMITS;
 
 function turnsOn({ clock, time }: StoreAlone) {
-  const turns = new Turns(clock);
+  const turns = new Reservations(clock);
   const request = (name: string, keys: string, waitMs = 60_000) => ({
     name,
     keys: keys.split('') as RecordKey[],

@@ -4,7 +4,7 @@ import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
 import type { CancelTimer, Clock } from '../../../ports/clock.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { KeyQueue } from '../../runtime/key-line.ts';
-import { TURN_LIMITS } from '../../runtime/limits.ts';
+import { RESERVATION_LIMITS } from '../../runtime/limits.ts';
 
 const CALLERS_MAX = 10_000;
 
@@ -22,7 +22,7 @@ export interface ReservationRequest {
   readonly waitMs: number;
 }
 
-export interface TurnWrite<Result> extends ReservationRequest {
+export interface ReservedWrite<Result> extends ReservationRequest {
   run(): Promise<Result>;
   /** `undefined` if the write was refused. */
   valuesAfter(result: Result): ValuesAfter | undefined;
@@ -33,7 +33,7 @@ export interface TurnWrite<Result> extends ReservationRequest {
 interface Caller {
   /** The number of its first request. It keeps this place until it has written, so the oldest caller wins in the end. */
   readonly place: number;
-  turnMs: number;
+  reservationMs: number;
   /** How much of that it has used since its last write. So a caller that only reads holds up the others only once. */
   usedMs: number;
   /** When its first turn since then began. */
@@ -51,7 +51,7 @@ interface Waiter {
   readonly end: (why: 'free' | 'late' | 'overtaken', values?: ValuesAfter) => void;
 }
 
-interface Turn {
+interface Reservation {
   readonly from: NodeName | undefined;
   readonly keys: readonly RecordKey[];
   readonly fromMs: number;
@@ -69,10 +69,10 @@ export function waitMsOf({ leftMs }: Deadline, roundMs: number): number {
  *
  * Turns only decide the order of work. Conditions are still checked by consensus, so nothing breaks if a turn runs out, or a write passes one.
  */
-export class Turns {
+export class Reservations {
   readonly #clock: Clock;
   readonly #callers = new BoundedMap<string, Caller>(CALLERS_MAX);
-  readonly #turns = new Map<string, Turn>();
+  readonly #reservations = new Map<string, Reservation>();
   readonly #held = new Set<RecordKey>();
   /** How many writes of each key are under way. A turn begins only after them. */
   readonly #writes = new Map<RecordKey, number>();
@@ -84,7 +84,7 @@ export class Turns {
   }
 
   has(name: string | undefined): boolean {
-    return name !== undefined && this.#turns.has(name);
+    return name !== undefined && this.#reservations.has(name);
   }
 
   isHeld(key: RecordKey): boolean {
@@ -93,7 +93,7 @@ export class Turns {
 
   /** The nodes whose requests wait for the key, or have a turn on it. */
   nodesInQueue(key: RecordKey): readonly NodeName[] {
-    return [...this.#turns.values(), ...this.#line.waiters].flatMap(({ from, keys }) =>
+    return [...this.#reservations.values(), ...this.#line.waiters].flatMap(({ from, keys }) =>
       from && keys.includes(key) ? from : [],
     );
   }
@@ -106,12 +106,12 @@ export class Turns {
     this.#drop(name);
     const caller = this.#callers.get(name) ?? {
       place: ++this.#arrivals,
-      turnMs: TURN_LIMITS.firstMs,
+      reservationMs: RESERVATION_LIMITS.firstMs,
       usedMs: 0,
       beganAtMs: undefined,
     };
     this.#callers.set(name, caller);
-    if (caller.usedMs >= caller.turnMs) {
+    if (caller.usedMs >= caller.reservationMs) {
       this.#admit();
       return Promise.resolve(undefined);
     }
@@ -119,7 +119,7 @@ export class Turns {
       const end: Waiter['end'] = (why, values) => {
         if (why === 'free') {
           caller.beganAtMs ??= this.#clock.monotonicMs();
-          this.#begin(name, from, keys, caller.turnMs - caller.usedMs);
+          this.#begin(name, from, keys, caller.reservationMs - caller.usedMs);
         }
         resolve(values);
       };
@@ -128,36 +128,36 @@ export class Turns {
   }
 
   /** Begins a turn at once. No other turn may hold one of the keys. If it runs out, `onUnused` can pass it on. */
-  give(name: string, keys: readonly RecordKey[], turnMs: number, onUnused?: () => void): void {
-    this.#begin(name, undefined, keys, turnMs, onUnused);
+  give(name: string, keys: readonly RecordKey[], reservationMs: number, onUnused?: () => void): void {
+    this.#begin(name, undefined, keys, reservationMs, onUnused);
   }
 
   #begin(
     name: string,
     from: NodeName | undefined,
     keys: readonly RecordKey[],
-    turnMs: number,
+    reservationMs: number,
     onUnused?: () => void,
   ): void {
-    const cancelTimer = this.#clock.timer(Math.ceil(turnMs), () => {
+    const cancelTimer = this.#clock.timer(Math.ceil(reservationMs), () => {
       this.#release(name);
       onUnused?.();
       this.#admit();
     });
-    this.#turns.set(name, { from, keys, fromMs: this.#clock.monotonicMs(), cancelTimer });
+    this.#reservations.set(name, { from, keys, fromMs: this.#clock.monotonicMs(), cancelTimer });
     for (const key of keys) this.#held.add(key);
   }
 
   /** Ends all turns, and lets everybody go ahead who waits. */
   stop(): void {
     for (const waiter of this.#line.waiters) this.#dismiss(waiter);
-    for (const name of this.#turns.keys()) this.#release(name);
+    for (const name of this.#reservations.keys()) this.#release(name);
   }
 
   /** Like `stop`, for one key. Its writes go to another node now, so each turn here would only run out. */
   vacate(key: RecordKey): void {
     for (const waiter of this.#line.waiters.filter(({ keys }) => keys.includes(key))) this.#dismiss(waiter);
-    for (const [name, { keys }] of this.#turns) if (keys.includes(key)) this.#release(name);
+    for (const [name, { keys }] of this.#reservations) if (keys.includes(key)) this.#release(name);
     this.#admit();
   }
 
@@ -170,7 +170,7 @@ export class Turns {
   }
 
   /** Runs a write at once if its caller has a turn, which ends with it, and otherwise after those who came earlier. */
-  write<Result>(write: TurnWrite<Result>): Promise<Result> {
+  write<Result>(write: ReservedWrite<Result>): Promise<Result> {
     const { name, keys, waitMs, ifOvertaken } = write;
     if (this.has(name)) return this.#run(write);
     const place = this.#afterWrite(name)?.place ?? ++this.#arrivals;
@@ -184,10 +184,13 @@ export class Turns {
     });
   }
 
-  async #run<Result>(write: TurnWrite<Result>): Promise<Result> {
+  async #run<Result>(write: ReservedWrite<Result>): Promise<Result> {
     const { name, keys } = write;
-    const [arrivedBefore, turn] = [this.#arrivals, name === undefined ? undefined : this.#turns.get(name)];
-    turn?.cancelTimer();
+    const [arrivedBefore, reservation] = [
+      this.#arrivals,
+      name === undefined ? undefined : this.#reservations.get(name),
+    ];
+    reservation?.cancelTimer();
     this.#countWrites(keys, 1);
     let values: ValuesAfter | undefined;
     try {
@@ -196,7 +199,7 @@ export class Turns {
       return result;
     } finally {
       this.#countWrites(keys, -1);
-      if (name !== undefined && this.#turns.get(name) === turn) this.#release(name);
+      if (name !== undefined && this.#reservations.get(name) === reservation) this.#release(name);
       this.#afterWrite(name);
       if (name !== undefined && values) this.#callers.delete(name);
       this.#admit(values, arrivedBefore);
@@ -212,8 +215,8 @@ export class Turns {
   #afterWrite(name: string | undefined): Caller | undefined {
     const caller = name === undefined ? undefined : this.#callers.get(name);
     if (caller?.beganAtMs === undefined) return caller;
-    if (caller.usedMs >= caller.turnMs)
-      caller.turnMs = Math.min(TURN_LIMITS.msMax, 2 * (this.#clock.monotonicMs() - caller.beganAtMs));
+    if (caller.usedMs >= caller.reservationMs)
+      caller.reservationMs = Math.min(RESERVATION_LIMITS.msMax, 2 * (this.#clock.monotonicMs() - caller.beganAtMs));
     [caller.usedMs, caller.beganAtMs] = [0, undefined];
     return caller;
   }
@@ -227,7 +230,7 @@ export class Turns {
   }
 
   #wait(request: Omit<Waiter, 'arrival'>, waitMs: number): void {
-    const isFull = this.#line.waiters.length >= TURN_LIMITS.waitingMax;
+    const isFull = this.#line.waiters.length >= RESERVATION_LIMITS.waitingMax;
     const cancelTimer = this.#clock.timer(isFull ? 0 : waitMs, () => {
       this.#dismiss(waiter);
       this.#admit();
@@ -266,12 +269,12 @@ export class Turns {
   }
 
   #release(name: string): void {
-    const [turn, caller] = [this.#turns.get(name), this.#callers.get(name)];
-    if (!turn) return;
-    turn.cancelTimer();
+    const [reservation, caller] = [this.#reservations.get(name), this.#callers.get(name)];
+    if (!reservation) return;
+    reservation.cancelTimer();
     // Timers may fire a little early.
-    if (caller) caller.usedMs += this.#clock.monotonicMs() - turn.fromMs + 1;
-    this.#turns.delete(name);
-    for (const key of turn.keys) this.#held.delete(key);
+    if (caller) caller.usedMs += this.#clock.monotonicMs() - reservation.fromMs + 1;
+    this.#reservations.delete(name);
+    for (const key of reservation.keys) this.#held.delete(key);
   }
 }

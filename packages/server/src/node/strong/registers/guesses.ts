@@ -14,7 +14,7 @@ import type { Served } from '../../routing/outcomes.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { HotKeys } from '../busy-keys/hot-keys.ts';
-import type { Turns } from '../busy-keys/turns.ts';
+import type { Reservations } from '../busy-keys/turns.ts';
 import type { LocalRequests } from './local-requests.ts';
 
 type Dependencies = Pick<
@@ -25,7 +25,7 @@ type Dependencies = Pick<
 interface Collaborators {
   readonly localRequests: LocalRequests;
   readonly hotKeys: HotKeys;
-  readonly turns: Turns;
+  readonly turns: Reservations;
 }
 
 export interface OptimisticRead {
@@ -78,8 +78,8 @@ export class OptimisticReads {
   }
 
   /** The guess of this node's own store, which must be a replica of the key. */
-  async here(key: RecordKey, hasTurn = false): Promise<OptimisticRead | undefined> {
-    if ((!hasTurn && this.#isContended(key)) || !this.#isSteadilyConnected(key) || this.#isMajorityNear(key))
+  async here(key: RecordKey, hasReservation = false): Promise<OptimisticRead | undefined> {
+    if ((!hasReservation && this.#isContended(key)) || !this.#isSteadilyConnected(key) || this.#isMajorityNear(key))
       return undefined;
     const [chosen, accepted = null] = await this.#collaborators.localRequests.latestValues(key);
     if (chosen === undefined || isChanging(chosen, accepted)) return undefined;

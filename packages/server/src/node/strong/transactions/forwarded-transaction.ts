@@ -93,16 +93,19 @@ function changeIn([value, edit]: StepChange): Mutation {
   return { kind: 'put', value: { body, contentType, ttlMs, expiresAtMs: expiresAtMs ?? undefined } };
 }
 
-export function sentOutcome({ outcome, hasTurn }: Routed, hotKeys: readonly string[]): TransactResult {
+export function sentOutcome({ outcome, hasTurn: hasReservation }: Routed, hotKeys: readonly string[]): TransactResult {
   if (outcome.kind === 'failed')
-    return [outcome.kind, encodeResults([outcome.result]), outcome.at, outcome.reason, hasTurn, hotKeys];
-  return [outcome.kind, encodeResults('results' in outcome ? outcome.results : []), 0, '', hasTurn, hotKeys];
+    return [outcome.kind, encodeResults([outcome.result]), outcome.at, outcome.reason, hasReservation, hotKeys];
+  return [outcome.kind, encodeResults('results' in outcome ? outcome.results : []), 0, '', hasReservation, hotKeys];
 }
 
-export function outcomeIn([sent, bytes, at, reason, hasTurn]: TransactResult): Routed {
+export function outcomeIn([sent, bytes, at, reason, hasReservation]: TransactResult): Routed {
   const kind = sent as TransactionOutcome['kind'];
   const results = decodeResults(bytes);
   if (kind === 'failed')
-    return { outcome: { kind, at, reason: reason as VerdictKind, result: results[0] as StepResult }, hasTurn };
-  return { outcome: kind === 'applied' || kind === 'repeated' ? { kind, results } : { kind }, hasTurn };
+    return {
+      outcome: { kind, at, reason: reason as VerdictKind, result: results[0] as StepResult },
+      hasTurn: hasReservation,
+    };
+  return { outcome: kind === 'applied' || kind === 'repeated' ? { kind, results } : { kind }, hasTurn: hasReservation };
 }

@@ -53,7 +53,7 @@ export class MarkerSweep {
     this.#scanAgain = scanAgain;
     this.job = new Job(context, {
       name: 'transactions',
-      onTurn: () => this.#inspectDue(),
+      onCheck: () => this.#inspectDue(),
       isDue: () => this.count > 0,
       backlog: () => this.count,
     });

@@ -100,7 +100,7 @@ export class ChosenFlags {
         name: 'chosen-flags',
         everyMs: () => CHECK_INTERVAL_MS,
         retryMs: { min: CHECK_INTERVAL_MS, max: CHECK_INTERVAL_MS },
-        onTurn: () => this.#writeDue(),
+        onCheck: () => this.#writeDue(),
         isDue: () => this.count > 0,
         backlog: () => this.count,
       },

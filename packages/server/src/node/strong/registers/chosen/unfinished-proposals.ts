@@ -89,7 +89,7 @@ export class UnfinishedProposals {
       name: 'proposals',
       // The pause is random, so that one replica usually checks first and finishes the proposals for all.
       everyMs: () => CHECK_INTERVAL_MS + (finishing.random.uint32() % CHECK_INTERVAL_MS),
-      onTurn: () => this.#check(),
+      onCheck: () => this.#check(),
       isDue: () => this.#hasOld(),
       backlog: () => this.count + this.#running.size,
     });

@@ -76,7 +76,9 @@ export class AskReplicas {
       this.#pending += keys.length;
       try {
         const isSlow = keys.length === 1 && this.isSlow(keys[0] as RecordKey, questions[0] as Question);
-        return await (isSlow ? this.#askInTurn(to, batch) : this.#askPeer(to, batch, this.#shortenedFor(to, batch)));
+        return await (isSlow
+          ? this.#askAfterTransfer(to, batch)
+          : this.#askPeer(to, batch, this.#shortenedFor(to, batch)));
       } finally {
         this.#pending -= keys.length;
       }
@@ -89,7 +91,7 @@ export class AskReplicas {
    * Asks only after a large value of the key has arrived. A question that overtook it would find the replica without the value, and have
    * the value sent again, or make the replica refuse it.
    */
-  async #askInTurn(to: StoreName, batch: QuestionBatch): Promise<Replies | undefined> {
+  async #askAfterTransfer(to: StoreName, batch: QuestionBatch): Promise<Replies | undefined> {
     const key = batch.keys[0] as RecordKey;
     const short = this.#shortenedFor(to, batch);
     for (

@@ -1,7 +1,7 @@
 import type { Clock } from '../../../../ports/clock.ts';
 
 /** Questions wait for at most this many further turns of the event loop. */
-const TURNS_MAX = 8;
+const ITERATIONS_MAX = 8;
 /** They wait for no further turn after this time. Under overload turns are long, and each brings enough for a round. */
 const WAIT_MS_MAX = 50;
 
@@ -15,7 +15,7 @@ export class BatchTrigger {
   /** The request of the first question that waits. It is `undefined` if none does. */
   #firstRequestId: string | undefined;
   #sinceMs = 0;
-  #turns = 0;
+  #iterations = 0;
   #hasNewWrites = false;
   /** Whether several requests share this batch, and whether several shared the last. Otherwise there is probably nobody to wait for. */
   #isShared = false;
@@ -30,21 +30,21 @@ export class BatchTrigger {
     if (this.#firstRequestId === undefined) {
       this.#firstRequestId = requestId;
       this.#sinceMs = this.#clock.monotonicMs();
-      this.#turns = 0;
+      this.#iterations = 0;
       this.#wasShared = this.#isShared;
       this.#isShared = false;
-      this.#clock.soon(this.#onTurn);
+      this.#clock.soon(this.#onIteration);
     }
     this.#isShared ||= requestId !== this.#firstRequestId;
     this.#hasNewWrites ||= isWrite;
   }
 
-  readonly #onTurn = (): void => {
+  readonly #onIteration = (): void => {
     const expectsMore = this.#hasNewWrites && (this.#isShared || this.#wasShared);
     this.#hasNewWrites = false;
-    if (expectsMore && this.#turns < TURNS_MAX && this.#clock.monotonicMs() - this.#sinceMs < WAIT_MS_MAX) {
-      this.#turns += 1;
-      this.#clock.soon(this.#onTurn);
+    if (expectsMore && this.#iterations < ITERATIONS_MAX && this.#clock.monotonicMs() - this.#sinceMs < WAIT_MS_MAX) {
+      this.#iterations += 1;
+      this.#clock.soon(this.#onIteration);
       return;
     }
     this.#firstRequestId = undefined;
