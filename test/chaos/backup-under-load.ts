@@ -8,7 +8,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { openDirectoryTarget } from '@meridian/server/adapters/backup/folder-target';
+import { openDirectoryTarget } from '@meridian/server/adapters/backup/directory-target';
 import { copiesOf, listBackup } from '@meridian/server/node/backup/listing';
 import { inParallel } from '@meridian/server/node/runtime/timing';
 import { newCluster } from '../support/cluster.ts';

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { filledOnce } from '../support/cache-folder.ts';
+import { filledOnce } from '../support/cache-directory.ts';
 import { ROOT } from '../support/installed-packages.ts';
 import { toolsEnvironment } from './tools.ts';
 

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { filledOnce } from '../support/cache-folder.ts';
+import { filledOnce } from '../support/cache-directory.ts';
 import { libraryDirectories, unpackDebianPackages } from '../support/debian-packages.ts';
 import { MissingError } from '../support/missing-error.ts';
 import { requireLinux } from '../support/requirements.ts';

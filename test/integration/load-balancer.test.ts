@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { ResponseCutter } from '../proxies/answer-cutter.ts';
 import {
   APACHE_OF_MANUAL,
   CONFIGURATIONS,
@@ -15,6 +14,7 @@ import {
 } from '../proxies/configurations.ts';
 import { AUTHORIZED, clientAt, freshName, ProxiedCluster, STRONG } from '../proxies/proxied-cluster.ts';
 import { startProxy } from '../proxies/proxy.ts';
+import { ResponseCutter } from '../proxies/response-cutter.ts';
 import { SINGLE_WRITES, type SingleWrite, Trial } from '../proxies/single-writes.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeBasePort } from '../support/free-ports.ts';

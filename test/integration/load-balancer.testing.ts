@@ -1,9 +1,9 @@
 import { beforeAll, describe, expect, it, vi } from 'vitest';
-import { ResponseCutter } from '../proxies/answer-cutter.ts';
 import * as calls from '../proxies/client-calls.ts';
 import type { Configuration } from '../proxies/configurations.ts';
 import { clientAt, freshName, type ProxiedCluster, STRONG } from '../proxies/proxied-cluster.ts';
 import { startProxy } from '../proxies/proxy.ts';
+import { ResponseCutter } from '../proxies/response-cutter.ts';
 import { SINGLE_WRITES, Trial } from '../proxies/single-writes.ts';
 
 /** 1,024 bytes, which take three times as many in a URL. */

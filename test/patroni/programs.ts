@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { globSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { serverUser } from '@meridian/server/cli/postgres/postgres-programs';
-import { filledOnce } from '../support/cache-folder.ts';
+import { filledOnce } from '../support/cache-directory.ts';
 import { libraryDirectories, unpackFromDebianSuite } from '../support/debian-packages.ts';
 import { MissingError } from '../support/missing-error.ts';
 import { patroniPackages, requireSystemPackage } from '../support/system-packages.ts';

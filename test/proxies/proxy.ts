@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { cacheDirectory } from '../support/cache-folder.ts';
+import { cacheDirectory } from '../support/cache-directory.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { ask } from '../support/http.ts';

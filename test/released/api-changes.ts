@@ -1,6 +1,6 @@
-import { respondToChanges } from './answer-changes.ts';
 import type { Content, OpenApi, Operation, Parameter, Result, Schema } from './openapi.ts';
 import { requestChanges } from './request-changes.ts';
+import { respondToChanges } from './response-changes.ts';
 
 /** Of a call, or a part of it, that is not built yet, programs expect nothing. */
 const NOT_BUILT = '501';

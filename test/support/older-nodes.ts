@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { filledOnce } from './cache-folder.ts';
+import { filledOnce } from './cache-directory.ts';
 
 /** Not the newest of each line: these have the faults that docs/internals/runtime.md lists. */
 export const OLDER_NODES = ['20.20.2', '22.15.0', '24.11.0'] as const;

@@ -1,6 +1,6 @@
 import { globSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { filledOnce } from './cache-folder.ts';
+import { filledOnce } from './cache-directory.ts';
 import { libraryDirectories, unpackDebianPackages } from './debian-packages.ts';
 import { MissingError } from './missing-error.ts';
 import { requireDownload } from './requirements.ts';

@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { rmdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { filledOnce } from './cache-folder.ts';
+import { filledOnce } from './cache-directory.ts';
 import { unpackDebianPackages, unpackDebianProgram } from './debian-packages.ts';
 import { MissingError } from './missing-error.ts';
 import { isOffline, requireDownload, requireLaterTier, requireLinux } from './requirements.ts';

@@ -3,17 +3,17 @@ import { ALL_GRANTS } from '@meridian/core/cluster/access/grants';
 import type { ComponentChildren, VNode } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';
 import { Backups } from './backups.tsx';
-import { HotKeys } from './busy-keys.tsx';
 import { Connection } from './connection.ts';
 import { failureText, isRejected, needsToken } from './failure.ts';
+import { HotKeys } from './hot-keys.tsx';
 import { Keys } from './keys/keys.tsx';
 import { Login } from './login.tsx';
 import { Overview } from './overview/overview.tsx';
 import { VIEWS, type View } from './place.ts';
-import { type UserPermissions, userPermissionsOf } from './rights.ts';
 import { SlowRequests } from './slow-requests.tsx';
 import { usePlace } from './use-place.ts';
-import { usePolling } from './use-repeated.ts';
+import { usePolling } from './use-polling.ts';
+import { type UserPermissions, userPermissionsOf } from './user-permissions.ts';
 
 const EVERY_MS = 5_000;
 

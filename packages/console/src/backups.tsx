@@ -4,7 +4,7 @@ import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from './connection.ts';
 import { failureText } from './failure.ts';
-import { usePolling } from './use-repeated.ts';
+import { usePolling } from './use-polling.ts';
 
 const EVERY_MS = 2_000;
 

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Release } from '../../released/releases.ts';
-import { filledOnce } from '../../support/cache-folder.ts';
+import { filledOnce } from '../../support/cache-directory.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
 import { etcdVersion, startEtcd } from '../etcd.ts';
 import { freeBasePort } from '../ports.ts';

@@ -8,7 +8,7 @@ import type { Sequence } from '@meridian/core/base/ids';
 import { BACKUP_MARKER } from '@meridian/core/protocol/backup-names';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { CodedBackup } from '@meridian/server/adapters/backup/coded-backup';
-import { openDirectoryTarget } from '@meridian/server/adapters/backup/folder-target';
+import { openDirectoryTarget } from '@meridian/server/adapters/backup/directory-target';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { writeSegment } from '@meridian/server/restore/segments.testing';
 import { startNode } from '@meridian/server/serve/assemble-node';

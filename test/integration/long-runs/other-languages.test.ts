@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, request, type Server, type ServerRe
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { cacheDirectory } from '../../support/cache-folder.ts';
+import { cacheDirectory } from '../../support/cache-directory.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
 import { ROOT, runProgram } from '../../support/installed-packages.ts';

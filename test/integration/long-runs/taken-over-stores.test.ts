@@ -9,7 +9,7 @@ import { NO_SEQUENCE, type StoreName } from '@meridian/core/base/ids';
 import { Batch } from '@meridian/server/adapters/leveldb/batch';
 import { Database } from '@meridian/server/adapters/leveldb/database';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
-import { LegacyLmdbStore } from '@meridian/server/adapters/lmdb/released-store';
+import { LegacyLmdbStore } from '@meridian/server/adapters/lmdb/legacy-lmdb-store';
 import type { Store } from '@meridian/server/ports/store';
 import { open as openLmdb } from 'lmdb';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';

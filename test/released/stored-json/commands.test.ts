@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RegionName } from '@meridian/core/base/ids';
-import { temporaryDirectory } from '@meridian/server/adapters/temporary-folder.testing';
+import { temporaryDirectory } from '@meridian/server/adapters/temporary-directory.testing';
 import { WanNetwork } from '@meridian/server/adapters/wan/wan-network';
 import { type Control, readControl } from '@meridian/server/cli/demo/control';
 import { parseRow, rowText } from '@meridian/server/cli/transfer/row';

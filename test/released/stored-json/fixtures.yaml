@@ -15,7 +15,7 @@ fixtures:
     note: own-writes
     json: '{"rollback":"suspected","held":[]}'
   removed:
-    parsedIn: [server/src/node/store/notes/removed-notes.ts]
+    parsedIn: [server/src/node/store/metadata/removed-summaries.ts]
     note: removed/shop.1
     json: '{"upTo":9,"seen":[["us-1.a",7]],"expiredUpToMs":1000,"unshownAtMs":2000,"scope":["tag",[["us-1.a","#8"]]]}'
   chunks:
@@ -23,7 +23,7 @@ fixtures:
     note: namespace-chunks
     json: '{"id":"shop.1","rules":"1f","holders":[["us-1","eu-1"]],"chunks":[["shop.1\u0000m",3,40,1,5000,1000,0,[[0,"ff"]]]]}'
   protocol:
-    parsedIn: [server/src/node/cluster/upgrade.ts, server/src/adapters/leveldb/damage/salvage.ts]
+    parsedIn: [server/src/node/cluster/upgrade.ts, server/src/adapters/leveldb/corruption/salvage.ts]
     note: protocol
     json: '{"madeBy":14,"needed":16,"neededByAll":15}'
   protocol-of-new-store:
@@ -83,7 +83,7 @@ fixtures:
     parsedIn: [server/src/serve/open-backup-target.ts]
     json: '{"format":1,"cluster":"shop","store":"us-1.a","isEncrypted":true}'
   backup-settings:
-    parsedIn: [server/src/node/backup/copy-notes.ts]
+    parsedIn: [server/src/node/backup/copy-sidecars.ts]
     json: '{"publicKey":"age1key","region":"eu"}'
   backup-summary:
     parsedIn: [server/src/node/backup/segment-summary.ts]
@@ -109,7 +109,7 @@ fixtures:
     parsedIn: [server/src/adapters/leveldb/log/log-entry.ts]
     json: '{"id":"us-1.a","positions":[["eu-1.b",{"cursor":7,"applied":6,"isFilled":true}]],"forgotten":["eu-1.a"],"notes":[["a","b"]]}'
   corruption-report:
-    parsedIn: [server/src/adapters/leveldb/damage/damaged-file.ts]
+    parsedIn: [server/src/adapters/leveldb/corruption/corrupt-file.ts]
     json: '[{"name":"000007.ldb","blocks":[{"first":"ra","last":"rm"}]}]'
   postgres-presence:
     parsedIn: [server/src/adapters/postgres/presence.ts]
@@ -137,9 +137,9 @@ exempt:
     - server/src/node/gc/kept-rows.ts
     - server/src/node/store/chunks/saved-sizes.ts
     - server/src/node/store/losses/missed-deletes.ts
-    - server/src/node/store/notes/backup-holds.ts
-    - server/src/node/store/notes/promise-note.ts
-    - server/src/node/strong/registers/leases/grant-note.ts
+    - server/src/node/store/metadata/backup-holds.ts
+    - server/src/node/store/metadata/expiry-promise-entry.ts
+    - server/src/node/strong/registers/leases/durable-grant-list.ts
   names that users choose:
     - core/src/base/json/lists.ts
     - core/src/record/values/collection-text.ts

@@ -14,7 +14,7 @@ import { ownWritesOf, recordOwnWrites } from '@meridian/server/node/store/bootst
 import { type SavedNamespace, saveChunks, savedChunks } from '@meridian/server/node/store/chunks/saved-chunks';
 import { SILENT_LOG, storedKey, stub } from '@meridian/server/node/store/context.testing';
 import { isFenced, Losses } from '@meridian/server/node/store/losses/losses';
-import { type Removed, RemovedSummaries } from '@meridian/server/node/store/notes/removed-notes';
+import { type Removed, RemovedSummaries } from '@meridian/server/node/store/metadata/removed-summaries';
 import { onStore } from '@meridian/server/node/store/store.testing';
 import { SharedGrants } from '@meridian/server/node/strong/registers/leases/shared-grants';
 import { SALVAGE_METADATA, type Salvage, type Store, salvageIn } from '@meridian/server/ports/store';

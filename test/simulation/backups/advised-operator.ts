@@ -1,7 +1,7 @@
 import { fail } from 'node:assert';
 import { explainBackupErrors, warningText } from '@meridian/server/cli/backup/backup-reports';
+import type { RestoreCluster, Warning } from '@meridian/server/restore/contract/dependencies';
 import { RestoreRejected } from '@meridian/server/restore/contract/restore-errors';
-import type { RestoreCluster, Warning } from '@meridian/server/restore/contract/surroundings';
 import { planOrAdvise } from '@meridian/server/restore/plan/alternatives';
 import type { RestorePlan, WantedRestore } from '@meridian/server/restore/plan/restore-plan';
 import type { BackupSource } from '@meridian/server/restore/read/read-backup';

@@ -1,7 +1,7 @@
 import { type NodeName, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { segmentsOf } from '@meridian/core/protocol/backup-names';
-import { corruptionName } from '@meridian/server/node/backup/copy-notes';
+import { corruptionName } from '@meridian/server/node/backup/copy-sidecars';
 import { listBackup } from '@meridian/server/node/backup/listing';
 import { pruneBackup } from '@meridian/server/restore/manage/prune-backup';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';

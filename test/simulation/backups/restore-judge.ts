@@ -2,7 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
-import type { Warning } from '@meridian/server/restore/contract/surroundings';
+import type { Warning } from '@meridian/server/restore/contract/dependencies';
 import type { RestorePlan, WantedRestore } from '@meridian/server/restore/plan/restore-plan';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';

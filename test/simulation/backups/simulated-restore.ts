@@ -3,7 +3,7 @@ import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
 import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
 import { decodePast } from '@meridian/core/consensus/codec/past-codec';
 import { renderNamespace } from '@meridian/server/http/routes/namespaces/render-namespace';
-import type { Observer, RestoreCluster, Time, Warning } from '@meridian/server/restore/contract/surroundings';
+import type { Observer, RestoreCluster, Time, Warning } from '@meridian/server/restore/contract/dependencies';
 import { planRestore } from '@meridian/server/restore/plan/plan-restore';
 import type { WantedRestore } from '@meridian/server/restore/plan/restore-plan';
 import { type BackupSource, readBackup } from '@meridian/server/restore/read/read-backup';

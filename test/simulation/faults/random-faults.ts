@@ -10,7 +10,7 @@ import { SimulatedServer } from '../ports/simulated-database.ts';
 import { CALM } from '../ports/simulated-network.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
 import type { Fault, Run } from '../runner/parts.ts';
-import { damageDisk } from './damaged-disk.ts';
+import { damageDisk } from './corrupt-disk.ts';
 import { retireForAWhile } from './retirement.ts';
 
 const HOUR_MS = 3_600_000;

@@ -3,7 +3,7 @@ import { type Mutation, scenario, seeds } from './mutation.ts';
 const BATCH = 'packages/server/src/node/kv/batching/update-batch.ts';
 const QUEUES = 'packages/server/src/node/kv/batching/update-queues.ts';
 const RESOLVER = 'packages/server/src/node/strong/transactions/intent-resolver.ts';
-const RESPONSE = 'packages/server/src/node/kv/batching/uncommitted-answer.ts';
+const RESPONSE = 'packages/server/src/node/kv/batching/uncommitted-result.ts';
 
 /** Updates of the same strong keys share a commit, and each ends as it would alone. */
 export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {

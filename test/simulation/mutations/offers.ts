@@ -111,7 +111,7 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a caller that has outlasted its turn gets a longer one',
     edits: [
       {
-        file: 'packages/server/src/node/strong/busy-keys/turns.ts',
+        file: 'packages/server/src/node/strong/contention/reservations.ts',
         find: 'if (caller.usedMs >= caller.reservationMs)\n      caller.reservationMs',
         replacement: 'if (false) caller.reservationMs',
       },
@@ -122,7 +122,7 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a waiter keeps its place between its requests',
     edits: [
       {
-        file: 'packages/server/src/node/strong/busy-keys/lock-waiters.ts',
+        file: 'packages/server/src/node/strong/contention/lock-waiters.ts',
         find: '      queue.get(name)?.wake();',
         replacement: '      queue.delete(name);',
       },

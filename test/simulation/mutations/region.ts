@@ -149,7 +149,7 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'writes wait for an update that has its turn',
     edits: [
       {
-        file: 'packages/server/src/node/eventual/key-turns.ts',
+        file: 'packages/server/src/node/eventual/key-reservations.ts',
         find: 'if (this.#reservations.size === 0) return store();',
         replacement: 'if (reservation === undefined) return store();',
       },

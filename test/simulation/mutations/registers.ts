@@ -271,7 +271,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store promises for removed registers what it had promised for them',
     edits: [
       {
-        file: 'packages/server/src/node/store/notes/register-floors.ts',
+        file: 'packages/server/src/node/store/metadata/register-floors.ts',
         find: 'round > before.round || version > before.version',
         replacement: 'round < 0',
       },
@@ -347,7 +347,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a turn holds at all nodes of a store',
     edits: [
       {
-        file: 'packages/server/src/node/eventual/key-turns.ts',
+        file: 'packages/server/src/node/eventual/key-reservations.ts',
         find: '[self.node, ...siblings].sort()',
         replacement: '[self.node]',
       },

@@ -8,7 +8,7 @@ export const SMALL_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a new record supersedes the removed writes of former replicas',
     edits: [
       {
-        file: `${NODE}/store/notes/removed-notes.ts`,
+        file: `${NODE}/store/metadata/removed-summaries.ts`,
         find: '?? removedIn(removed, partition)',
         replacement:
           '?? new Map([...removed.seen].filter(([id]) => catalog.holders(key).some(({ store }) => id.startsWith(store))))',

@@ -205,7 +205,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '10: an intent on a key without a row stands above the floor',
     edits: [
       {
-        file: 'packages/core/src/consensus/paxos/reservation.ts',
+        file: 'packages/core/src/consensus/paxos/reserved-ballot.ts',
         find: 'blank(versionBefore(null, floor))',
         replacement: 'blank(0)',
       },
@@ -321,7 +321,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '11: a held store accepts no value with a note',
     edits: [
       {
-        file: 'packages/server/src/node/store/notes/backup-holds.ts',
+        file: 'packages/server/src/node/store/metadata/backup-holds.ts',
         find: 'if (!accepted || !mayResolveIntent(key, accepted.value)) return false;',
         replacement: 'if (record) return false;',
       },
@@ -348,7 +348,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '11: a held store removes no register',
     edits: [
       {
-        file: 'packages/server/src/node/store/notes/backup-holds.ts',
+        file: 'packages/server/src/node/store/metadata/backup-holds.ts',
         find: 'if (!record) return before !== undefined && isRegisterBytes(before);',
         replacement: 'if (!record) return false;',
       },
@@ -382,7 +382,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the meeting node lies in a region of its namespace',
     edits: [
       {
-        file: 'packages/server/src/node/strong/busy-keys/hot-keys.ts',
+        file: 'packages/server/src/node/strong/contention/hot-keys.ts',
         find: 'if (!catalog.isPlacedIn(namespace, peer.region)) continue;',
         replacement: '',
       },

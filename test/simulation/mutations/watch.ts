@@ -152,7 +152,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a node says so if it cannot write flags in time',
     edits: [
       {
-        file: 'packages/server/src/node/wiring/connect-parts.ts',
+        file: 'packages/server/src/node/wiring/connect-components.ts',
         find: 'registers: strong.learner.isOverdue',
         replacement: 'registers: false',
       },

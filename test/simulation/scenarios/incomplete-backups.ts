@@ -1,7 +1,7 @@
 // A store silently loses rows, and then writes a full copy.
 
 import { deepStrictEqual, doesNotMatch, match } from 'node:assert';
-import { corruptionName, incompleteIn, namesToPrune } from '@meridian/server/node/backup/copy-notes';
+import { corruptionName, incompleteIn, namesToPrune } from '@meridian/server/node/backup/copy-sidecars';
 import { listBackup } from '@meridian/server/node/backup/listing';
 import { optionsOf } from '@meridian/server/node/cluster.testing';
 import { restoredBy } from '../backups/advised-operator.ts';

@@ -6,7 +6,7 @@ import { ABSENT, DIGESTS, MERGE, REGISTER, REMOVED } from '@meridian/core/protoc
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
-import { raisedFloor } from '@meridian/server/node/store/notes/register-floors';
+import { raisedFloor } from '@meridian/server/node/store/metadata/register-floors';
 import {
   codeOf,
   onCluster,

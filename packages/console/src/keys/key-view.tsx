@@ -5,7 +5,7 @@ import type { Finding, ReadEntry, ValueSeen } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';
-import { type Polled, usePolling } from '../use-repeated.ts';
+import { type Polled, usePolling } from '../use-polling.ts';
 import { type Combination, lastExpiryOf } from './combine.ts';
 import { Editor } from './editor.tsx';
 import { NewKey } from './new-key.tsx';

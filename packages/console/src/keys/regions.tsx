@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
 import { fragmentOf, type Place } from '../place.ts';
-import { usePolling } from '../use-repeated.ts';
+import { usePolling } from '../use-polling.ts';
 
 const EVERY_MS = 30_000;
 

@@ -15,7 +15,7 @@ import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
 import { failureText } from '../failure.ts';
 import { Rings } from '../ring/rings.tsx';
-import { usePolling } from '../use-repeated.ts';
+import { usePolling } from '../use-polling.ts';
 import type { Region } from './regions.tsx';
 import { SHOWN_MAX } from './value-text.ts';
 

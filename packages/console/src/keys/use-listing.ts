@@ -1,6 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { useCallback, useEffect, useMemo, useRef } from 'preact/hooks';
-import { type Polled, usePolling } from '../use-repeated.ts';
+import { type Polled, usePolling } from '../use-polling.ts';
 import { type Branches, branchesPage, matchesPage, type Position } from './branches.ts';
 import type { Search } from './search.ts';
 import { type Changes, WATCHED_EVERY_MS } from './use-changes.ts';

@@ -7,7 +7,7 @@ import { failureText, isRejected } from '../failure.ts';
 import { Charts } from '../history/charts.tsx';
 import { Events } from '../history/events.tsx';
 import { RingSection } from '../ring/ring-section.tsx';
-import { usePolling } from '../use-repeated.ts';
+import { usePolling } from '../use-polling.ts';
 import { type Ability, abilitiesOf } from './abilities.ts';
 import { linksOf } from './links.ts';
 import { WorldMap } from './map.tsx';

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useCallback, useMemo } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
 import { failureText } from '../failure.ts';
-import { usePolling } from '../use-repeated.ts';
+import { usePolling } from '../use-polling.ts';
 import { RegionRing } from './region-ring.tsx';
 
 const EVERY_MS = 3_000;

@@ -13,7 +13,7 @@ import { readNamedFile } from './read-file.ts';
 import { schemaProblem } from './schema-problem.ts';
 import { SettingError } from './setting-error.ts';
 import { checkStoreHistory } from './store-history.ts';
-import { databaseOf } from './store-place.ts';
+import { databaseOf } from './store-location.ts';
 import { byLinkName, estimatedRttMs, linkName, measuredRttMs } from './wan-places.ts';
 import { parseYaml } from './yaml-text.ts';
 

@@ -4,7 +4,7 @@ import type { ClusterDocument } from './cluster-schema.ts';
 import { parsePostgresUrl } from './postgres-url.ts';
 import { parseRedisUrl } from './redis-url.ts';
 import type { ConfigErrorFactory } from './setting-error.ts';
-import { databaseOf, storeLocation } from './store-place.ts';
+import { databaseOf, storeLocation } from './store-location.ts';
 
 /** Checks what the schema cannot express. Throws the error that `complain` returns for the first broken rule. */
 export function checkClusterRules(file: ClusterDocument, errorAt: ConfigErrorFactory): void {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { placeOf } from '../adapters/postgres/settings.ts';
 import { parsePostgresUrl } from './postgres-url.ts';
-import { databaseOf } from './store-place.ts';
+import { databaseOf } from './store-location.ts';
 
 describe('the URL of a PostgreSQL database', () => {
   it('needs only user, host and database', () => {

@@ -16,11 +16,11 @@ import type { RequestOptions } from './service/request.ts';
 import type { RequestLimits } from './service/request-limits.ts';
 import type { Service, ServiceAccess } from './service/service.ts';
 import { stalenessMs } from './store/freshness/staleness.ts';
-import { slowComponents } from './store/health/slow-parts.ts';
+import { slowComponents } from './store/health/slow-components.ts';
 import { rejectEmptyDatabase } from './store/identity/empty-database.ts';
 import { shareCommits } from './store/shared-store-nodes.ts';
 import { backgroundTasks } from './wiring/background-tasks.ts';
-import { connectComponents, type NodeComponents } from './wiring/connect-parts.ts';
+import { connectComponents, type NodeComponents } from './wiring/connect-components.ts';
 import type { NodeOptions } from './wiring/node-options.ts';
 
 /**

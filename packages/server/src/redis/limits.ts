@@ -1,4 +1,4 @@
-import { COLLECTION_ENTRIES_MAX } from '@meridian/core/record/edits/edit-refusals';
+import { COLLECTION_ENTRIES_MAX } from '@meridian/core/record/edits/edit-rejections';
 
 /** Limits of the Redis protocol (docs/reference/limits.md). */
 

@@ -13,7 +13,7 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { type BackupRow, SegmentWriter } from '../node/backup/segment.ts';
 import { layoutOf, type Regions } from '../node/cluster.testing.ts';
 import type { Backup } from '../ports/backup-target.ts';
-import type { Observer, Warning } from './contract/surroundings.ts';
+import type { Observer, Warning } from './contract/dependencies.ts';
 
 const STORE = 'us.abc' as StoreId;
 const RANGE = { after: 0 as Sequence, upTo: 1 as Sequence, isEnd: true };

@@ -23,7 +23,7 @@ import type { MetricsSummary } from '../http/routes/metrics.ts';
 import { createHttpServer } from '../http/server.ts';
 import { leaveFormerCluster } from '../node/layout/layout.ts';
 import { MeridianNode } from '../node/node.ts';
-import type { AlertMetrics } from '../observability/alerts/figure-memory.ts';
+import type { AlertMetrics } from '../observability/alerts/metric-samples.ts';
 import { cacheReadsIn, History } from '../observability/history/history.ts';
 import { openLog } from '../observability/log.ts';
 import { Metrics } from '../observability/metrics.ts';

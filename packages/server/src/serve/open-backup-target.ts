@@ -6,8 +6,8 @@ import {
   parseSegmentName,
 } from '@meridian/core/protocol/backup-names';
 import type { ClusterFile } from '../config/cluster-file.ts';
-import { databaseOf } from '../config/store-place.ts';
-import { clusterNumberOf, clusterNumbersIn, targetOfCluster } from '../node/backup/cluster-folders.ts';
+import { databaseOf } from '../config/store-location.ts';
+import { clusterNumberOf, clusterNumbersIn, targetOfCluster } from '../node/backup/cluster-directories.ts';
 import { isWriterEntry } from '../node/backup/writer-log.ts';
 import {
   type Backup,

@@ -1,6 +1,6 @@
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { receiverAt } from '../adapters/alerts/call-receiver.ts';
-import { openFileStats, syncMsIn } from '../adapters/system/machine-figures.ts';
+import { openFileStats, syncMsIn } from '../adapters/system/machine-stats.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
 import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
 import { splitAddress } from '../adapters/tcp/address.ts';

@@ -6,7 +6,7 @@ import type { ClusterNode } from '../config/cluster-file.ts';
 import type { RedisSettings } from '../config/redis-url.ts';
 import { SettingError } from '../config/setting-error.ts';
 import type { NodeSettings } from '../config/settings.ts';
-import { storeLocation } from '../config/store-place.ts';
+import { storeLocation } from '../config/store-location.ts';
 import type { AdapterMetric } from '../ports/adapter-metric.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';

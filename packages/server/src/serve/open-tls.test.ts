@@ -7,7 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { KeptLog } from '../../../../test/conformance/transport-networks.ts';
 import { Authority, type Issue } from '../../../../test/support/certificates.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
-import { temporaryDirectory } from '../adapters/temporary-folder.testing.ts';
+import { temporaryDirectory } from '../adapters/temporary-directory.testing.ts';
 import type { TlsPort } from '../adapters/tls/tls-port.ts';
 import { SettingError } from '../config/setting-error.ts';
 import { type OpenedTls, openTls } from './open-tls.ts';

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { temporaryDirectory } from '../adapters/temporary-folder.testing.ts';
+import { temporaryDirectory } from '../adapters/temporary-directory.testing.ts';
 import { type ClusterNode, parseClusterFile } from '../config/cluster-file.ts';
 import { readSettings } from '../config/read-settings.ts';
 import { NODE_SETTINGS, type NodeSettings } from '../config/settings.ts';

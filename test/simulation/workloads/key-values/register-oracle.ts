@@ -26,7 +26,7 @@ import { EXTRA, extraOf, knownValues } from '@meridian/core/protocol/extra-field
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { type Message, REQUEST_FIELD, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
-import { floorOf } from '@meridian/server/node/store/notes/register-floors';
+import { floorOf } from '@meridian/server/node/store/metadata/register-floors';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import { isWhole, type Member } from '../../cluster/member.ts';
 import { isFollowed } from '../../cluster/targets.ts';

@@ -1,4 +1,4 @@
-import { KeyReservations } from '@meridian/server/node/eventual/key-turns';
+import { KeyReservations } from '@meridian/server/node/eventual/key-reservations';
 
 /*
  * A store is not told which request a write belongs to, and the node does not show it, because the nodes of one database forward writes to

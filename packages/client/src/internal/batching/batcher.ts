@@ -8,7 +8,7 @@ import { Slots } from '../../slots.ts';
 import { endingOfError, endingOfResponse, endingOfStatus, isOverload } from '../endings.ts';
 import { afterBatch, afterBatchedCall, SLOW_MS } from '../retry-policy.ts';
 import { atTurnEnd } from '../turn-end.ts';
-import { BatchingSupport } from './offers.ts';
+import { BatchingSupport } from './batching-support.ts';
 import { type BatchedResponse, splitBatchResponse } from './results.ts';
 
 const CALLS_MAX = 100;

@@ -3,7 +3,7 @@
 
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
-import type { EditRejection } from '../../record/edits/edit-refusals.ts';
+import type { EditRejection } from '../../record/edits/edit-rejections.ts';
 import { editValue, endOf, type PlainValue } from '../../record/edits/edit-value.ts';
 import type { Mutation } from '../../record/mutation.ts';
 import { amountIn, amountText } from '../../record/values/amount.ts';

@@ -1,5 +1,5 @@
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
-import { isEditRejection } from '../../record/edits/edit-refusals.ts';
+import { isEditRejection } from '../../record/edits/edit-rejections.ts';
 import { DELETE, type Mutation } from '../../record/mutation.ts';
 import type { ChangeRequest, Condition } from './change.ts';
 import type { PlainCall, PlainReply } from './linearizable.testing.ts';

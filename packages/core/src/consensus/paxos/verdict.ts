@@ -1,6 +1,6 @@
 import type { StoreId } from '../../base/ids.ts';
 import type { VersionVector } from '../../record/causality/version-vector.ts';
-import type { EditRejection } from '../../record/edits/edit-refusals.ts';
+import type { EditRejection } from '../../record/edits/edit-rejections.ts';
 
 export type VerdictKind =
   /** The change was applied, and made a new version. */

@@ -6,7 +6,7 @@ import { mediaOf } from '../values/object-types.ts';
 import { SPARE_REMOVALS_KEPT } from '../write/field-writes.ts';
 import { jsonOf, merge, put, Replicas, sadd, srem } from '../write/replicas.testing.ts';
 import type { Edit } from './edit.ts';
-import { editRejectionError } from './edit-refusals.ts';
+import { editRejectionError } from './edit-rejections.ts';
 import { editValue } from './edit-value.ts';
 
 const merging = (patch: unknown, more = {}): Edit => ({ kind: 'merge', patch: jsonOf(patch), ...more });

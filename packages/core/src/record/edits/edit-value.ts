@@ -30,7 +30,7 @@ import { MERGE_BYTES_MAX, mergeJson } from '../values/merge-json.ts';
 import { JsonBase, MembersBase } from '../values/object-base.ts';
 import { collectionOf, mediaOf, type ObjectType } from '../values/object-types.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge, type Touch } from './edit.ts';
-import type { EditRejection } from './edit-refusals.ts';
+import type { EditRejection } from './edit-rejections.ts';
 import { readFieldPatch, withLeaves } from './field-patch.ts';
 import { type FieldPlan, planFields, sumsOf } from './field-plan.ts';
 

@@ -7,7 +7,7 @@ import { EMPTY_OBJECT } from '../values/json-members.ts';
 import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '../values/merge-json.ts';
 import type { Path } from '../values/paths.ts';
 import type { FieldIncrement, Merge } from './edit.ts';
-import { COLLECTION_ENTRIES_MAX, type EditRejection } from './edit-refusals.ts';
+import { COLLECTION_ENTRIES_MAX, type EditRejection } from './edit-rejections.ts';
 import { type FieldPatch, readFieldPatch } from './field-patch.ts';
 
 /** Each field of an edit is stored with its whole path, so a long name counts once for every field below it. */

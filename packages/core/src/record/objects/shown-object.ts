@@ -6,7 +6,7 @@ import { lastMarkOf, liveCounts, sumOf } from '../entries/counts.ts';
 import { byPath, type Count, type CrdtEntry, type FieldEntry } from '../entries/crdt-entry.ts';
 import type { CrdtTable } from '../entries/crdt-table.ts';
 import type { Sibling } from '../entries/record.ts';
-import { estimatedReadDigest } from '../legacy/left-alone.ts';
+import { estimatedReadDigest } from '../legacy/unchanged-fields.ts';
 import type { Amount } from '../values/amount.ts';
 import { digestOfJson, digestOfText, NO_DIGEST, UNKNOWN_DIGEST } from '../values/digests.ts';
 import { amountInField, fieldOfAmount } from '../values/field-amounts.ts';

@@ -1,6 +1,6 @@
 import { EMPTY_VECTOR, join } from '../causality/version-vector.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge } from '../edits/edit.ts';
-import type { EditRejection } from '../edits/edit-refusals.ts';
+import type { EditRejection } from '../edits/edit-rejections.ts';
 import { counterOf, expiryAfter, explicitExpiryOf, stepOf } from '../edits/edit-value.ts';
 import { planFields } from '../edits/field-plan.ts';
 import { endOfExpiry, type Stamp } from '../entries/crdt-entry.ts';

@@ -12,7 +12,7 @@ import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import type { VersionVector } from '../causality/version-vector.ts';
 import { covers, descends, EMPTY_VECTOR, join, meet } from '../causality/version-vector.ts';
 import type { Edit } from '../edits/edit.ts';
-import type { EditRejection } from '../edits/edit-refusals.ts';
+import type { EditRejection } from '../edits/edit-rejections.ts';
 import { type CrdtEntry, endOfExpiry } from '../entries/crdt-entry.ts';
 import { EMPTY_RECORD, type VersionedRecord } from '../entries/record.ts';
 import { hasNewerWriteAt, type NewValue, updateRecord, type WriteStamp } from '../merge/update.ts';

@@ -3,7 +3,7 @@ import { basename, dirname, isAbsolute, join, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import { type AwsCredentialSources, awsCredentials } from './aws-credentials.ts';
-import { openDirectoryTarget } from './folder-target.ts';
+import { openDirectoryTarget } from './directory-target.ts';
 import { REGION, type S3Place } from './s3-bucket.ts';
 import { S3Target } from './s3-target.ts';
 

@@ -1,6 +1,6 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
-import { temporaryDirectory } from '../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../temporary-directory.testing.ts';
 import { Database } from './database.ts';
 import { KIND, numberText } from './stored-form.ts';
 import { VerifiedTables } from './verified/verified-tables.ts';

@@ -4,7 +4,7 @@ import { ClassicLevel } from 'classic-level';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { allChanges, ORIGIN, position, put, remove } from '../../../../../test/conformance/store/moves.ts';
 import { StoreFullError } from '../../ports/store.ts';
-import { temporaryDirectory } from '../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../temporary-directory.testing.ts';
 import { DiskSpace, OPEN_BYTES_MIN } from './directory/disk-space.ts';
 import { withStore } from './embedded-store.testing.ts';
 import { HEAD_KEY, NEWEST_FORMAT } from './stored-form.ts';

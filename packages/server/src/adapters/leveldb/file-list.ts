@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { CorruptStoreError } from './damage/damaged-file.ts';
-import { hasIntactRecordAfter, intactChanges } from './damage/log-records.ts';
-import type { TableSizes } from './damage/table-monitor.ts';
+import { CorruptStoreError } from './corruption/corrupt-file.ts';
+import { hasIntactRecordAfter, intactChanges } from './corruption/log-records.ts';
+import type { TableSizes } from './corruption/table-monitor.ts';
 import { LevelByteReader } from './sstable/byte-reader.ts';
 import { isUnreadable, keyOf, type TableSpan, tableName } from './sstable/table-file.ts';
 

@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { type StoreId, storeIdFor, storeNameOf } from '@meridian/core/base/ids';
 import { type Store, StoreOpenError } from '../../ports/store.ts';
 import type { StoreState } from '../commit-batch.ts';
-import { LegacyLmdbStore, lastWriteOf } from '../lmdb/released-store.ts';
+import { LegacyLmdbStore, lastWriteOf } from '../lmdb/legacy-lmdb-store.ts';
 import type { FileLock } from '../system/file-lock.ts';
 import {
   type CorruptFile,
@@ -13,9 +13,15 @@ import {
   readReport,
   removeReport,
   writeReport,
-} from './damage/damaged-file.ts';
-import { ACCEPT_FILE, acceptLoss, finishReplacing, isLossAccepted, replaceBySalvage } from './damage/fix-folder.ts';
-import { TableMonitor } from './damage/table-monitor.ts';
+} from './corruption/corrupt-file.ts';
+import {
+  ACCEPT_FILE,
+  acceptLoss,
+  finishReplacing,
+  isLossAccepted,
+  replaceBySalvage,
+} from './corruption/replace-directory.ts';
+import { TableMonitor } from './corruption/table-monitor.ts';
 import { Database, type DatabaseLimits, type StoredMetadata, UnknownFormat } from './database.ts';
 import { DiskSpace, OPEN_BYTES_MIN, RESERVE_BYTES } from './directory/disk-space.ts';
 import { PinnedDirectory } from './directory/pinned-directory.ts';

@@ -2,7 +2,7 @@ import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { xxh32 } from '@node-rs/xxhash';
 import type { StoredRow } from '../../ports/store.ts';
 import type { KeylessRow } from '../commit-batch.ts';
-import { CorruptReadError } from './damage/damaged-file.ts';
+import { CorruptReadError } from './corruption/corrupt-file.ts';
 import { SEQUENCE_BYTES, writeSequence } from './key-codec.ts';
 import { ALL_KEYS, overlap, type TableSpan } from './sstable/table-file.ts';
 

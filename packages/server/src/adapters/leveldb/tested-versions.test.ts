@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { temporaryDirectory } from '../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../temporary-directory.testing.ts';
 import { ensureTestedVersions } from './tested-versions.ts';
 
 /** Returns the path of a program that has the pinned packages, and these besides or instead. */

@@ -1,6 +1,6 @@
 import { isMainThread, type MessagePort, receiveMessageOnPort, workerData } from 'node:worker_threads';
-import { predictedReplyFor } from './guesses.ts';
 import { ALL_INSTRUCTIONS, Interpreter, type RunEnvironment } from './interpreter.ts';
+import { predictedReplyFor } from './predicted-replies.ts';
 import { type ScriptCall, type ScriptOutcome, type ScriptRun, scriptOf } from './runs.ts';
 import { bytesOf, SHORT_BYTES_MAX, SHORT_COMMANDS_MAX, SHORT_INSTRUCTIONS } from './short-limits.ts';
 

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parsePostgresUrl } from '../../config/postgres-url.ts';
-import { temporaryDirectory } from '../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../temporary-directory.testing.ts';
 import { clientConfig } from './client-config.ts';
 import { type PostgresSettings, placeOf } from './settings.ts';
 

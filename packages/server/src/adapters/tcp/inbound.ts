@@ -4,7 +4,7 @@ import { TLSSocket } from 'node:tls';
 import type { NodeName } from '@meridian/core/base/ids';
 import { type HandshakeStep, listenerHandshake, secondNode } from './handshake/handshake.ts';
 import type { Purpose } from './handshake/handshake-frames.ts';
-import { oldestOfBusiestAddress } from './handshake/oldest-of-most.ts';
+import { oldestOfBusiestAddress } from './handshake/oldest-of-busiest-address.ts';
 import { SOCKET_OPTIONS } from './limits.ts';
 import { PeerConnection } from './peer-connection.ts';
 import type { TransportContext } from './transport-context.ts';

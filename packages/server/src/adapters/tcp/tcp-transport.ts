@@ -13,7 +13,7 @@ import type { TcpPeer } from './dialer.ts';
 import { askVersions } from './handshake/ask-versions.ts';
 import type { HandshakeSelf } from './handshake/handshake.ts';
 import { checkName, NONCE_CHARS } from './handshake/handshake-frames.ts';
-import { addressIn } from './handshake/oldest-of-most.ts';
+import { addressIn } from './handshake/oldest-of-busiest-address.ts';
 import { Inbound } from './inbound.ts';
 import { TCP_LIMITS, type TcpLimits } from './limits.ts';
 import { emptyMetrics, type Rejection, type TcpMetrics } from './metrics.ts';

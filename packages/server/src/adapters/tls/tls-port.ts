@@ -3,7 +3,7 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { ClientCertificate, ClientCertificates } from '../../ports/client-certificates.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import { addressIn, oldestOfBusiestAddress } from '../tcp/handshake/oldest-of-most.ts';
+import { addressIn, oldestOfBusiestAddress } from '../tcp/handshake/oldest-of-busiest-address.ts';
 import { RateLimitedLog } from '../tcp/rate-limited-log.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 import { clientCertificate } from './client-certificate.ts';

@@ -1,7 +1,7 @@
 import type { Grant } from '@meridian/client/types';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { printAll, printOutcome } from '../output/answers.ts';
+import { printAll, printOutcome } from '../output/results.ts';
 import type { Column } from '../output/table.ts';
 import { grantText } from './grants.ts';
 

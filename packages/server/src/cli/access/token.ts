@@ -5,8 +5,8 @@ import type { NewToken } from '@meridian/client/types';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { printAll, printOutcome } from '../output/answers.ts';
 import { printLine } from '../output/print.ts';
+import { printAll, printOutcome } from '../output/results.ts';
 import type { Column } from '../output/table.ts';
 
 interface CreateFlags extends ClientFlags {

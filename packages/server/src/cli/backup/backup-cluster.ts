@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReadingCluster } from '../../restore/compare/compare-reads.ts';
-import type { RestoreCluster, Time } from '../../restore/contract/surroundings.ts';
+import type { RestoreCluster, Time } from '../../restore/contract/dependencies.ts';
 import { type ClientFlags, clientOf, findNamespace } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { errorLine } from '../failure-text.ts';

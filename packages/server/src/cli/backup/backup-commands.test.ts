@@ -10,7 +10,7 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { CodedBackup } from '../../adapters/backup/coded-backup.ts';
-import { openDirectoryTarget } from '../../adapters/backup/folder-target.ts';
+import { openDirectoryTarget } from '../../adapters/backup/directory-target.ts';
 import { SegmentWriter } from '../../node/backup/segment.ts';
 import { writeSegment } from '../../restore/segments.testing.ts';
 import { runCommand } from '../command-line.testing.ts';

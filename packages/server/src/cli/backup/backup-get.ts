@@ -1,4 +1,4 @@
-import type { Observer } from '../../restore/contract/surroundings.ts';
+import type { Observer } from '../../restore/contract/dependencies.ts';
 import { readOrAdvise } from '../../restore/plan/alternatives.ts';
 import { type BackupSource, readBackup } from '../../restore/read/read-backup.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -7,7 +7,7 @@ import { print, printLine } from '../output/print.ts';
 import { readableBytes } from '../output/readable-value.ts';
 import { explainBackupErrors, warningObserver } from './backup-reports.ts';
 import { openSource, type ReadingFlags } from './backup-target.ts';
-import { inScratchDirectory } from './scratch-folder.ts';
+import { inScratchDirectory } from './scratch-directory.ts';
 
 type GetFlags = ReadingFlags & { readonly namespace: string };
 

@@ -1,7 +1,7 @@
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
-import type { RestoreRisk } from '../../restore/contract/doubt.ts';
+import type { Observer, Warning } from '../../restore/contract/dependencies.ts';
 import { type RestoreAlternative, RestoreInterrupted, RestoreRejected } from '../../restore/contract/restore-errors.ts';
-import type { Observer, Warning } from '../../restore/contract/surroundings.ts';
+import type { RestoreRisk } from '../../restore/contract/restore-risk.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';

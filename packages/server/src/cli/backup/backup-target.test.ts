@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { temporaryDirectory } from '../../adapters/temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../adapters/temporary-directory.testing.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { openForReading, openSource, targetText } from './backup-target.ts';

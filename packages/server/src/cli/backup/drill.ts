@@ -6,7 +6,7 @@ import { withTokensOfFiles } from '../../config/tokens-of-files.ts';
 import { compareLive } from '../../restore/compare/compare-live.ts';
 import { compareReads } from '../../restore/compare/compare-reads.ts';
 import { storesWithLostEnd } from '../../restore/compare/lost-ends.ts';
-import type { Observer } from '../../restore/contract/surroundings.ts';
+import type { Observer } from '../../restore/contract/dependencies.ts';
 import { planOrAdvise } from '../../restore/plan/alternatives.ts';
 import { restore } from '../../restore/write/restore.ts';
 import { type ClientFlags, clientOf, settingsFor } from '../connection/client.ts';
@@ -16,14 +16,14 @@ import { placeOf, prepareDemo } from '../demo/plan.ts';
 import { TOKEN_FILES } from '../demo/protection.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { printOutcome } from '../output/answers.ts';
+import { printOutcome } from '../output/results.ts';
 import { REAL_TIME, readingClusterOf, restoreClusterOf } from './backup-cluster.ts';
 import { explainBackupErrors, printingObserver } from './backup-reports.ts';
 import { openSource, type ReadingFlags, targetText } from './backup-target.ts';
 import { comparisonReport } from './comparison-report.ts';
 import { printPlan } from './plan-report.ts';
 import { runningClusterOf } from './running-cluster.ts';
-import { inScratchDirectory, scratchFull } from './scratch-folder.ts';
+import { inScratchDirectory, scratchFull } from './scratch-directory.ts';
 
 interface DrillFlags extends ClientFlags, ReadingFlags {
   readonly compare?: boolean;

@@ -1,7 +1,7 @@
 import { MeridianUnreachableError } from '@meridian/client/errors';
 import { DEFAULT_NAMESPACE } from '@meridian/client/paths';
 import { durationText, plural } from '@meridian/client/reports/figures';
-import type { RestoreCluster } from '../../restore/contract/surroundings.ts';
+import type { RestoreCluster } from '../../restore/contract/dependencies.ts';
 import { planOrAdvise } from '../../restore/plan/alternatives.ts';
 import { countKeyChanges } from '../../restore/plan/key-changes.ts';
 import type { RestorePlan, WantedRestore } from '../../restore/plan/restore-plan.ts';
@@ -11,13 +11,13 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import type { Placement } from '../input/placement.ts';
-import { printOutcome } from '../output/answers.ts';
 import { printLine, printNotice } from '../output/print.ts';
+import { printOutcome } from '../output/results.ts';
 import { REAL_TIME, restoreClusterOf } from './backup-cluster.ts';
 import { explainBackupErrors, printingObserver } from './backup-reports.ts';
 import { isFixedTime, openSource, type ReadingFlags, secondText } from './backup-target.ts';
 import { accessText, type CountedPlan, changesText, ledgerText, printPlan, skippedText } from './plan-report.ts';
-import { inScratchDirectory } from './scratch-folder.ts';
+import { inScratchDirectory } from './scratch-directory.ts';
 import { UnfinishedRestore } from './unfinished-restore.ts';
 
 /** Counting the live keys delays a restore by at most the first time. With `--plan`, the counts are the purpose. */

@@ -2,11 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import type { BatchOperation, BatchResult, Entry } from '@meridian/client/types';
-import { sendSplittingIfTooLarge } from '../../bulk/fitting-parts.ts';
 import { isTemporary, withRetries } from '../../bulk/retry-policy.ts';
+import { sendSplittingIfTooLarge } from '../../bulk/split-if-too-large.ts';
 import type { RunningCluster, RunningStore } from '../../restore/compare/running-cluster.ts';
+import type { QuickListing } from '../../restore/contract/dependencies.ts';
 import type { LiveKey, ReturnedValue } from '../../restore/contract/live-key.ts';
-import type { QuickListing } from '../../restore/contract/surroundings.ts';
 import { type ClientFlags, clientAt, clientOf, endpointOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 

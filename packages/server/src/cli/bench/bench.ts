@@ -8,15 +8,15 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { failureText } from '../failure-text.ts';
 import { onStopSignals } from '../input/stop-signals.ts';
-import { printOutcome } from '../output/answers.ts';
 import { printNotice, styles } from '../output/print.ts';
+import { printOutcome } from '../output/results.ts';
 import { type LoadOptions, loadRecords, waitUntilReplicated } from './load-records.ts';
 import { measure, type Target } from './measure.ts';
-import { settingsLike, TemporaryNamespace } from './own-namespace.ts';
 import { withProgress } from './progress.ts';
 import { Records } from './records.ts';
 import { type BenchReport, reportOf, type Setup } from './report.ts';
 import { reportLines } from './report-lines.ts';
+import { settingsLike, TemporaryNamespace } from './temporary-namespace.ts';
 import { WORKLOADS, type WorkloadName } from './workloads.ts';
 
 interface BenchFlags extends ClientFlags, Pick<NamespaceSettings, 'mode' | 'placement' | 'localReads'> {

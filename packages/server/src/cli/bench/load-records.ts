@@ -2,8 +2,8 @@ import type { MeridianClient } from '@meridian/client/client';
 import { problemOf } from '@meridian/client/errors';
 import { pause } from '@meridian/client/patience';
 import type { BatchResult } from '@meridian/client/types';
-import { sendSplittingIfTooLarge } from '../../bulk/fitting-parts.ts';
 import { isTemporary, RetryPolicy } from '../../bulk/retry-policy.ts';
+import { sendSplittingIfTooLarge } from '../../bulk/split-if-too-large.ts';
 import { keyOf, type Records } from './records.ts';
 
 const BATCH_RECORDS_MAX = 250;

@@ -6,7 +6,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { printNotice } from '../output/print.ts';
 import { type ClientFlags, clientAt, endpointOf, settingsFor } from './client.ts';
-import { localClusterFile } from './cluster-folder.ts';
+import { localClusterFile } from './local-cluster-file.ts';
 
 /** A node that has just answered needs no longer to say whether it is ready. */
 const READY_MS_MAX = 1_000;

@@ -7,7 +7,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { onParentGone, onStopSignals } from '../input/stop-signals.ts';
 import { styles } from '../output/print.ts';
-import { makeDirectory } from '../setup/folders.ts';
+import { makeDirectory } from '../setup/directories.ts';
 import { adviceOnPorts, withAdviceOnFlags } from './advice.ts';
 import { cacheAddress, findCacheProgram } from './cache-server.ts';
 import { CONTROL_FILE, serveControl } from './control.ts';

@@ -5,7 +5,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { parseExactObject } from '../input/json-object.ts';
 import { ttlOf } from '../input/ttl.ts';
 import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
-import { printWritten } from './written.ts';
+import { printWritten } from './print-written.ts';
 
 interface MergeFlags extends ClientFlags, ConditionFlags {
   readonly create?: boolean;

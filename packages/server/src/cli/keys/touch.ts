@@ -3,7 +3,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { ttlOf } from '../input/ttl.ts';
 import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
-import { printWritten } from './written.ts';
+import { printWritten } from './print-written.ts';
 
 interface TouchFlags extends ClientFlags, ConditionFlags {
   readonly ttl?: string;

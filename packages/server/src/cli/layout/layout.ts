@@ -6,8 +6,8 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import type { ConfirmFlags } from '../input/confirm.ts';
 import { confirm } from '../input/confirm.ts';
-import { printOutcome } from '../output/answers.ts';
 import { printLine, styles } from '../output/print.ts';
+import { printOutcome } from '../output/results.ts';
 import { type Column, table } from '../output/table.ts';
 import { regionsIn, showPlan } from './apply-layout.ts';
 

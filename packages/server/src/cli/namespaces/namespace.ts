@@ -11,8 +11,8 @@ import { confirm } from '../input/confirm.ts';
 import { placementText } from '../input/placement.ts';
 import { fetchLatency, latencyLines } from '../layout/latency.ts';
 import { survivalOf } from '../layout/survival.ts';
-import { printAll, printOutcome } from '../output/answers.ts';
 import { printLine, styles } from '../output/print.ts';
+import { printAll, printOutcome } from '../output/results.ts';
 import type { Column } from '../output/table.ts';
 import { settingsIn } from './setting-flags.ts';
 

@@ -10,7 +10,7 @@ import { isLoopback } from '../../config/loopback.ts';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
-import { localClusterFile } from '../connection/cluster-folder.ts';
+import { localClusterFile } from '../connection/local-cluster-file.ts';
 import { clientsOfNodes } from '../connection/node-clients.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

@@ -8,9 +8,9 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
-import { printAll } from '../output/answers.ts';
 import { printNotice } from '../output/print.ts';
-import { noticesAfterErasure } from './erase-notes.ts';
+import { printAll } from '../output/results.ts';
+import { noticesAfterErasure } from './erase-notices.ts';
 
 interface Report {
   readonly node: string;

@@ -1,7 +1,7 @@
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
-import { printOutcome } from '../output/answers.ts';
+import { printOutcome } from '../output/results.ts';
 
 export async function finish(flags: ClientFlags & ConfirmFlags, dependencies: Dependencies): Promise<void> {
   await confirm('Finish the upgrade? This prevents rollback to the previous release.', flags, dependencies, {

@@ -10,7 +10,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { printLine, styles } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
 import { table } from '../output/table.ts';
-import { makeDirectory } from './folders.ts';
+import { makeDirectory } from './directories.ts';
 import { keepOutOfGit, PRIVATE_ON_THIS_MACHINE, privateOnHosts } from './git-ignore.ts';
 import { PEER_PORT_OFFSET, REDIS_PORT_OFFSET } from './hosts.ts';
 import type { ClusterFlags } from './new-cluster.ts';

@@ -7,7 +7,7 @@ import { type HostedNode, hostScripts } from './host-script.ts';
 import { splitAddress } from './hosts.ts';
 import { unitName, unreachableByUnit } from './install-script.ts';
 import { NAMES, type NewFile, type ReadInDirectory } from './new-files.ts';
-import { nodeFiles, secretsOfNode } from './node-folder.ts';
+import { nodeFiles, secretsOfNode } from './node-directory.ts';
 import { editionOf, recordChanges } from './store-editions.ts';
 
 export interface RenderResult {

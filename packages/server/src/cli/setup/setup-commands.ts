@@ -72,7 +72,7 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
     .option('--folder <FOLDER>', 'the cluster directory', '.')
     .option('--json', 'print the files that were written as JSON')
     .addHelpText('after', examples('meridian render', 'meridian render --folder shop'))
-    .action(async (flags) => (await import('./render-folders.ts')).renderDirectories(flags, dependencies));
+    .action(async (flags) => (await import('./render-directories.ts')).renderDirectories(flags, dependencies));
 
   root
     .command('secret')

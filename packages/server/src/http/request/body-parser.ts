@@ -11,11 +11,11 @@ import type { App, HttpContext } from '../http-context.ts';
 import { ALL, type JsonShape, PartError, readJson, readLoneValue, withoutByteOrderMark } from '../json/reader.ts';
 import { envelopeBytesMax, RESTORE_BYTES_MAX } from '../limits.ts';
 import { rejectBareEnvelope } from './bare-envelope.ts';
+import { BodyDecompressor } from './body-decompressor.ts';
 import { BATCH, CONTEXT, EDIT, ENVELOPE, RECORDS, RECORDS_ADVICE, RESTORE, TRANSACTION } from './body-shapes.ts';
-import { BodyDecompressor } from './expansions.ts';
 import { fingerprintBody } from './fingerprint.ts';
 import { BYTES_MEDIA, JSON_PATCH_MEDIA, MERGE_PATCH_MEDIA, storedType } from './media.ts';
-import { checkPermissionToSend } from './right-to-send.ts';
+import { checkPermissionToSend } from './permission-to-send.ts';
 import { UnknownNameError } from './unknown-names.ts';
 
 /**

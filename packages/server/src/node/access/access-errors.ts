@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { RequiredPermission } from '../service/rights.ts';
+import type { RequiredPermission } from '../service/permissions.ts';
 
 /** The error for missing or invalid credentials. It is the same for every cause, so that it reveals nothing about a guessed token. */
 export function unauthenticated(): MeridianError {

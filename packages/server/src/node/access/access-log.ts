@@ -1,8 +1,8 @@
 import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
+import type { RequiredPermission } from '../service/permissions.ts';
 import type { Caller } from '../service/request.ts';
-import type { RequiredPermission } from '../service/rights.ts';
 
 /** The period over which refusals are counted. At its end, the number of refusals that were not logged one by one is logged. */
 const PERIOD_MS = 10_000;

@@ -17,6 +17,13 @@ import { KEY_VALUE_PERMISSIONS, LISTING_PERMISSIONS, SESSION_PERMISSIONS } from 
 import { LAYOUT_PERMISSIONS } from '../service/layout.ts';
 import { DROP_PERMISSIONS, LEDGER_PERMISSIONS, NAMESPACE_PERMISSIONS } from '../service/namespaces.ts';
 import { asFailure } from '../service/outcome.ts';
+import type {
+  Guard,
+  PermissionRule,
+  PermissionRules,
+  RequiredOnAnyKey,
+  RequiredPermission,
+} from '../service/permissions.ts';
 import {
   CHANGE_PERMISSIONS,
   COMPARISON_PERMISSIONS,
@@ -24,13 +31,6 @@ import {
   REFILL_PERMISSIONS,
 } from '../service/replication.ts';
 import type { Caller } from '../service/request.ts';
-import type {
-  Guard,
-  PermissionRule,
-  PermissionRules,
-  RequiredOnAnyKey,
-  RequiredPermission,
-} from '../service/rights.ts';
 import type { Service } from '../service/service.ts';
 import { SEVERAL_KEYS_PERMISSIONS } from '../service/several-keys.ts';
 import {

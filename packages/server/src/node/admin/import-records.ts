@@ -21,7 +21,7 @@ import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { ImportService, PortableRecord, ReplicateResult } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { scheduleComparisons } from '../store/notes/owed-comparisons.ts';
+import { scheduleComparisons } from '../store/metadata/comparison-schedule.ts';
 import type { RowToMerge } from '../store/rows/merge-rows.ts';
 import { type SentRows, sendRows } from '../store/rows/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';

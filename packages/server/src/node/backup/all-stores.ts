@@ -4,7 +4,7 @@ import type { BackupStatus, StoreBackup, TargetBackup } from '../service/backups
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { unscheduled } from './backup-checks.ts';
-import { isCovered } from './copy-notes.ts';
+import { isCovered } from './copy-sidecars.ts';
 import { NO_CUT } from './copy-state.ts';
 import { areEnoughFor } from './enough-stores.ts';
 

@@ -2,7 +2,7 @@ import { PROBLEM_LENGTH_MAX } from '@meridian/core/protocol/extra-fields';
 import type { BackupSchedule } from '../../ports/backup-target.ts';
 import type { BackupHealth } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
-import { isCovered } from './copy-notes.ts';
+import { isCovered } from './copy-sidecars.ts';
 import type { Copy } from './copy-state.ts';
 import type { DueCopies } from './due-copies.ts';
 import { strongAmong } from './enough-stores.ts';

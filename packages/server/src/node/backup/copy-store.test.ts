@@ -6,7 +6,7 @@ import { keyRow, namespaceRow } from '../../restore/segments.testing.ts';
 import { stub } from '../store/context.testing.ts';
 import { newMetrics } from '../store/context.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
-import { forksOf } from './copy-notes.ts';
+import { forksOf } from './copy-sidecars.ts';
 import { type CopyOptions, copyStore } from './copy-store.ts';
 import { copiesOf, listBackup } from './listing.ts';
 import { CommitThrottle } from './pace.ts';

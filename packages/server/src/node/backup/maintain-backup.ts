@@ -2,10 +2,10 @@ import type { StoreName } from '@meridian/core/base/ids';
 import { segmentsOf } from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
-import { namesToPrune } from './copy-notes.ts';
+import { removeAll } from './concurrent-requests.ts';
+import { namesToPrune } from './copy-sidecars.ts';
 import { listBackup, type Segment } from './listing.ts';
 import { type PackPeriods, redundantOriginals, runsToPack, writePack } from './pack-segments.ts';
-import { removeAll } from './side-by-side.ts';
 import { unlessDenied, WriterLog } from './writer-log.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'peers' | 'self' | 'store'>;

@@ -1,9 +1,9 @@
 import { sameBytes } from '@meridian/core/base/bytes';
 import { firstMsOf, type SegmentName, segmentName } from '@meridian/core/protocol/backup-names';
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
+import { readInOrder } from './concurrent-requests.ts';
 import { copiesOf, type Segment } from './listing.ts';
 import { blocksOf, bytesInPack, isIntact, packOf, segmentsOfPack } from './pack-file.ts';
-import { readInOrder } from './side-by-side.ts';
 
 /** The spans of time whose segments are packed together, once they are past. The simulator sets short ones. */
 export interface PackPeriods {

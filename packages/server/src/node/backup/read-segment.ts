@@ -2,7 +2,7 @@ import { namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/bas
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { PageLimits } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
-import { isCovered } from './copy-notes.ts';
+import { isCovered } from './copy-sidecars.ts';
 import type { PackPeriods } from './pack-segments.ts';
 import type { PageToCopy } from './pages-to-copy.ts';
 import { isTransacted, SegmentWriter } from './segment.ts';

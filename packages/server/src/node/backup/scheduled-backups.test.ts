@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it } from 'vitest';
 import { type BackupSchedule, BackupTargetError } from '../../ports/backup-target.ts';
-import type { Observer } from '../../restore/contract/surroundings.ts';
+import type { Observer } from '../../restore/contract/dependencies.ts';
 import { verifyBackup } from '../../restore/manage/verify-backup.ts';
 import { readSegments } from '../../restore/points/read-segments.ts';
 import { readBackup } from '../../restore/read/read-backup.ts';

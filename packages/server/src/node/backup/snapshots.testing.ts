@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import type { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import type { Warning } from '../../restore/contract/surroundings.ts';
+import type { Warning } from '../../restore/contract/dependencies.ts';
 import { readBackup } from '../../restore/read/read-backup.ts';
 
 const FAR_FUTURE_MS = 4e12;

@@ -3,7 +3,7 @@ import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import { CUT, type CutCall, type CutResult, cutResult } from '@meridian/core/protocol/calls';
 import { isDoneWithin, within } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { expectHolds, hold, release, wasEverHeld } from '../store/notes/backup-holds.ts';
+import { expectHolds, hold, release, wasEverHeld } from '../store/metadata/backup-holds.ts';
 import { areEnoughFor, strongAmong } from './enough-stores.ts';
 import { BUSY, type CallStep, leadCut, PREPARE_MS } from './lead-cut.ts';
 import type { OnRead, ReadPlace } from './read-ahead.ts';

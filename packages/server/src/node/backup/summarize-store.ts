@@ -2,7 +2,7 @@ import type { NamespaceId } from '@meridian/core/base/ids';
 import { rollbackMarks } from '@meridian/core/cluster/definitions/loss';
 import { descends, EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
 import type { NodeContext } from '../store/context.ts';
-import { floorOfNamespace } from '../store/notes/register-floors.ts';
+import { floorOfNamespace } from '../store/metadata/register-floors.ts';
 import { type Removals, type StoreSummary, shortHashOf } from './segment-summary.ts';
 
 type Dependencies = Pick<

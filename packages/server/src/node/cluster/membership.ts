@@ -15,7 +15,7 @@ import { CLUSTER_ID_METADATA, type Store } from '../../ports/store.ts';
 import type { ConnectionRejection } from '../../ports/transport.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
-import type { Rejections } from './refusals.ts';
+import type { Rejections } from './rejections.ts';
 
 /** How long the report of another cluster's use outlasts the last sign of it, so that monitoring sees it. */
 const FOREIGN_USE_MS = 300_000;

@@ -4,7 +4,7 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
-import { RemovedSummaries, untracedRemovalMs } from '../store/notes/removed-notes.ts';
+import { RemovedSummaries, untracedRemovalMs } from '../store/metadata/removed-summaries.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { AbsentRecords } from './absent-records.ts';
 

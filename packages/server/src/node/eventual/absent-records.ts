@@ -10,7 +10,7 @@ import type { RecordWrite, UpdateDecision, UpdateView } from '../../ports/store.
 import type { Peer } from '../cluster/peer.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { removedOf, untracedRemoval } from '../store/notes/removed-notes.ts';
+import { removedOf, untracedRemoval } from '../store/metadata/removed-summaries.ts';
 
 type Dependencies = Pick<
   NodeContext,

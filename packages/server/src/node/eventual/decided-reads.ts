@@ -15,7 +15,7 @@ import type { HedgedAttempt } from '../runtime/timing.ts';
 import { ensureStepBytes, NotAtomic, stepTooLarge } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type DeciderContext, hasChoiceOfDecider, routeOf } from './deciders.ts';
-import type { KeyReservations } from './key-turns.ts';
+import type { KeyReservations } from './key-reservations.ts';
 import { catchUpWithNeighbours, mayLagNeighbours } from './neighbours.ts';
 import { NO_TOKEN, type RecordReads } from './record-reads.ts';
 import { countsAllRegions } from './record-writes.ts';

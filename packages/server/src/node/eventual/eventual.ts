@@ -7,7 +7,7 @@ import { AbsentRecords } from './absent-records.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
 import { DecidedReads } from './decided-reads.ts';
 import { DivertedWrites } from './diverted-writes.ts';
-import { KeyReservations } from './key-turns.ts';
+import { KeyReservations } from './key-reservations.ts';
 import { ReadBeforeWrite } from './read-before-write.ts';
 import { RecordReads } from './record-reads.ts';
 import { RecordWrites } from './record-writes.ts';

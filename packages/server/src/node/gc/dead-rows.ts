@@ -6,7 +6,7 @@ import { allowsRemoval } from '@meridian/core/replication/gc';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
-import { recordedPromise } from '../store/notes/promise-note.ts';
+import { recordedPromise } from '../store/metadata/expiry-promise-entry.ts';
 import type { ClaimReports } from './claim-reports.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers' | 'self' | 'store'>;

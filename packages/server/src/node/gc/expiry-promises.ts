@@ -3,7 +3,7 @@ import type { UpdateView } from '../../ports/store.ts';
 import { Job } from '../runtime/job.ts';
 import { EXPIRED_KEPT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
-import { promiseEntry, recordedPromise } from '../store/notes/promise-note.ts';
+import { promiseEntry, recordedPromise } from '../store/metadata/expiry-promise-entry.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'peers' | 'status' | 'store'>;
 

@@ -10,7 +10,7 @@ import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS
 import { beginChange, untilStable } from '../layout/rebalance/changing-cluster.testing.ts';
 import { FIRST_HELLO_MS, REMOVED_LISTED_MS } from '../runtime/limits.ts';
 import { putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
-import { RemovedSummaries } from '../store/notes/removed-notes.ts';
+import { RemovedSummaries } from '../store/metadata/removed-summaries.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { GarbageCollector } from './garbage-collector.ts';
 

@@ -11,7 +11,7 @@ import { WRITES_PENDING_MAX } from '../runtime/limits.ts';
 import { restAfter } from '../runtime/timing.ts';
 import type { RemovalMetrics } from '../service/status.ts';
 import type { Clocks, ClusterView, NodeContext } from '../store/context.ts';
-import { removedOf } from '../store/notes/removed-notes.ts';
+import { removedOf } from '../store/metadata/removed-summaries.ts';
 import type { ClaimReports } from './claim-reports.ts';
 import { type RemovableRow, sortDeadRows, type WaitingRow } from './dead-rows.ts';
 import type { ExpiryPromises } from './expiry-promises.ts';

@@ -29,8 +29,8 @@ import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { lacksFormerData } from '../store/health/readiness.ts';
-import { floorOfNamespace, raisedFloor } from '../store/notes/register-floors.ts';
-import { type Removed, untracedRemoval } from '../store/notes/removed-notes.ts';
+import { floorOfNamespace, raisedFloor } from '../store/metadata/register-floors.ts';
+import { type Removed, untracedRemoval } from '../store/metadata/removed-summaries.ts';
 import { pagesOf } from '../store/rows/pages.ts';
 
 type Dependencies = ClusterView &

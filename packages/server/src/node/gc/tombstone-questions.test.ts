@@ -5,8 +5,8 @@ import { ballot, MEMBERS, P, proposal, state } from '@meridian/core/consensus/pa
 import { TOMBSTONES } from '@meridian/core/protocol/calls';
 import { expect, it } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
-import { floorOf } from '../store/notes/register-floors.ts';
-import { RemovedRegisters } from '../store/notes/removed-registers.ts';
+import { floorOf } from '../store/metadata/register-floors.ts';
+import { RemovedRegisters } from '../store/metadata/removed-registers.ts';
 import { onStore } from '../store/store.testing.ts';
 import { TombstoneQuestions } from './tombstone-questions.ts';
 

@@ -11,7 +11,7 @@ import type { RecordWrite, UpdateDecision } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import type { NodeContext } from '../store/context.ts';
-import { countedRemoval, floorOf, raisedFloor } from '../store/notes/register-floors.ts';
+import { countedRemoval, floorOf, raisedFloor } from '../store/metadata/register-floors.ts';
 import { sendRows } from '../store/rows/send-rows.ts';
 import type { Strong } from '../strong/strong.ts';
 

@@ -12,8 +12,8 @@ import type { NodeContext } from '../store/context.ts';
 import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
 import { lacksFormerData } from '../store/health/readiness.ts';
 import { warningsOf } from '../store/health/warnings.ts';
-import { layoutProgress } from '../store/notes/layout-notes.ts';
-import { recordedPromise } from '../store/notes/promise-note.ts';
+import { recordedPromise } from '../store/metadata/expiry-promise-entry.ts';
+import { layoutProgress } from '../store/metadata/layout-metadata.ts';
 import { timelineFields } from '../store/shared-timelines.ts';
 import { incompleteFields, lossFields } from './loss-reports.ts';
 

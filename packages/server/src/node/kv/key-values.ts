@@ -1,5 +1,5 @@
 import { createsKey, type Edit } from '@meridian/core/record/edits/edit';
-import { editRejectionError } from '@meridian/core/record/edits/edit-refusals';
+import { editRejectionError } from '@meridian/core/record/edits/edit-rejections';
 import { countedJsonOf } from '@meridian/core/record/edits/edit-value';
 import { DELETE, type Mutation } from '@meridian/core/record/mutation';
 import type { KeyLocks } from '../runtime/key-locks.ts';

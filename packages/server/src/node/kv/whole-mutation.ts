@@ -1,5 +1,5 @@
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { editRejectionError } from '@meridian/core/record/edits/edit-refusals';
+import { editRejectionError } from '@meridian/core/record/edits/edit-rejections';
 import { applyEditsInOrder, type PlainValue } from '@meridian/core/record/edits/edit-value';
 import type { WallClock } from '../../ports/clock.ts';
 import type { PutValue, SeenValue, Updated, UpdateMutation } from '../service/key-values.ts';

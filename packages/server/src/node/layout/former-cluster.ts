@@ -17,7 +17,7 @@ import { CLUSTER_ENTRY } from '../cluster/membership.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
 import { isFenced } from '../store/losses/losses.ts';
-import { mayBeCopy } from '../store/notes/disk-notes.ts';
+import { mayBeCopy } from '../store/metadata/disk-metadata.ts';
 
 const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 

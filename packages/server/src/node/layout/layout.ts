@@ -23,7 +23,7 @@ import { cleanUp } from './rebalance/cleaning.ts';
 import { copiedHere } from './rebalance/copied-data.ts';
 import { LayoutChanges } from './rebalance/layout-changes.ts';
 import { LayoutConnections } from './rebalance/layout-connections.ts';
-import { LayoutPropagation } from './rebalance/layout-news.ts';
+import { LayoutPropagation } from './rebalance/layout-propagation.ts';
 import { LayoutRequests } from './rebalance/layout-requests.ts';
 import { LeftoverBytes } from './rebalance/leftover-bytes.ts';
 import { rewriteMoved } from './rebalance/rewriting.ts';

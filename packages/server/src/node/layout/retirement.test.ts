@@ -1,7 +1,7 @@
 import { namespaceIdOf, recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { describe, expect, it } from 'vitest';
-import { damageDisk } from '../../../../../test/simulation/faults/damaged-disk.ts';
+import { damageDisk } from '../../../../../test/simulation/faults/corrupt-disk.ts';
 import { holdBack } from '../../../../../test/simulation/scenarios/staging.testing.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import type { RequestOptions } from '../service/request.ts';

@@ -5,7 +5,7 @@ import type { ClaimReport } from '@meridian/core/replication/gc';
 import { inheritedClaims } from '@meridian/core/replication/inherited-claims';
 import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
-import { changePositions } from '../store/notes/positions.ts';
+import { changePositions } from '../store/metadata/positions.ts';
 
 type Dependencies = Pick<
   NodeContext,

@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { Peer } from '../cluster/peer.ts';
 import { SILENT_LOG, stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { scheduleComparisons } from '../store/notes/owed-comparisons.ts';
+import { scheduleComparisons } from '../store/metadata/comparison-schedule.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';

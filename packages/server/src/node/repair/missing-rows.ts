@@ -9,7 +9,7 @@ import type { Peer } from '../cluster/peer.ts';
 import type { Absence, AbsentRecords } from '../eventual/absent-records.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { recordedPromise } from '../store/notes/promise-note.ts';
+import { recordedPromise } from '../store/metadata/expiry-promise-entry.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 
 type Dependencies = ClusterView &

@@ -12,7 +12,7 @@ import {
   PENDING_ENTRY,
   pendingIn,
   scheduleComparisons,
-} from '../store/notes/owed-comparisons.ts';
+} from '../store/metadata/comparison-schedule.ts';
 import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';
 import type { RegularComparisons } from './regular-comparisons.ts';

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { REPAIRED_METADATA } from '../../ports/store.ts';
 import { saveChunks, savedChunks } from '../store/chunks/saved-chunks.ts';
 import { stub } from '../store/context.testing.ts';
-import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
+import { untracedRemovalMs } from '../store/metadata/removed-summaries.ts';
 import { onStore } from '../store/store.testing.ts';
 import { backUpRepairedStore } from './repaired-store.ts';
 

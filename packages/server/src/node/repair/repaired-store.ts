@@ -1,7 +1,7 @@
 import { REPAIRED_METADATA } from '../../ports/store.ts';
 import { forgetChunks } from '../store/chunks/saved-chunks.ts';
 import type { NodeContext } from '../store/context.ts';
-import { untracedRemoval } from '../store/notes/removed-notes.ts';
+import { untracedRemoval } from '../store/metadata/removed-summaries.ts';
 
 /**
  * If the store has put wrong rows right when it opened, this makes the next backup a full copy, since the last one may lack rows or have removed

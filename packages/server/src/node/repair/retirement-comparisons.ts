@@ -5,7 +5,7 @@ import {
   entryWithComparison,
   isComparedSince,
   RETIREMENT_ENTRY,
-} from '../store/notes/retirement-note.ts';
+} from '../store/metadata/retirement-metadata.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'catalog' | 'peers' | 'store'>;
 

@@ -26,7 +26,7 @@ import type { Transfer } from '../links/bulk-sender.ts';
 import { FLOW } from '../links/traffic.ts';
 import { LARGE_BYTES, type StreamLimits } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
-import { heldAtStart } from '../store/notes/disk-notes.ts';
+import { heldAtStart } from '../store/metadata/disk-metadata.ts';
 import { CommitTimes, firstWrittenAtMs } from './commit-times.ts';
 import { Overtaker } from './overtaker.ts';
 import { lastWriteIn } from './row-sources.ts';

@@ -1,7 +1,7 @@
 import type { Grant } from '@meridian/core/cluster/access/grants';
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
+import { onAccess, type PermissionRules } from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
-import { onAccess, type PermissionRules } from './rights.ts';
 
 /**
  * Manages API tokens and roles. Those in the cluster file can be changed only by editing that file; the others are managed through these

@@ -4,8 +4,8 @@ import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-reque
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { BackupPlace } from '../../ports/backup-target.ts';
 import type { NamespaceChange } from './namespaces.ts';
+import { onCluster, type PermissionRules } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
-import { onCluster, type PermissionRules } from './rights.ts';
 
 export interface BackupStart extends BackupPlace {
   /** Says that this cluster replaces the one of the same name that has used the place. Its copies are then the latest there. */

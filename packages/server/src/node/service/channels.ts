@@ -1,6 +1,6 @@
 import { textOfUtf8 } from '@meridian/core/base/texts';
+import type { PermissionRule, PermissionRules, RequiredPermission } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
-import type { PermissionRule, PermissionRules, RequiredPermission } from './rights.ts';
 import type { Reidentify } from './watch.ts';
 
 /**

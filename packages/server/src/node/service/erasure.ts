@@ -1,6 +1,6 @@
 import type { StoreName } from '@meridian/core/base/ids';
+import { type Guard, onCluster, type PermissionRules } from './permissions.ts';
 import type { Caller } from './request.ts';
-import { type Guard, onCluster, type PermissionRules } from './rights.ts';
 
 /**
  * `remove` waits until the rows of deleted and expired keys are gone from this node's store. Once every node has done that, all of them

@@ -1,8 +1,8 @@
 import type { RegionName, StoreName } from '@meridian/core/base/ids';
 import type { ComparedCopy, ReplicaState } from '@meridian/core/base/replica-states';
 import type { NamespaceMode } from '@meridian/core/cluster/placement/namespace';
+import type { PermissionRules } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
-import type { PermissionRules } from './rights.ts';
 
 /** How much of each value an inspection returns. */
 export const PREVIEW_BYTES_MAX = 1_024;

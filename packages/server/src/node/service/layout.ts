@@ -3,8 +3,8 @@ import type { LayoutNode, PlacedRegion } from '@meridian/core/cluster/placement/
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import type { LayoutPlan } from '@meridian/core/cluster/placement/plan/layout-plan';
 import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { onCluster, type PermissionRules } from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
-import { onCluster, type PermissionRules } from './rights.ts';
 
 export interface LayoutService {
   /**

@@ -2,8 +2,8 @@ import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namesp
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { NamespaceChange } from '@meridian/core/cluster/placement/namespace-settings';
 import type { KeyWriteResult, SeenValue } from './key-values.ts';
+import { onCluster, onKey, onlyVisibleNamespaces, onNamespace, type PermissionRules } from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
-import { onCluster, onKey, onlyVisibleNamespaces, onNamespace, type PermissionRules } from './rights.ts';
 
 export type { NamespaceChange };
 

@@ -1,6 +1,6 @@
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
+import { onCluster, type PermissionRules } from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
-import { onCluster, type PermissionRules } from './rights.ts';
 
 export interface ImportService {
   /** Merges records that were exported from this or another cluster into the stored ones, as replication would. */

@@ -8,8 +8,8 @@ import {
   verbsFor,
 } from './key-values.ts';
 import type { Outcome } from './outcome.ts';
+import { type PermissionRules, withReadOnlyKeys } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
-import { type PermissionRules, withReadOnlyKeys } from './rights.ts';
 
 /**
  * Reads and writes several distinct keys in one atomic step, in namespaces of both modes.

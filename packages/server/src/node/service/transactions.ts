@@ -1,7 +1,7 @@
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
 import { type KeyOperation, type KeyOperationResult, verbsFor } from './key-values.ts';
+import { type PermissionRules, withReadOnlyKeys } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
-import { type PermissionRules, withReadOnlyKeys } from './rights.ts';
 
 export interface TransactionService {
   /**

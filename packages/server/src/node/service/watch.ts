@@ -1,8 +1,8 @@
 import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import type { KeyReadResult, SeenValue } from './key-values.ts';
+import { type PermissionRules, type RequiredPermission, toReadKey } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
-import { type PermissionRules, type RequiredPermission, toReadKey } from './rights.ts';
 
 export interface WatchService {
   /**

@@ -13,7 +13,7 @@ import type { ClusterClock } from '../cluster/cluster-clock.ts';
 import type { Membership } from '../cluster/membership.ts';
 import type { Unstreamed } from '../cluster/peer.ts';
 import type { Peers } from '../cluster/peers.ts';
-import type { Rejections } from '../cluster/refusals.ts';
+import type { Rejections } from '../cluster/rejections.ts';
 import type { sharedCallsOf } from '../cluster/shared-calls.ts';
 import type { Upgrade } from '../cluster/upgrade.ts';
 import type { Links } from '../links/links.ts';

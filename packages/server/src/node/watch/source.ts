@@ -13,7 +13,7 @@ import { notReady } from '../runtime/errors.ts';
 import type { WatchLimits } from '../runtime/limits.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
 import { isWrittenByReplicasOnly, stalenessMsIn } from '../store/freshness/staleness.ts';
-import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
+import { untracedRemovalMs } from '../store/metadata/removed-summaries.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import type { Strong } from '../strong/strong.ts';
 import type { PageRequest, PageRow, WatchPage } from './page.ts';

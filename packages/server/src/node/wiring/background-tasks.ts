@@ -5,9 +5,9 @@ import type { BackgroundTask } from '../runtime/background-task.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
-import { gradeComponents } from '../store/health/slow-parts.ts';
+import { gradeComponents } from '../store/health/slow-components.ts';
 import { warningLog } from '../store/health/warnings.ts';
-import type { NodeComponents } from './connect-parts.ts';
+import type { NodeComponents } from './connect-components.ts';
 
 /** How long a stopping node waits for its peers to receive its last writes and replies, and to redirect their requests. */
 const FLUSH_MS = 1_000;

@@ -6,7 +6,7 @@ import { Calls } from '../cluster/calls.ts';
 import { ClusterClock } from '../cluster/cluster-clock.ts';
 import { Membership } from '../cluster/membership.ts';
 import { Peers } from '../cluster/peers.ts';
-import { Rejections } from '../cluster/refusals.ts';
+import { Rejections } from '../cluster/rejections.ts';
 import { sharedCallsOf } from '../cluster/shared-calls.ts';
 import { Upgrade } from '../cluster/upgrade.ts';
 import type { PeerCalls } from '../dispatch/peer-calls.ts';

@@ -1,5 +1,5 @@
 import { regionsOf } from '@meridian/core/cluster/placement/by-distance';
-import type { ObservedMetrics } from './figure-memory.ts';
+import type { ObservedMetrics } from './metric-samples.ts';
 
 /**
  * One alert. `deploy/monitoring/rules.yaml` has the same ones for Prometheus, and `docs/operations/alerts.md` says what to do: `test/docs`

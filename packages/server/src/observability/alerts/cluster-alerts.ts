@@ -8,7 +8,7 @@ import { type AlertReport, agreedAlerts } from './agreed-alerts.ts';
 import { type Alert, ruleOf } from './alert.ts';
 import { type AlertChanges, alertMessage } from './alert-message.ts';
 import { AlertReceiver } from './alert-receiver.ts';
-import { type AlertMetrics, MetricSamples } from './figure-memory.ts';
+import { type AlertMetrics, MetricSamples } from './metric-samples.ts';
 import { OwnAlerts } from './own-alerts.ts';
 import { type SentAlert, SentAlerts } from './sent-alerts.ts';
 

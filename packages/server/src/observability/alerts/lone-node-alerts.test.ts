@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { systemClock } from '../../adapters/system/system-clock.ts';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { ClusterAlerts } from './cluster-alerts.ts';
-import type { AlertMetrics } from './figure-memory.ts';
+import type { AlertMetrics } from './metric-samples.ts';
 
 /** The alerts of one node on fake timers. `after` returns what the receivers have got in these seconds. */
 function started() {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { idOf } from './alert.ts';
-import type { ObservedMetrics } from './figure-memory.ts';
+import type { ObservedMetrics } from './metric-samples.ts';
 import { OwnAlerts } from './own-alerts.ts';
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];

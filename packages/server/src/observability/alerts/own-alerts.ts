@@ -1,6 +1,6 @@
 import { type Alert, idOf } from './alert.ts';
 import { ALERT_RULES } from './alert-rules.ts';
-import type { ObservedMetrics } from './figure-memory.ts';
+import type { ObservedMetrics } from './metric-samples.ts';
 
 interface Pending {
   readonly alert: Alert;

@@ -1,5 +1,5 @@
+import type { Observer } from '../contract/dependencies.ts';
 import type { LiveKey } from '../contract/live-key.ts';
-import type { Observer } from '../contract/surroundings.ts';
 import type { BackupKey, BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 import { areSame, type ComparedBackup } from './compare-reads.ts';
 import { type Difference, type DifferenceFinding, judgeDifferences } from './judge-differences.ts';

@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
 import { valueForm } from '@meridian/core/base/media-types';
 import type { Sibling } from '@meridian/core/record/entries/record';
+import type { Observer } from '../contract/dependencies.ts';
 import type { ReturnedValue } from '../contract/live-key.ts';
-import type { Observer } from '../contract/surroundings.ts';
 import type { BackupKey, BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 
 const BATCH_KEYS_MAX = 500;

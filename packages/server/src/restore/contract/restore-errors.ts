@@ -1,5 +1,5 @@
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
-import type { RestoreRisk } from './doubt.ts';
+import type { RestoreRisk } from './restore-risk.ts';
 
 /** Why a backup cannot be read or restored, with the figures that explain it. */
 export type RestoreRejection =

@@ -2,8 +2,8 @@ import { Readable } from 'node:stream';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { expect, it, vi } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
-import { RestoreRisks } from '../merge/doubts.ts';
 import type { HistoryBreak, MergedRows } from '../merge/merged-rows.ts';
+import { RestoreRisks } from '../merge/restore-risks.ts';
 import { judgeBreak } from './before-loss.ts';
 
 const BANK = namespaceIdFor('bank', 1);

@@ -1,4 +1,4 @@
-import { clusterNumbersIn, targetOfCluster } from '../../node/backup/cluster-folders.ts';
+import { clusterNumbersIn, targetOfCluster } from '../../node/backup/cluster-directories.ts';
 import { listBackup } from '../../node/backup/listing.ts';
 import { type WriterEntry, WriterLog, writerName } from '../../node/backup/writer-log.ts';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';

@@ -1,8 +1,8 @@
-import { namesToPrune } from '../../node/backup/copy-notes.ts';
+import { removeAll } from '../../node/backup/concurrent-requests.ts';
+import { namesToPrune } from '../../node/backup/copy-sidecars.ts';
 import type { Segment } from '../../node/backup/listing.ts';
-import { removeAll } from '../../node/backup/side-by-side.ts';
 import type { Backup } from '../../ports/backup-target.ts';
-import type { Observer } from '../contract/surroundings.ts';
+import type { Observer } from '../contract/dependencies.ts';
 import { listClusters } from '../points/listed-clusters.ts';
 
 export interface Pruned {

@@ -1,6 +1,6 @@
 import type { BackupStatus } from '@meridian/client/types';
 import { withRetries } from '../../bulk/retry-policy.ts';
-import type { Observer, Time } from '../contract/surroundings.ts';
+import type { Observer, Time } from '../contract/dependencies.ts';
 
 const POLL_MS = 250;
 

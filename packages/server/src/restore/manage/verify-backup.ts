@@ -1,11 +1,11 @@
 import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf, folderOf } from '@meridian/core/protocol/backup-names';
 import { isReadable } from '@meridian/core/replication/stored-record';
-import { corruptionName } from '../../node/backup/copy-notes.ts';
+import { corruptionName } from '../../node/backup/copy-sidecars.ts';
 import { copiesOf, firstAfterGap, type Segment } from '../../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
+import type { Observer } from '../contract/dependencies.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';
-import type { Observer } from '../contract/surroundings.ts';
 import { type ListedCluster, listClusters } from '../points/listed-clusters.ts';
 import { readSegments } from '../points/read-segments.ts';
 import { momentsIn } from '../points/restore-point.ts';

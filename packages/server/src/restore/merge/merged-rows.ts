@@ -37,12 +37,12 @@ import { isReadable } from '@meridian/core/replication/stored-record';
 import { decompress } from '../../adapters/compression/codings.ts';
 import { type BackupRow, isTransacted } from '../../node/backup/segment.ts';
 import type { Backup } from '../../ports/backup-target.ts';
-import type { RiskReason } from '../contract/doubt.ts';
-import type { Caveat } from '../contract/surroundings.ts';
+import type { Caveat } from '../contract/dependencies.ts';
+import type { RiskReason } from '../contract/restore-risk.ts';
 import { readSegments } from '../points/read-segments.ts';
 import type { StorePoint } from '../points/restore-point.ts';
-import { RestoreRisks } from './doubts.ts';
 import { ReplicaMap, Rings } from './replica-map.ts';
+import { RestoreRisks } from './restore-risks.ts';
 import { BATCH_ROWS_MAX, type CopiedRow, mergedBytes, RowTable } from './row-table.ts';
 import { StoreCopy } from './store-copy.ts';
 

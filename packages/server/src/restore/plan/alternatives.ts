@@ -1,13 +1,13 @@
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import { BackupTargetError } from '../../ports/backup-target.ts';
-import type { RestoreRisk } from '../contract/doubt.ts';
+import type { Caveat, Observer, Warning } from '../contract/dependencies.ts';
 import {
   type CandidateRestorePoints,
   type RestoreAlternative,
   RestoreRejected,
   type RestoreRejection,
 } from '../contract/restore-errors.ts';
-import type { Caveat, Observer, Warning } from '../contract/surroundings.ts';
+import type { RestoreRisk } from '../contract/restore-risk.ts';
 import type { MergedRows, NamespaceSize } from '../merge/merged-rows.ts';
 import type { BackupSource } from '../read/read-backup.ts';
 import { planRestore } from './plan-restore.ts';

@@ -1,4 +1,4 @@
-import type { ClusterCondition, RestoreCluster, Warning } from '../contract/surroundings.ts';
+import type { ClusterCondition, RestoreCluster, Warning } from '../contract/dependencies.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 
 /* What a restore does to clients that go on working. No restore can prevent it, so the operator learns of it before the first change. */

@@ -1,7 +1,7 @@
 import { paired } from '../compare/compare-live.ts';
 import { areSame } from '../compare/compare-reads.ts';
+import type { RestoreCluster } from '../contract/dependencies.ts';
 import type { ReturnedValue } from '../contract/live-key.ts';
-import type { RestoreCluster } from '../contract/surroundings.ts';
 import type { PlannedNamespace, RestorePlan } from './restore-plan.ts';
 
 /** What a restore does to the live keys of a namespace, or to those with its prefix. `kept` includes keys that equal the backup. */

@@ -1,9 +1,9 @@
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { EXPIRING_MS, paired } from '../compare/compare-live.ts';
 import { areSame } from '../compare/compare-reads.ts';
+import type { RestoreCluster } from '../contract/dependencies.ts';
 import type { LiveKey, ReturnedValue } from '../contract/live-key.ts';
 import { NamespaceUnreadable, RestoreRejected } from '../contract/restore-errors.ts';
-import type { RestoreCluster } from '../contract/surroundings.ts';
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 
 /*

@@ -7,10 +7,10 @@ import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import { writeSettings } from '../../node/backup/copy-notes.ts';
+import { writeSettings } from '../../node/backup/copy-sidecars.ts';
 import type { BackupRow } from '../../node/backup/segment.ts';
 import { stub } from '../../node/store/context.testing.ts';
-import type { RestoreCluster, Warning } from '../contract/surroundings.ts';
+import type { RestoreCluster, Warning } from '../contract/dependencies.ts';
 import { catalogRow, keyRow, layoutRow, namespaceRow, observerOf, writeSegment } from '../segments.testing.ts';
 import { planRestore } from './plan-restore.ts';
 import type { PlanContext, WantedRestore } from './restore-plan.ts';

@@ -5,8 +5,8 @@ import {
   IDEMPOTENCY_RECORD_PREFIX,
   OVERFLOW_RECORD_PREFIX,
 } from '@meridian/core/consensus/transactions/idempotency-records';
+import type { RestoreCluster } from '../contract/dependencies.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';
-import type { RestoreCluster } from '../contract/surroundings.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 import { type BackupSource, ensureMoment, type ReadBackup, readBackup } from '../read/read-backup.ts';
 import { consequencesOf, lockWarnings } from './consequences.ts';

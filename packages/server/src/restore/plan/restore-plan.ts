@@ -1,6 +1,6 @@
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
-import type { Observer, RestoreCluster } from '../contract/surroundings.ts';
+import type { Observer, RestoreCluster } from '../contract/dependencies.ts';
 import type { BackupNamespace, MergedRows, NamespaceSize } from '../merge/merged-rows.ts';
 import type { OccupiedPolicy } from './occupied-namespaces.ts';
 import type { SettingChange } from './restored-settings.ts';

@@ -3,7 +3,7 @@ import type { NamespaceSettings } from '@meridian/client/types';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { FORMER_IDS_MAX } from '@meridian/core/cluster/placement/namespace';
 import { API_DEFAULTS, type ApiName, toApi } from '@meridian/core/cluster/placement/namespace-settings';
-import type { RestoredSettings } from '../contract/surroundings.ts';
+import type { RestoredSettings } from '../contract/dependencies.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 
 /** How many stores each region of a cluster has. */

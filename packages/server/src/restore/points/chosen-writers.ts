@@ -11,8 +11,8 @@ import {
   writerName,
 } from '../../node/backup/writer-log.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
+import type { Observer } from '../contract/dependencies.ts';
 import { RestoreRejected, type RivalWriter } from '../contract/restore-errors.ts';
-import type { Observer } from '../contract/surroundings.ts';
 import { openedAt } from './restore-point.ts';
 
 /** Whether a value of `withoutStores` names one writer of a store. */

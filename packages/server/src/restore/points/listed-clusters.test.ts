@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import { targetOfCluster } from '../../node/backup/cluster-folders.ts';
+import { targetOfCluster } from '../../node/backup/cluster-directories.ts';
 import { clusterAt, listClusters } from './listed-clusters.ts';
 
 const AT_MS = 1_767_225_600_000;

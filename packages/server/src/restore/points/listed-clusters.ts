@@ -1,4 +1,4 @@
-import { backupOfCluster, clusterNumbersIn } from '../../node/backup/cluster-folders.ts';
+import { backupOfCluster, clusterNumbersIn } from '../../node/backup/cluster-directories.ts';
 import { type BackupListing, listBackup } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';

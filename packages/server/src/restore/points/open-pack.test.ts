@@ -6,7 +6,7 @@ import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-
 import { CodedBackup } from '../../adapters/backup/coded-backup.ts';
 import { listBackup } from '../../node/backup/listing.ts';
 import { redundantOriginals, writePack } from '../../node/backup/pack-segments.ts';
-import type { Observer } from '../contract/surroundings.ts';
+import type { Observer } from '../contract/dependencies.ts';
 import { verifyBackup } from '../manage/verify-backup.ts';
 import { readBackup } from '../read/read-backup.ts';
 import { writeSegment } from '../segments.testing.ts';

@@ -1,7 +1,7 @@
 import { covers } from '@meridian/core/protocol/backup-names';
+import { readInOrder } from '../../node/backup/concurrent-requests.ts';
 import type { Segment } from '../../node/backup/listing.ts';
 import { type StoredSegment, segmentsOfPack } from '../../node/backup/pack-file.ts';
-import { readInOrder } from '../../node/backup/side-by-side.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 
 /* The objects that a pack was made of stay if the node may not delete them, or has found the pack damaged. They then make up for damage. */

@@ -1,10 +1,10 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { covers, folderOf } from '@meridian/core/protocol/backup-names';
+import { readIfThere, readInOrder } from '../../node/backup/concurrent-requests.ts';
 import { holds, listBackup, type Segment } from '../../node/backup/listing.ts';
 import type { StoredSegment } from '../../node/backup/pack-file.ts';
 import { type BackupRow, segmentRows } from '../../node/backup/segment.ts';
 import type { StoreSummary } from '../../node/backup/segment-summary.ts';
-import { readIfThere, readInOrder } from '../../node/backup/side-by-side.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
 import { openPack, sparesOf } from './open-pack.ts';
 

@@ -2,7 +2,7 @@ import { storeNameOf } from '@meridian/core/base/ids';
 import { type LayoutDefinition, retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
-import { forksOf } from '../../node/backup/copy-notes.ts';
+import { forksOf } from '../../node/backup/copy-sidecars.ts';
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import { lossesKnownTo } from '../losses/lost-disks.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';

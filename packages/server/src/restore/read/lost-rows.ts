@@ -1,5 +1,5 @@
 import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
-import type { Warning } from '../contract/surroundings.ts';
+import type { Warning } from '../contract/dependencies.ts';
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
 import type { BackupReading } from './merge-copies.ts';

@@ -2,7 +2,7 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Segment } from '../../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
-import type { Observer, Warning } from '../contract/surroundings.ts';
+import type { Observer, Warning } from '../contract/dependencies.ts';
 import {
   type KnownLoss,
   lossesKnownTo,

@@ -17,7 +17,7 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { describe, expect, it, vi } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
-import { incompleteName } from '../../node/backup/copy-notes.ts';
+import { incompleteName } from '../../node/backup/copy-sidecars.ts';
 import type { BackupRow } from '../../node/backup/segment.ts';
 import {
   encodeSummary,

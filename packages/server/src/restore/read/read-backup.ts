@@ -2,17 +2,18 @@ import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/ba
 import { retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
-import { incompleteIn, isCovered, settingsOf } from '../../node/backup/copy-notes.ts';
+import { incompleteIn, isCovered, settingsOf } from '../../node/backup/copy-sidecars.ts';
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
-import type { RestoreRisk, RiskReason } from '../contract/doubt.ts';
+import type { Caveat, Observer, Warning } from '../contract/dependencies.ts';
 import { RestoreRejected, type RestoreRejection } from '../contract/restore-errors.ts';
-import type { Caveat, Observer, Warning } from '../contract/surroundings.ts';
+import type { RestoreRisk, RiskReason } from '../contract/restore-risk.ts';
 import type { BackupNamespace, MergedRows, Wants } from '../merge/merged-rows.ts';
 import { isWriterName, ofOneWriter } from '../points/chosen-writers.ts';
 import { storesOf } from '../points/coverage.ts';
 import { clusterAt, listClusters } from '../points/listed-clusters.ts';
 import { absentFrom, lastPoints, momentsIn, openedAt, pointAt, type StorePoint } from '../points/restore-point.ts';
+import { candidatesFrom, sampledTimes, timesAfter } from './candidate-points.ts';
 import {
   departedAmong,
   forkedAmong,
@@ -23,7 +24,6 @@ import {
   undoneAmong,
 } from './chosen-copies.ts';
 import { takeFromCuts } from './cut-points.ts';
-import { candidatesFrom, sampledTimes, timesAfter } from './leads.ts';
 import { incompleteWarnings, warnOfLostRows } from './lost-rows.ts';
 import { addCopies, addEarlierCopies, type BackupReading, settle, withMerged } from './merge-copies.ts';
 import { flagReplacedDisks } from './replaced-disks.ts';

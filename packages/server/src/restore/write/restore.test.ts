@@ -5,7 +5,7 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import type { Observer, RestoreCluster, Time, Warning } from '../contract/surroundings.ts';
+import type { Observer, RestoreCluster, Time, Warning } from '../contract/dependencies.ts';
 import { planRestore } from '../plan/plan-restore.ts';
 import type { WantedRestore } from '../plan/restore-plan.ts';
 import { writeSegment } from '../segments.testing.ts';

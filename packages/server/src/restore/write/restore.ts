@@ -1,7 +1,7 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import { withRetries } from '../../bulk/retry-policy.ts';
+import type { Caveat, Observer, RestoreCluster, Time } from '../contract/dependencies.ts';
 import { RestoreInterrupted, RestoreRejected } from '../contract/restore-errors.ts';
-import type { Caveat, Observer, RestoreCluster, Time } from '../contract/surroundings.ts';
 import { awayWarnings } from '../plan/consequences.ts';
 import type { PlannedNamespace, RestorePlan } from '../plan/restore-plan.ts';
 import { restoredSettings } from '../plan/restored-settings.ts';

@@ -1,7 +1,7 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import { encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
-import { sendSplittingIfTooLarge } from '../../bulk/fitting-parts.ts';
 import { sendChunks } from '../../bulk/send-chunks.ts';
+import { sendSplittingIfTooLarge } from '../../bulk/split-if-too-large.ts';
 import type { BackupKey } from '../merge/merged-rows.ts';
 
 const CHUNK_RECORDS_MAX = 500;

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { temporaryDirectory } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-directory.testing.ts';
 import { PinnedDirectory } from './pinned-directory.ts';
 
 let failure: { readonly below: string; readonly code: string } | undefined;

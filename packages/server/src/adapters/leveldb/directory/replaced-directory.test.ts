@@ -9,7 +9,7 @@ import { contentsOf } from '../../../../../../test/support/directory-contents.ts
 import { requireLinux } from '../../../../../../test/support/requirements.ts';
 import type { Store } from '../../../ports/store.ts';
 import { systemRandom } from '../../system/system-random.ts';
-import { temporaryDirectory } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-directory.testing.ts';
 import { withStore } from '../embedded-store.testing.ts';
 
 /** `mount` hides the directory at `path`, and puts one with data in its place. */

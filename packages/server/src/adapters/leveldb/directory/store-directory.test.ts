@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { temporaryDirectory } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-directory.testing.ts';
 import { makeDirectory, unusedName } from './store-directory.ts';
 
 it('names the topmost directory that it has made, so that all new ones are synced', async () => {

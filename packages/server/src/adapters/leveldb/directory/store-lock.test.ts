@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-directory.testing.ts';
 import { lockStore } from './store-lock.ts';
 
 it('names the directory of a store that is in use', () => {

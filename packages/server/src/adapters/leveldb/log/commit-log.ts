@@ -3,7 +3,7 @@ import { type FileHandle, open, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { invariant } from '@meridian/core/base/invariant';
 import { StoreOpenError } from '../../../ports/store.ts';
-import { CorruptStoreError } from '../damage/damaged-file.ts';
+import { CorruptStoreError } from '../corruption/corrupt-file.ts';
 import { messageOf } from '../message-of.ts';
 import { isUnreadable } from '../sstable/table-file.ts';
 import { decodeEntry, type LogEntry, SECTOR_BYTES, saltOf, toSectors } from './log-entry.ts';

@@ -2,7 +2,7 @@ import { NO_SEQUENCE, type RecordKey, type Sequence } from '@meridian/core/base/
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import { compareDeadOrder, type DeadEntry, type DeadOrder } from '../../../ports/dead-place.ts';
 import type { CommitChanges, KeylessRow, StoreState } from '../../commit-batch.ts';
-import { firstIndexWhere } from './first-place.ts';
+import { firstIndexWhere } from './first-index-where.ts';
 import { NO_ROW, RowArena } from './row-arena.ts';
 import { SortedKeys } from './sorted-keys.ts';
 

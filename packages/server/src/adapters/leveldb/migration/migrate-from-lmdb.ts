@@ -1,6 +1,6 @@
 import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
 import type { StoreState } from '../../commit-batch.ts';
-import type { LegacyLmdbStore } from '../../lmdb/released-store.ts';
+import type { LegacyLmdbStore } from '../../lmdb/legacy-lmdb-store.ts';
 import type { Database } from '../database.ts';
 import { type LogEntry, stateAfter } from '../log/log-entry.ts';
 import { PendingRows } from '../memtable/pending-rows.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
-import { CorruptReadError } from '../damage/damaged-file.ts';
-import { type NewestEntry, newestEntries, type ReadableTable } from '../damage/whole-entries.ts';
+import { CorruptReadError } from '../corruption/corrupt-file.ts';
+import { type NewestEntry, newestEntries, type ReadableTable } from '../corruption/intact-entries.ts';
 import { readFileList } from '../file-list.ts';
 import { type TableSpan, tableName } from '../sstable/table-file.ts';
 import {

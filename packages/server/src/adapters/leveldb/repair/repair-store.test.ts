@@ -5,7 +5,7 @@ import { ClassicLevel } from 'classic-level';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ALL, allChanges, FIRST, LAST, put, seen } from '../../../../../../test/conformance/store/moves.ts';
 import { REPAIRED_METADATA } from '../../../ports/store.ts';
-import { temporaryDirectory } from '../../temporary-folder.testing.ts';
+import { temporaryDirectory } from '../../temporary-directory.testing.ts';
 import { DiskSpace } from '../directory/disk-space.ts';
 import { withStore } from '../embedded-store.testing.ts';
 import { COUNT_KEY, HEAD_KEY, KIND, numberText } from '../stored-form.ts';

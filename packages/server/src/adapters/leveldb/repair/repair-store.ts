@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { REPAIRED_METADATA } from '../../../ports/store.ts';
-import { CorruptStoreError, isCorruption } from '../damage/damaged-file.ts';
+import { CorruptStoreError, isCorruption } from '../corruption/corrupt-file.ts';
 import type { Database } from '../database.ts';
 import { bytesToWrite, OPEN_BYTES_MIN } from '../directory/disk-space.ts';
 import { COUNT_KEY, isKnownFormat, KIND, ROWS_DIRECTORY } from '../stored-form.ts';

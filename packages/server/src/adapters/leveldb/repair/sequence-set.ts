@@ -1,4 +1,4 @@
-import { firstIndexWhere } from '../memtable/first-place.ts';
+import { firstIndexWhere } from '../memtable/first-index-where.ts';
 
 const PAGE_LENGTH = 4_096;
 

@@ -14,8 +14,8 @@ import {
   text,
 } from '../../../../../../test/conformance/store/moves.ts';
 import type { Store } from '../../../ports/store.ts';
-import { temporaryDirectory } from '../../temporary-folder.testing.ts';
-import { TableMonitor } from '../damage/table-monitor.ts';
+import { temporaryDirectory } from '../../temporary-directory.testing.ts';
+import { TableMonitor } from '../corruption/table-monitor.ts';
 import { DiskSpace } from '../directory/disk-space.ts';
 import { withStore } from '../embedded-store.testing.ts';
 import { LoggedDatabase } from '../logged-database.ts';

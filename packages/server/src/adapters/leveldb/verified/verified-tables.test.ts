@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { ClassicLevel } from 'classic-level';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { CorruptReadError } from '../damage/damaged-file.ts';
+import { CorruptReadError } from '../corruption/corrupt-file.ts';
 import { liveSpans, readFileList } from '../file-list.ts';
 import { type Index, readIndex, tableName } from '../sstable/table-file.ts';
 import { type KnownTables, VerifiedTables } from './verified-tables.ts';

@@ -1,8 +1,8 @@
 import type { MeridianClient } from '@meridian/client/client';
 import type { BatchResult } from '@meridian/client/types';
-import { sendSplittingIfTooLarge } from '../../../bulk/fitting-parts.ts';
 import { withRetries } from '../../../bulk/retry-policy.ts';
 import { sendChunks } from '../../../bulk/send-chunks.ts';
+import { sendSplittingIfTooLarge } from '../../../bulk/split-if-too-large.ts';
 import { chunksOf, type ImportChunk, type PlacedRow } from '../chunks.ts';
 import { type SendState, sendChunk } from '../send-chunk.ts';
 import { isSame, rowOfItem } from './items.ts';

@@ -1,6 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
-import { sendSplittingIfTooLarge } from '../../../bulk/fitting-parts.ts';
 import { withRetries } from '../../../bulk/retry-policy.ts';
+import { sendSplittingIfTooLarge } from '../../../bulk/split-if-too-large.ts';
 import type { CopyContext } from './copy.ts';
 
 const BATCH_SIZE = 1_000;

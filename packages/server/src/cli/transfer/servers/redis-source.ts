@@ -1,5 +1,5 @@
 import { bytesText, countText } from '@meridian/client/reports/figures';
-import { COLLECTION_ENTRIES_MAX } from '@meridian/core/record/edits/edit-refusals';
+import { COLLECTION_ENTRIES_MAX } from '@meridian/core/record/edits/edit-rejections';
 import type { RedisSourceConnection } from './redis-connection.ts';
 import {
   type Content,

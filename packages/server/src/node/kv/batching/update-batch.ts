@@ -16,7 +16,7 @@ import { isRejection } from '../commit.ts';
 import type { QuotaCheck } from '../quota-check.ts';
 import type { ValueReader } from '../seen-values.ts';
 import { wholeMutationOf } from '../whole-mutation.ts';
-import { readResultAfter } from './uncommitted-answer.ts';
+import { readResultAfter } from './uncommitted-result.ts';
 
 export interface ScheduledUpdater<Result> extends KeysUpdater<Result>, Pick<Updater<Result>, 'schedule'> {
   /** Called before each read of the keys. */

@@ -11,8 +11,8 @@ import type { AbsentRecords } from '../../eventual/absent-records.ts';
 import { replicasOn } from '../../store/catalog/replicas.testing.ts';
 import { putRow, storedKey, stub } from '../../store/context.testing.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { changePositions } from '../../store/notes/positions.ts';
-import { floorOf } from '../../store/notes/register-floors.ts';
+import { changePositions } from '../../store/metadata/positions.ts';
+import { floorOf } from '../../store/metadata/register-floors.ts';
 import { onStore, type StoreAlone } from '../../store/store.testing.ts';
 import { Arrivals } from './arrivals.ts';
 

@@ -24,7 +24,7 @@ import { adoptPeerFloors } from '../../gc/gc.ts';
 import { withoutPromises } from '../../namespaces/chosen-rows.ts';
 import { inParallel } from '../../runtime/timing.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
-import { changePositions } from '../../store/notes/positions.ts';
+import { changePositions } from '../../store/metadata/positions.ts';
 import { fingerprintOf } from '../../store/rows/fingerprint.ts';
 import { above, pagesOf } from '../../store/rows/pages.ts';
 import { recordCopied } from './copied-data.ts';

@@ -18,7 +18,7 @@ import { Job, type PassEnd } from '../../runtime/job.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import { namespacesLostWith } from '../../store/catalog/only-replicas.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { layoutProgress } from '../../store/notes/layout-notes.ts';
+import { layoutProgress } from '../../store/metadata/layout-metadata.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
 import { isStranded, losesDropped, rejectStranded } from '../stranded-namespaces.ts';
 

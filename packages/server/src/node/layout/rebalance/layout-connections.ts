@@ -2,7 +2,7 @@ import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-de
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import type { Transport } from '../../../ports/transport.ts';
 import type { NodeContext } from '../../store/context.ts';
-import type { LayoutPropagation } from './layout-news.ts';
+import type { LayoutPropagation } from './layout-propagation.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'self'>;
 

@@ -1,7 +1,7 @@
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import type { NodeContext } from '../../store/context.ts';
 import type { StoreIdentity } from '../../store/identity/identity.ts';
-import { recordedEpoch } from '../../store/notes/layout-notes.ts';
+import { recordedEpoch } from '../../store/metadata/layout-metadata.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'self' | 'store'>;
 

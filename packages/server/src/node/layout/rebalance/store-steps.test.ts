@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { recordedLog } from '../../recorded-log.testing.ts';
 import { PING_MS } from '../../runtime/limits.ts';
-import { layoutProgress, recordEpoch, recordedEpoch } from '../../store/notes/layout-notes.ts';
+import { layoutProgress, recordEpoch, recordedEpoch } from '../../store/metadata/layout-metadata.ts';
 import { onStore } from '../../store/store.testing.ts';
 import { StoreSteps } from './store-steps.ts';
 

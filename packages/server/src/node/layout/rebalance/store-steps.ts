@@ -5,7 +5,7 @@ import { Job, type PassEnd, WHOLE_STORE_MS } from '../../runtime/job.ts';
 import { inBackground } from '../../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
 import type { StoreIdentity } from '../../store/identity/identity.ts';
-import { layoutProgress, recordEpoch, recordEpochDone, recordedEpoch } from '../../store/notes/layout-notes.ts';
+import { layoutProgress, recordEpoch, recordEpochDone, recordedEpoch } from '../../store/metadata/layout-metadata.ts';
 import { keysToCopy, recordBootstrapProgress } from './copied-data.ts';
 import { mustRejoin, rejoin } from './rejoining.ts';
 

@@ -11,7 +11,7 @@ import type { Store } from '../../../ports/store.ts';
 import type { Peers } from '../../cluster/peers.ts';
 import { Job, WHOLE_STORE_MS } from '../../runtime/job.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { changePositions } from '../notes/positions.ts';
+import { changePositions } from '../metadata/positions.ts';
 import { moreCertainOf, ownWritesOf, type Rollback, recordOwnWrites } from './own-writes.ts';
 import { SkippedStores } from './skipped-stores.ts';
 import { wasReadIncomplete } from './sources.ts';

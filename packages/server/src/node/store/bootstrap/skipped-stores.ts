@@ -2,7 +2,7 @@ import { type Sequence, type StoreName, storeNameOf } from '@meridian/core/base/
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Store } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { changePositions } from '../notes/positions.ts';
+import { changePositions } from '../metadata/positions.ts';
 
 /**
  * The stores that the first bootstrap of a new disk has not read, until each has reported its claims.

@@ -1,7 +1,7 @@
 import { NO_SEQUENCE, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { START_POSITION } from '@meridian/core/replication/change-stream';
 import type { Store } from '../../../ports/store.ts';
-import { changePositions } from '../notes/positions.ts';
+import { changePositions } from '../metadata/positions.ts';
 
 // A store is bootstrapped by reading all records of its peers. This file remembers which peers were still being bootstrapped themselves
 // when they were read, because they may have more records once their own bootstrap is complete.

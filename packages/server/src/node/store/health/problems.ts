@@ -2,7 +2,7 @@ import { storeNameOf } from '@meridian/core/base/ids';
 import { type AbnormalState, reasonFor } from '@meridian/core/cluster/node-status';
 import type { NodeContext } from '../context.ts';
 import { storesIn } from '../losses/losses.ts';
-import { slowComponents } from './slow-parts.ts';
+import { slowComponents } from './slow-components.ts';
 
 export type ProblemSources = Pick<
   NodeContext,

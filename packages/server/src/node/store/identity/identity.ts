@@ -7,8 +7,8 @@ import { FIRST_HELLO_MS, OLD_COPY_HELLOS_MS } from '../../runtime/limits.ts';
 import { inBackground } from '../../runtime/timing.ts';
 import type { Rollback } from '../bootstrap/own-writes.ts';
 import type { NodeContext } from '../context.ts';
-import { forgetHeldAtStart, heldAtStart, mayBeCopy, recordFile, recordHeldAtStart } from '../notes/disk-notes.ts';
-import { changePositions } from '../notes/positions.ts';
+import { forgetHeldAtStart, heldAtStart, mayBeCopy, recordFile, recordHeldAtStart } from '../metadata/disk-metadata.ts';
+import { changePositions } from '../metadata/positions.ts';
 import { storeFull } from '../store-errors.ts';
 import type { WriteGate } from './write-gate.ts';
 

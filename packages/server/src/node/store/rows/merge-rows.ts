@@ -16,7 +16,7 @@ import { KeyParts } from '@meridian/core/record/view/key-parts';
 import { isNewConflict } from '@meridian/core/record/view/new-conflict';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateView } from '../../../ports/store.ts';
-import { floorOf } from '../notes/register-floors.ts';
+import { floorOf } from '../metadata/register-floors.ts';
 
 export interface RowToMerge {
   readonly key: RecordKey;

@@ -10,7 +10,7 @@ import {
 } from '@meridian/core/record/causality/version-vector';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Edit } from '@meridian/core/record/edits/edit';
-import { editRejectionError } from '@meridian/core/record/edits/edit-refusals';
+import { editRejectionError } from '@meridian/core/record/edits/edit-rejections';
 import { endOf } from '@meridian/core/record/edits/edit-value';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { addsTooManySiblings, type NewValue, SIBLINGS_MAX } from '@meridian/core/record/merge/update';

@@ -2,7 +2,7 @@ import { recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { expect, it } from 'vitest';
 import { onCluster, optionsOf, valuesOf } from '../../cluster.testing.ts';
-import { raisedFloor } from '../../store/notes/register-floors.ts';
+import { raisedFloor } from '../../store/metadata/register-floors.ts';
 
 it('a read proposes a value again that the rest of its majority lacks, by the floor that another node of that store has just raised', () =>
   onCluster({ us: { sharing: 2 }, eu: 1, ap: 1 }, async (cluster) => {

@@ -9,7 +9,7 @@ import { REGISTER } from '@meridian/core/protocol/calls';
 import { HELLO } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../cluster.testing.ts';
-import { raisedFloor } from '../../store/notes/register-floors.ts';
+import { raisedFloor } from '../../store/metadata/register-floors.ts';
 import { type AcceptorAlone, KEY, onAcceptor } from './durable-acceptor.testing.ts';
 import { writtenValue } from './registers.testing.ts';
 

@@ -5,10 +5,10 @@ import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { describe, expect, it, vi } from 'vitest';
 import { manualClock, SILENT_LOG, storedKey, stub } from '../../store/context.testing.ts';
 import type { NodeContext } from '../../store/context.ts';
+import type { IntentDependencies } from './dependencies.ts';
 import type { IntentResolver } from './intent-resolver.ts';
 import { MarkerSweep } from './marker-sweep.ts';
 import { ATTEMPT, CLEAN, chosenState, WITH_COMMIT_MARKER, WITH_INTENT } from './markers.testing.ts';
-import type { IntentDependencies } from './parts.ts';
 
 const KEY = storedKey('a');
 const rowOf = (value: RegisterValue, key = KEY) => ({

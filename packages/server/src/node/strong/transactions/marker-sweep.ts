@@ -9,8 +9,8 @@ import { NO_MARKERS } from '@meridian/core/consensus/transactions/markers';
 import type { StoredRow } from '../../../ports/store.ts';
 import { Job } from '../../runtime/job.ts';
 import type { NodeContext } from '../../store/context.ts';
+import type { IntentDependencies } from './dependencies.ts';
 import type { IntentResolver } from './intent-resolver.ts';
-import type { IntentDependencies } from './parts.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'log'>;
 

@@ -10,13 +10,13 @@ import {
 } from '@meridian/core/consensus/transactions/transaction';
 import type { CancelTimer, Clock } from '../../../ports/clock.ts';
 import { permitExpired } from '../../runtime/errors.ts';
-import { KeyQueue } from '../../runtime/key-line.ts';
+import { KeyQueue } from '../../runtime/key-queue.ts';
 import { CHANGE_BYTES_PENDING_MAX } from '../../runtime/limits.ts';
 import { isOverloaded, type LoadWindow } from '../../runtime/load-window.ts';
 import { hasWaitedTooLong, type QueuedRequest } from '../../runtime/waiting.ts';
 import { MustReroute } from '../registers/proposing/operation-run.ts';
 import { type FinishedAttempt, tooLate } from './coordinator.ts';
-import { type NamespaceCall, windowSlotsFor } from './parts.ts';
+import { type NamespaceCall, windowSlotsFor } from './dependencies.ts';
 
 /** How many transactions may wait for their keys at one node. */
 export const TRANSACTIONS_WAITING_MAX = 2_000;

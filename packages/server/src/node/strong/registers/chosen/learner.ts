@@ -1,6 +1,6 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { NodeContext } from '../../../store/context.ts';
-import { floorOf } from '../../../store/notes/register-floors.ts';
+import { floorOf } from '../../../store/metadata/register-floors.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 import { ChosenFlags } from './chosen-flags.ts';
 import { ChosenNotices } from './chosen-notices.ts';

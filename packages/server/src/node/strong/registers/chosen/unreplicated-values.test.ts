@@ -2,7 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { recordedLog } from '../../../recorded-log.testing.ts';
 import { PING_MS } from '../../../runtime/limits.ts';
-import { PENDING_ENTRY, pendingIn } from '../../../store/notes/owed-comparisons.ts';
+import { PENDING_ENTRY, pendingIn } from '../../../store/metadata/comparison-schedule.ts';
 import { onStore } from '../../../store/store.testing.ts';
 import { UnreplicatedValues } from './unreplicated-values.ts';
 

@@ -1,7 +1,7 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { inBackground } from '../../../runtime/timing.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { scheduleComparisons } from '../../../store/notes/owed-comparisons.ts';
+import { scheduleComparisons } from '../../../store/metadata/comparison-schedule.ts';
 
 type Dependencies = Pick<NodeContext, 'log' | 'placement' | 'self' | 'store'>;
 

@@ -19,7 +19,7 @@ import type { Deadline } from '../../../runtime/deadline.ts';
 import { noReplicaHere } from '../../../runtime/errors.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { storeWithin } from '../../../store/health/readiness.ts';
-import { floorOf, removalCountOf, startOfRemovalCount } from '../../../store/notes/register-floors.ts';
+import { floorOf, removalCountOf, startOfRemovalCount } from '../../../store/metadata/register-floors.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 import type { LeasedReads } from '../leases/leased-reads.ts';
 import type { OperationCall } from '../proposing/operation-run.ts';

@@ -1,7 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { Peer } from '../../../cluster/peer.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { recordedEpoch } from '../../../store/notes/layout-notes.ts';
+import { recordedEpoch } from '../../../store/metadata/layout-metadata.ts';
 import type { KnownStores } from '../known-stores.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'status' | 'store'>;

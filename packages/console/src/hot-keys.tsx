@@ -1,0 +1,39 @@
+import { countText } from '@meridian/client/reports/figures';
+import type { VNode } from 'preact';
+import { useCallback } from 'preact/hooks';
+import type { Connection } from './connection.ts';
+import { usePolling } from './use-polling.ts';
+
+const EVERY_MS = 3_000;
+const SHOWN_MAX = 10;
+
+/** It shows nothing while no key stands out, or the client may list none. */
+export function HotKeys({ connection }: { readonly connection: Connection }): VNode | null {
+  const ask = useCallback(() => connection.client().busiestKeys(), [connection]);
+  const { value: keys } = usePolling(ask, EVERY_MS);
+  if (!keys?.length) return null;
+  return (
+    <section>
+      <h2>Busiest keys</h2>
+      <p class="detail">On this node, estimated from samples of the last minute.</p>
+      <table class="busy">
+        <thead>
+          <tr>
+            <th>Key</th>
+            <th>Namespace</th>
+            <th class="figure">Per second</th>
+          </tr>
+        </thead>
+        <tbody>
+          {keys.slice(0, SHOWN_MAX).map(({ namespace, key, perSecond }) => (
+            <tr key={`${namespace} ${key}`}>
+              <td>{key}</td>
+              <td>{namespace}</td>
+              <td class="figure">{perSecond < 10 ? perSecond : countText(perSecond)}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}

@@ -1,0 +1,134 @@
+import { open } from 'node:fs/promises';
+import { basename } from 'node:path';
+import {
+  entriesIn,
+  isIn,
+  isUnreadable,
+  overlap,
+  readBlocks,
+  readIndex,
+  type TableEntry,
+  type TableSpan,
+} from '../sstable/table-file.ts';
+import { CorruptReadError } from './corrupt-file.ts';
+
+/** A table file whose index can be read. */
+export interface ReadableTable {
+  readonly path: string;
+  readonly bytes: number;
+  readonly span: TableSpan;
+  /** The key ranges of the table's damaged blocks. */
+  readonly damaged: readonly TableSpan[];
+}
+
+/** The newest entry of a key, with the table that has it. */
+export interface NewestEntry<Table> extends Pick<TableEntry, 'key' | 'value'> {
+  readonly table: Table;
+  /** The other tables that have entries of this key. */
+  readonly olderIn: Table[];
+}
+
+interface Cursor<Table = ReadableTable> {
+  readonly table: Table;
+  readonly pages: AsyncGenerator<readonly TableEntry[]>;
+  entries: readonly TableEntry[];
+  at: number;
+}
+
+/** Like `newestEntries`, but one at a time, and without the deleted keys. */
+export async function* intactEntries(
+  tables: readonly ReadableTable[],
+  span: TableSpan,
+): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
+  for await (const entries of newestEntries(tables, span))
+    for (const { key, value } of entries) if (value) yield { key, value };
+}
+
+/**
+ * Merges the intact blocks of the SSTables, and yields pages with the newest entry of each key in `span`, in key order. LevelDB cannot be used
+ * for this: it would trust damaged blocks, and change the files. `onRead` gets the size of each block.
+ * @throws DamagedRead if a file has more damage than was known
+ */
+export async function* newestEntries<Table extends ReadableTable>(
+  tables: readonly Table[],
+  span: TableSpan,
+  onRead?: (bytes: number) => void,
+): AsyncGenerator<readonly NewestEntry<Table>[]> {
+  // Open each table only when the merge reaches its first key, so that few are open at a time. The next one to open is last in `waiting`.
+  const waiting = tables
+    .filter((table) => overlap(table.span, span))
+    .sort((one, other) => (one.span.first < other.span.first ? 1 : -1));
+  const cursors = new Set<Cursor<Table>>();
+  const nextPage = async (cursor: Cursor<Table>): Promise<void> => {
+    const page = await cursor.pages.next();
+    if (page.done) cursors.delete(cursor);
+    else Object.assign(cursor, { entries: page.value, at: 0 });
+  };
+  try {
+    for (const found: NewestEntry<Table>[] = []; ; ) {
+      const cursor = firstOf(cursors);
+      const table = waiting.at(-1);
+      if (table && (!cursor || table.span.first <= entryAt(cursor).key)) {
+        waiting.pop();
+        const opened = { table, pages: pagesOf(table, span, onRead), entries: [], at: 0 };
+        cursors.add(opened);
+        await nextPage(opened);
+        continue;
+      }
+      if (!cursor) return yield found;
+      const { key, value } = entryAt(cursor);
+      const last = found.at(-1);
+      if (last?.key !== key) found.push({ key, value, table: cursor.table, olderIn: [] });
+      else if (last.table !== cursor.table) last.olderIn.push(cursor.table);
+      if (++cursor.at < cursor.entries.length) continue;
+      // The last key stays behind, because more of its entries may follow.
+      yield found.splice(0, found.length - 1);
+      await nextPage(cursor);
+    }
+  } finally {
+    for (const { pages } of cursors) await pages.return(undefined);
+  }
+}
+
+function entryAt({ entries, at }: Cursor): TableEntry {
+  return entries[at] as TableEntry;
+}
+
+/** Returns the cursor with the lowest key. If several have that key, it returns the one with the newest entry. */
+function firstOf<One extends Cursor>(cursors: ReadonlySet<One>): One | undefined {
+  let first: One | undefined;
+  for (const cursor of cursors) {
+    const { key, version } = entryAt(cursor);
+    const best = first && entryAt(first);
+    if (!best || key < best.key || (key === best.key && version > best.version)) first = cursor;
+  }
+  return first;
+}
+
+/** Yields the entries within `span` of each intact block of a table. It never yields an empty array. */
+async function* pagesOf(
+  { path, bytes, damaged: corrupt }: ReadableTable,
+  span: TableSpan,
+  onRead: ((bytes: number) => void) | undefined,
+): AsyncGenerator<readonly TableEntry[]> {
+  const file = await open(path).catch((error: unknown) => {
+    throw isUnreadable(error) ? new CorruptReadError(basename(path)) : error;
+  });
+  try {
+    const index = await readIndex(file, bytes);
+    if (!index) throw new CorruptReadError(basename(path));
+    const isIntact = (block: TableSpan) =>
+      !corrupt.some(({ first, last }) => first === block.first && last === block.last);
+    const blocks = index.blocks.filter((block) => overlap(block, span) && isIntact(block));
+    for await (const read of readBlocks(file, blocks)) {
+      for (const { stored } of read) {
+        if (!stored) throw new CorruptReadError(basename(path));
+        onRead?.(stored.length);
+        const entries = entriesIn(stored).filter(({ key }) => isIn(span, key));
+        if (entries.length > 0) yield entries;
+      }
+    }
+  } finally {
+    await file.close();
+  }
+}

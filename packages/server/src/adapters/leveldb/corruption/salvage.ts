@@ -1,0 +1,259 @@
+import { mkdir, rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import { type KeySpan, PROTOCOL_METADATA, SALVAGE_METADATA, type Salvage, salvageIn } from '../../../ports/store.ts';
+import type { StoreState } from '../../commit-batch.ts';
+import { Database, type DatabaseLimits, UnknownFormat } from '../database.ts';
+import { syncDirectories, touchAfterCreation } from '../directory/store-directory.ts';
+import { CommitLog, SEGMENT_FILES, salvageEntriesIn } from '../log/commit-log.ts';
+import type { LogEntry } from '../log/log-entry.ts';
+import { PendingRows } from '../memtable/pending-rows.ts';
+import { emptyState } from '../migration/migrate-from-lmdb.ts';
+import { ALL_KEYS, isIn, overlap, type TableSpan } from '../sstable/table-file.ts';
+import {
+  COUNT_KEY,
+  FINAL_KEY,
+  formatFor,
+  HEAD_KEY,
+  type Head,
+  intactRowOf,
+  isKnownFormat,
+  KIND,
+  NEWEST_FORMAT,
+  ORIGIN_KEY,
+  type Origin,
+  parse,
+  ROWS_DIRECTORY,
+  STATE_SPANS,
+  type StoredHead,
+} from '../stored-form.ts';
+import { type RoomCheck, RowWriter, writeRows } from '../write-rows.ts';
+import { type CorruptFile, CorruptStoreError } from './corrupt-file.ts';
+import { intactEntries } from './intact-entries.ts';
+import { type CorruptionSurvey, survey } from './survey.ts';
+
+export interface SalvageOptions {
+  /** The folder with the damaged files, which is only read. */
+  readonly from: string;
+  /** The folder for the new store. Anything in it is deleted first. */
+  readonly to: string;
+  readonly known: readonly CorruptFile[];
+  /** Returns the id for the new store. It receives the id of the damaged store, if that is readable, and may throw to stop the salvage. */
+  readonly idAfter: (former: StoreId | undefined) => StoreId;
+  readonly hasOtherStores: boolean;
+  readonly logSalt: number;
+  readonly segmentBytes: number;
+  readonly limits: DatabaseLimits;
+  readonly hasRoomFor: RoomCheck;
+}
+
+export interface Salvaged {
+  readonly files: readonly string[];
+  readonly records: number;
+  /** The SSTables that were intact and copied completely, so that they can be deleted. */
+  readonly copiedTables: readonly string[];
+}
+
+/**
+ * Builds a new store from what is intact in a damaged one. It copies the rows of all blocks and log entries with a valid checksum, and the
+ * named metadata entries (notes). The new store is durable when this resolves.
+ *
+ * Rows may be missing, so the replication positions are left behind. The new store thus starts without claims, even on the writes that the
+ * damaged store made itself.
+ * @throws NoRoomForRows, UnknownFormat, or what the disk failed with
+ */
+export async function salvage(options: SalvageOptions): Promise<Salvaged> {
+  const { from, to, hasRoomFor } = options;
+  const found = await survey(join(from, ROWS_DIRECTORY), options.known);
+  const source = new CorruptStoreReader(found);
+  const state = await source.readState(from);
+  const id = options.idAfter(state.formerId);
+  await rm(to, { recursive: true, force: true });
+  await mkdir(to, 0o700);
+  const log = await CommitLog.create(to, options.segmentBytes, options.logSalt);
+  await log.close();
+  await touchAfterCreation(join(to, SEGMENT_FILES[0]));
+  const database = await Database.open(join(to, ROWS_DIRECTORY), options.limits, true);
+  try {
+    await database.raiseFormat(state.format ?? formatWithoutHead(state, options));
+    const sequence = await copyRows(source, state, new RowWriter(database, hasRoomFor));
+    const files = [...new Set([...found.corruptNames, ...state.corruptLogs])];
+    const earlier = salvageIn(state.notes.get(SALVAGE_METADATA));
+    // Keep the lost ranges of an earlier salvage too, because they may not have been refilled yet.
+    const lost = [...(earlier?.lost ?? []), ...source.lostRecords()];
+    const formerIds = [...(earlier?.formerIds ?? []), ...(state.formerId ? [state.formerId] : [])];
+    const salvageMetadata: Salvage = { stage: 'salvaged', files, lost, formerIds };
+    const notes = new Map([...state.notes, [SALVAGE_METADATA, JSON.stringify(salvageMetadata)]]);
+    const rows = new PendingRows(emptyState(id));
+    rows.addCommit({ rows: [], removed: [], after: { ...emptyState(id), sequence, notes } });
+    await writeRows(database, rows, { logNumber: 0, logSalt: log.salt, logBytes: log.bytesMin }, hasRoomFor, false);
+    if (state.isFinal) await database.setFinal();
+    await syncDirectories(join(to, ROWS_DIRECTORY), to);
+    const whole = found.tables.filter(({ path }) => !files.includes(basename(path)));
+    const copiedTables = source.hasSkippedEntries ? [] : whole.map(({ path }) => basename(path));
+    return { files, records: database.records, copiedTables };
+  } finally {
+    await database.close();
+  }
+}
+
+/**
+ * Keeps the way back to the previous release open, unless the upgrade was finished. If the note about that is lost too, the node learns it
+ * from its peers, which refuse the previous release after a finished upgrade. The only store has nobody to ask, so it assumes the worst.
+ */
+function formatWithoutHead({ notes }: RecoveredState, { hasOtherStores }: SalvageOptions): number {
+  const { needed } = JSON.parse(notes.get(PROTOCOL_METADATA) ?? '{}') as { readonly needed?: number };
+  return needed === undefined && !hasOtherStores ? NEWEST_FORMAT : formatFor(needed ?? 0);
+}
+
+/** What could be recovered from a damaged store apart from the rows in its SSTables: its metadata and its log. */
+interface RecoveredState extends Pick<StoreState, 'sequence' | 'notes'> {
+  readonly formerId: StoreId | undefined;
+  readonly format: number | undefined;
+  readonly origin: Origin | undefined;
+  readonly isFinal: boolean;
+  /** The commits from the write-ahead log that had not been flushed to the SSTables, in order. */
+  readonly entries: readonly LogEntry[];
+  readonly corruptLogs: readonly string[];
+}
+
+const RECORDS: TableSpan = { first: KIND.record, last: `${KIND.record}\xff` };
+
+/** Reads a damaged store, and keeps track of what it has lost. */
+class CorruptStoreReader {
+  readonly #found: CorruptionSurvey;
+  #isAllInDoubt: boolean;
+  #recordsExpected: number | undefined;
+  /** Whether any entry of an intact block was skipped, because a compaction may have copied it from a damaged block. */
+  hasSkippedEntries = false;
+
+  constructor(found: CorruptionSurvey) {
+    this.#found = found;
+    // The entry at `HEAD_KEY` records how much of the write-ahead log was flushed. If that entry is in a damaged range, we cannot tell
+    // which commits are missing, so every key counts as possibly lost.
+    this.#isAllInDoubt = found.lost.some((span) => isIn(span, HEAD_KEY));
+  }
+
+  async *#entries(span: TableSpan): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
+    let last = '';
+    for await (const entry of intactEntries(this.#found.tables, span)) {
+      // A key that is out of order shows that a compaction has copied a damaged key. Then any key may be lost.
+      const isInOrder = entry.key > last;
+      if (isInOrder) last = entry.key;
+      else this.#isAllInDoubt = true;
+      if (isInOrder && !this.#found.distrusted.some((one) => isIn(one, entry.key))) yield entry;
+      else this.hasSkippedEntries = true;
+    }
+  }
+
+  /**
+   * Reads the store's metadata from the SSTables, and updates its sequence and notes from the write-ahead log.
+   * @throws UnknownFormat
+   */
+  async readState(directory: string): Promise<RecoveredState> {
+    const values = new Map<string, Buffer>();
+    for (const span of STATE_SPANS) for await (const { key, value } of this.#entries(span)) values.set(key, value);
+    const parsed = (key: string) => values.has(key) && parse(values.get(key) as Buffer);
+    const head = (parsed(HEAD_KEY) || undefined) as StoredHead | undefined;
+    if (head && !isKnownFormat(head.format)) throw new UnknownFormat(`format ${head.format}`);
+    const origin = (parsed(ORIGIN_KEY) || undefined) as Origin | undefined;
+    this.#recordsExpected = values.has(COUNT_KEY) ? Number(values.get(COUNT_KEY)) : undefined;
+    const { entries, corruptLogs } = await commitsAfter(head, directory);
+    if (!head || corruptLogs.length > 0) this.#isAllInDoubt = true;
+    const notes = new Map<string, string>();
+    for (const [key, value] of values) if (key.startsWith(KIND.note)) notes.set(textOf(key), value.toString('utf8'));
+    for (const { state } of entries) for (const [name, text] of state?.notes ?? []) notes.set(name, text);
+    const sequence = Math.max(head?.sequence ?? 0, entries.at(-1)?.sequence ?? 0) as Sequence;
+    // The next start must not prefer an old LMDB store in the same folder to the salvaged store. It would do so if `origin`, the record of
+    // the migration from LMDB, is missing. In that case declare the migration final, so that the LMDB store is ignored.
+    const isFinal = values.has(FINAL_KEY) || !origin;
+    return { formerId: head?.id, format: head?.format, sequence, notes, origin, isFinal, entries, corruptLogs };
+  }
+
+  async *rows(): AsyncGenerator<{ readonly key: RecordKey; readonly sequence: Sequence; readonly record: Uint8Array }> {
+    let count = 0;
+    for await (const { key, value } of this.#entries(RECORDS)) {
+      count += 1;
+      const row = intactRowOf(textOf(key) as RecordKey, value);
+      if (row) yield row;
+      // A damaged row in an intact block was copied by a compaction, which may have dropped other rows of the damaged block.
+      else this.#isAllInDoubt = this.hasSkippedEntries = true;
+    }
+    // If the number of records read differs from the stored count, the difference needs an explanation: a known damaged range of records,
+    // with a manifest that can be trusted. Without that explanation, any key may be lost.
+    const isExplained = this.#found.hasFileList && this.#found.lost.some((span) => overlap(span, RECORDS));
+    if (count !== this.#recordsExpected && !isExplained) this.#isAllInDoubt = true;
+  }
+
+  /** Returns the merged key ranges in which records may be lost. Call it only after `rows` has been read to its end. */
+  lostRecords(): readonly KeySpan[] {
+    const spans = this.#isAllInDoubt ? [ALL_KEYS] : this.#found.lost.filter((span) => overlap(span, RECORDS));
+    const joined: TableSpan[] = [];
+    for (const span of spans.toSorted((one, other) => (one.first < other.first ? -1 : 1))) {
+      const before = joined.at(-1);
+      if (!before || !overlap(before, span)) joined.push(span);
+      else if (span.last > before.last) joined[joined.length - 1] = { first: before.first, last: span.last };
+    }
+    return joined.map(recordKeysIn);
+  }
+}
+
+/** Decodes a LevelDB key as UTF-8, and drops the first character, which says what kind of key it is. */
+function textOf(key: string): string {
+  return Buffer.from(key, 'latin1').toString('utf8', 1);
+}
+
+const LAST_CHARACTER = '\u{10ffff}';
+
+/**
+ * Converts a range of LevelDB keys to a range of record keys. An SSTable's index may shorten a key in the middle of a UTF-8 character; the
+ * range is then widened to whole characters.
+ */
+function recordKeysIn({ first, last }: TableSpan): KeySpan {
+  const from = first < RECORDS.first ? '' : textOf(first).replace(/\ufffd.*/s, '');
+  const upTo = last > RECORDS.last ? LAST_CHARACTER : textOf(last).replace(/\ufffd.*/s, LAST_CHARACTER.repeat(2));
+  return { from: from as RecordKey, to: `${upTo}\0` as RecordKey };
+}
+
+async function commitsAfter(
+  head: Head | undefined,
+  directory: string,
+): Promise<Pick<RecoveredState, 'entries' | 'corruptLogs'>> {
+  if (!head) return { entries: await salvageEntriesIn(directory, 0, undefined), corruptLogs: [] };
+  try {
+    const { log, entries } = await CommitLog.open(directory, head.logNumber, head.logSalt, head.logBytes, true);
+    await log.close();
+    return { entries, corruptLogs: [] };
+  } catch (error) {
+    if (!(error instanceof CorruptStoreError)) throw error;
+    const entries = await salvageEntriesIn(directory, head.logNumber, head.logSalt);
+    return { entries, corruptLogs: error.files.map(({ name }) => name) };
+  }
+}
+
+/** Copies the latest row of each key, from the SSTables or from the log, to the new store. Returns the highest sequence. */
+async function copyRows(source: CorruptStoreReader, state: RecoveredState, writer: RowWriter): Promise<Sequence> {
+  const logged = new Map<RecordKey, { readonly sequence: Sequence; readonly record?: Uint8Array }>();
+  for (const { rows, removed, sequence } of state.entries) {
+    for (const row of rows) logged.set(row.key, row);
+    for (const key of removed) logged.set(key, { sequence });
+  }
+  let highest = state.sequence;
+  const add = (key: RecordKey, sequence: Sequence, record: Uint8Array) => {
+    if (sequence > highest) highest = sequence;
+    return writer.add({ key, sequence, record, replaces: NO_SEQUENCE, replacesDeadFromMs: undefined });
+  };
+  try {
+    for await (const { key, sequence, record } of source.rows()) {
+      if ((logged.get(key)?.sequence ?? NO_SEQUENCE) >= sequence) continue;
+      logged.delete(key);
+      await add(key, sequence, record);
+    }
+    for (const [key, { sequence, record }] of logged) if (record) await add(key, sequence, record);
+    if (state.origin) writer.batch.setOrigin(state.origin);
+    await writer.write();
+    return highest;
+  } finally {
+    await writer.close();
+  }
+}

@@ -1,0 +1,79 @@
+import { open, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type FileList, readFileList } from '../file-list.ts';
+import { ALL_KEYS, isUnreadable, readIndex, spanOf, type TableSpan, tableName } from '../sstable/table-file.ts';
+import { type CorruptFile, CorruptStoreError, checkTable } from './corrupt-file.ts';
+import type { ReadableTable } from './intact-entries.ts';
+
+/** The result of verifying all SSTables of a damaged store: which can be read, and which keys are affected. */
+export interface CorruptionSurvey {
+  readonly tables: readonly ReadableTable[];
+  readonly corruptNames: readonly string[];
+  /** The key ranges in which entries may be missing, or older than the last one written. */
+  readonly lost: readonly TableSpan[];
+  /** Keys whose entries may be wrong although their checksums are right, because a compaction has copied them from damaged blocks. */
+  readonly distrusted: readonly TableSpan[];
+  /** Whether the manifest could be used. If not, all SSTables in the folder are read, including any that LevelDB no longer used. */
+  readonly hasFileList: boolean;
+}
+
+/** Verifies all SSTables without changing them. `known` lists the damage that was found earlier, also in files that are gone by now. */
+export async function survey(path: string, known: readonly CorruptFile[]): Promise<CorruptionSurvey> {
+  const names = new Set(known.map(({ name }) => name));
+  const list = await readFileList(path).catch((error: unknown) => {
+    if (!(error instanceof CorruptStoreError)) throw error;
+    for (const { name } of error.files) names.add(name);
+    return undefined;
+  });
+  const inDirectory = (await readdir(path)).filter(isTable).map((name) => Number.parseInt(name, 10));
+  // Distrust a manifest that names a missing SSTable: it may have lost the record of the compaction that replaced that file.
+  const hasFileList = list !== undefined && [...list.tables.keys()].every((number) => inDirectory.includes(number));
+  const numbers = new Set([...(list?.tables.keys() ?? []), ...(hasFileList ? [] : inDirectory)]);
+  const tables: ReadableTable[] = [];
+  const lost: TableSpan[] = [];
+  for (const number of numbers) {
+    const { table, damaged: corrupt } = await surveyTable(path, number, list);
+    if (table) tables.push(table);
+    if (!corrupt) continue;
+    names.add(corrupt.name);
+    lost.push(...spansOf(corrupt, list));
+  }
+  const isCompacted = ({ name }: CorruptFile) => !hasFileList || !numbers.has(Number.parseInt(name, 10));
+  const compacted = known.filter((file) => isTable(file.name) && isCompacted(file));
+  lost.push(...compacted.flatMap((file) => spansOf(file, list)));
+  const distrusted = compacted.flatMap((file) => (file.blocks ? spansOf(file, list) : []));
+  return { tables, corruptNames: [...names], lost, distrusted, hasFileList };
+}
+
+function isTable(name: string): boolean {
+  return /^\d+\.ldb$/.test(name);
+}
+
+async function surveyTable(
+  directory: string,
+  number: number,
+  list: FileList | undefined,
+): Promise<{ readonly table?: ReadableTable; readonly damaged: CorruptFile | undefined }> {
+  const name = tableName(number);
+  const path = join(directory, name);
+  const file = await open(path).catch((error: unknown) => (isUnreadable(error) ? undefined : Promise.reject(error)));
+  if (!file) return { damaged: { name } };
+  try {
+    const bytes = list?.tables.get(number) ?? (await file.stat()).size;
+    const index = await readIndex(file, bytes);
+    if (!index) return { damaged: { name } };
+    const corrupt = await checkTable(name, file, bytes);
+    return {
+      table: { path, bytes, span: await spanOf(file, index), damaged: corrupt?.blocks ?? [] },
+      damaged: corrupt,
+    };
+  } finally {
+    await file.close();
+  }
+}
+
+/** Returns the key ranges that the damaged blocks of an SSTable may have held, or its whole range if the blocks are unknown. */
+function spansOf({ name, blocks }: CorruptFile, list: FileList | undefined): readonly TableSpan[] {
+  const whole = list?.spans.get(Number.parseInt(name, 10)) ?? ALL_KEYS;
+  return blocks?.map(({ first, last }) => ({ first: first === '' ? whole.first : first, last })) ?? [whole];
+}

@@ -1,0 +1,304 @@
+import { existsSync } from 'node:fs';
+import { type FileHandle, open, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { openFileStats } from '../../system/machine-stats.ts';
+import type { DiskSpace } from '../directory/disk-space.ts';
+import { SerialQueue } from '../serial-queue.ts';
+import { isUnreadable, tableName } from '../sstable/table-file.ts';
+import { type CorruptFile, checkTable } from './corrupt-file.ts';
+
+/** The size in bytes of each live SSTable, by its file number. */
+export type TableSizes = ReadonlyMap<number, number>;
+
+/** The SSTables that are kept open: the live ones, and those that were replaced and are not verified yet. */
+export interface HeldTables {
+  heldSizes(): TableSizes;
+  descriptorOf(number: number): number | undefined;
+  /** Whether a table was just written or verified, so that it is probably in the page cache. */
+  isFresh(number: number, nowMs: number): boolean;
+}
+
+export interface MonitorLimits {
+  /** How many bytes of SSTables are verified before a store opens, newest first. For the others, the start checks only the length. */
+  readonly startBytes: number;
+  /** For so long after the start, the others are left alone, because a node needs the processor most while V8 compiles its code. */
+  readonly firstAfterMs: number;
+  /** The rate of background verification. The default takes a few percent of one core. */
+  readonly bytesPerSecond: number;
+  /** The minimum time between two background verifications of the same file. */
+  readonly againAfterMs: number;
+  /** How often LevelDB is asked which files it uses. */
+  readonly listEveryMs: number;
+}
+
+const MONITOR_LIMITS: MonitorLimits = {
+  startBytes: 1024 * 1024 * 1024,
+  firstAfterMs: 60_000,
+  bytesPerSecond: 8 * 1024 * 1024,
+  againAfterMs: 5_000,
+  listEveryMs: 500,
+};
+
+/**
+ * Every read verifies its own blocks, so the scrubber only has to find damage in data that nobody reads. It goes through a store at this
+ * average rate, but at least once a week. A small store is verified every `againAfterMs`.
+ */
+const AVERAGE_BYTES_PER_SECOND = 100_000;
+const PASS_MS_MAX = 7 * 24 * 3_600_000;
+const SMALL_BYTES = 16 * 1024 * 1024;
+/** Listing the SSTables takes time for each of them, so it is done less often if there are more than this. */
+const LISTED_TABLES = 500;
+/** In a longer time, compactions could write more than a small page cache holds. */
+const FRESH_MS = 60_000;
+
+/** At most this many SSTables are kept open, which covers 32 GiB. */
+const HELD_MAX = 4_096;
+/** They take at most this share of the files that the process may open. LevelDB takes up to a fifth, and connections need the rest. */
+const HELD_SHARE_MAX = 1 / 3;
+/**
+ * SSTables are kept open only while this much of the disk is free, besides its reserve. An open file keeps its space after a compaction has
+ * deleted it, so on a nearly full disk LevelDB would run out of room.
+ */
+const HELD_ROOM_BYTES = 1024 * 1024 * 1024;
+
+const NEVER = Number.NEGATIVE_INFINITY;
+
+interface Table {
+  readonly number: number;
+  readonly bytes: number;
+  /** An open handle, which keeps the file readable after a compaction has deleted it. */
+  held: FileHandle | undefined;
+  checkedAtMs: number;
+}
+
+export interface MonitoredDatabase {
+  /** Returns the live SSTables, or `undefined` while LevelDB is closed. */
+  tables(): TableSizes | undefined;
+  onCorruption(): void;
+  /** Called when a file could not be verified for a reason other than damage. Verification is retried later. */
+  onError(error: unknown): void;
+}
+
+/**
+ * A scrubber: it verifies the checksums of LevelDB's SSTables at the start, continuously in the background, and once more after a
+ * compaction has replaced them.
+ *
+ * The last check is needed because a compaction hides damage: it copies a damaged block to a new file with a valid checksum, or drops it,
+ * and deletes the old file. So files are kept open, up to `HELD_MAX` of them, and closed only after that check.
+ */
+export class TableMonitor implements HeldTables {
+  readonly #directory: string;
+  readonly #space: Pick<DiskSpace, 'hasRoomFor'>;
+  readonly #limits: MonitorLimits;
+  readonly #tables = new Map<number, Table>();
+  readonly #found = new Map<string, CorruptFile>();
+  /** Serializes the operations that open or close the held files. */
+  readonly #updates = new SerialQueue();
+  readonly #stopped = new AbortController();
+  #database: MonitoredDatabase | undefined;
+  #startedAtMs = 0;
+  #held = 0;
+  #heldMax = HELD_MAX;
+  #loops: Promise<unknown> | undefined;
+
+  constructor(directory: string, space: Pick<DiskSpace, 'hasRoomFor'>, limits: Partial<MonitorLimits> = {}) {
+    this.#directory = directory;
+    this.#space = space;
+    this.#limits = { ...MONITOR_LIMITS, ...limits };
+  }
+
+  get found(): readonly CorruptFile[] {
+    return [...this.#found.values()];
+  }
+
+  heldSizes(): TableSizes {
+    return new Map([...this.#tables.values()].filter(({ held }) => held).map(({ number, bytes }) => [number, bytes]));
+  }
+
+  descriptorOf(number: number): number | undefined {
+    return this.#tables.get(number)?.held?.fd;
+  }
+
+  isFresh(number: number, nowMs: number): boolean {
+    const table = this.#tables.get(number);
+    // An unknown table was written since the last listing.
+    return !table || nowMs - table.checkedAtMs < FRESH_MS;
+  }
+
+  /**
+   * Verifies SSTables before a store opens, and returns the damaged ones. It checks the newest ones in full, and also those that opening
+   * will read (`isRead`). Of the others it checks only the length. Call it before LevelDB is opened, which may compact files at once.
+   */
+  async checkAtStart(sizes: TableSizes, isRead: (number: number) => boolean): Promise<readonly CorruptFile[]> {
+    const { openFilesMax } = await openFileStats();
+    if (openFilesMax !== null) this.#heldMax = Math.min(HELD_MAX, HELD_SHARE_MAX * openFilesMax);
+    this.#add(sizes);
+    await this.#hold(sizes);
+    let bytesLeft = this.#limits.startBytes;
+    for (const table of this.#tables.values()) {
+      if (bytesLeft > 0 || isRead(table.number) || !(await this.#hasExpectedLength(table)))
+        await this.#checkWhole(table);
+      bytesLeft -= table.bytes;
+    }
+    return this.found;
+  }
+
+  #hasExpectedLength({ number, bytes }: Table): Promise<boolean> {
+    return stat(this.#pathOf(number)).then(
+      ({ size }) => size >= bytes,
+      () => false,
+    );
+  }
+
+  /** Closes and forgets all files without verifying them. Call it when the database is replaced, since the new one reuses their numbers. */
+  async forget(): Promise<void> {
+    for (const table of [...this.#tables.values()]) await this.#release(table, false);
+  }
+
+  start(database: MonitoredDatabase): void {
+    this.#database = database;
+    this.#startedAtMs = performance.now();
+    this.#loops = Promise.all([this.#repeat(() => this.checkReplaced()), this.#repeat(() => this.#checkDue())]);
+  }
+
+  async #repeat(work: () => Promise<void>): Promise<void> {
+    const { signal } = this.#stopped;
+    let lastReported: string | undefined;
+    while (!signal.aborted) {
+      try {
+        await work();
+      } catch (error) {
+        if (!signal.aborted && String(error) !== lastReported) this.#database?.onError(error);
+        lastReported = String(error);
+      }
+      await this.#pause(this.#limits.listEveryMs * Math.max(1, this.#tables.size / LISTED_TABLES)).catch(
+        () => undefined,
+      );
+    }
+  }
+
+  /**
+   * Sleeps between two steps of background work.
+   * @throws once the monitor is stopped
+   */
+  #pause(delayMs: number): Promise<void> {
+    return sleep(delayMs, undefined, { ref: false, signal: this.#stopped.signal });
+  }
+
+  /** Verifies and closes the SSTables that compactions have replaced, which frees their space. It is not throttled, so that it keeps up. */
+  checkReplaced(): Promise<void> {
+    return this.#updates.run(async () => {
+      const sizes = this.#database?.tables();
+      if (!sizes || this.#stopped.signal.aborted) return;
+      this.#add(sizes);
+      await this.#hold(sizes);
+      for (const table of [...this.#tables.values()]) if (!sizes.has(table.number)) await this.#release(table, true);
+    });
+  }
+
+  /** Opens the live SSTables if the disk has room to spare, and closes them if it has not. */
+  async #hold(live: TableSizes): Promise<void> {
+    const hasRoom = this.#hasRoomToHold();
+    for (const table of [...this.#tables.values()].filter(({ number }) => live.has(number))) {
+      const { held } = table;
+      if (held && !hasRoom) {
+        table.held = undefined;
+        this.#held -= 1;
+        await held.close();
+      } else if (!held && hasRoom && this.#held < this.#heldMax) {
+        table.held = await open(this.#pathOf(table.number)).catch(() => undefined);
+        if (table.held) this.#held += 1;
+      }
+    }
+  }
+
+  #hasRoomToHold(): boolean {
+    try {
+      return this.#space.hasRoomFor(HELD_ROOM_BYTES);
+    } catch {
+      // The folder is gone, which the next commit reports.
+      return false;
+    }
+  }
+
+  #add(sizes: TableSizes): void {
+    const added = [...sizes].filter(([number]) => !this.#tables.has(number)).sort(([one], [other]) => other - one);
+    for (const [number, bytes] of added) {
+      // A file that LevelDB has just written counts as just verified. Otherwise, under heavy writes, the scrubber would be busy with new
+      // files and never reach the older ones.
+      const checkedAtMs = this.#database ? performance.now() : NEVER;
+      this.#tables.set(number, { number, bytes, held: undefined, checkedAtMs });
+    }
+  }
+
+  async #release({ number, bytes, held }: Table, isReplaced: boolean): Promise<void> {
+    try {
+      if (held && isReplaced) this.#recordCorruption(await checkTable(tableName(number), held, bytes));
+    } finally {
+      this.#tables.delete(number);
+      if (held) this.#held -= 1;
+      await held?.close();
+    }
+  }
+
+  async #checkDue(): Promise<void> {
+    const { firstAfterMs, againAfterMs, bytesPerSecond } = this.#limits;
+    let totalBytes = 0;
+    for (const { bytes } of this.#tables.values()) totalBytes += bytes;
+    const passMs = Math.min(PASS_MS_MAX, (1_000 * (totalBytes - SMALL_BYTES)) / AVERAGE_BYTES_PER_SECOND);
+    const dueAtMs = performance.now() - Math.max(againAfterMs, passMs);
+    const isEarly = performance.now() - this.#startedAtMs < firstAfterMs;
+    const due = [...this.#tables.values()].filter(({ checkedAtMs }) =>
+      checkedAtMs === NEVER ? !isEarly : checkedAtMs <= dueAtMs,
+    );
+    const afterRead = (bytes: number) => this.#pause((1_000 * bytes) / bytesPerSecond);
+    for (const table of due) if (this.#tables.has(table.number)) await this.#checkWhole(table, afterRead);
+  }
+
+  /** Verifies an SSTable and records any damage. It opens the file by name, as LevelDB would, so a missing file is noticed. */
+  async #checkWhole(table: Table, afterRead?: (bytes: number) => Promise<void>): Promise<void> {
+    const { number, bytes } = table;
+    let file: FileHandle;
+    try {
+      file = await open(this.#pathOf(number));
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      const isInUse = !this.#database || this.#database.tables()?.has(number);
+      // A missing file that LevelDB still uses is damage. But if `CURRENT` is missing too, the whole folder is probably gone, and may be
+      // put back intact, so nothing is reported.
+      if (isInUse && existsSync(join(this.#directory, 'CURRENT'))) this.#recordCorruption({ name: tableName(number) });
+      return;
+    }
+    try {
+      this.#recordCorruption(await checkTable(tableName(number), file, bytes, afterRead));
+      table.checkedAtMs = performance.now();
+    } finally {
+      await file.close();
+    }
+  }
+
+  #recordCorruption(corrupt: CorruptFile | undefined): void {
+    if (!corrupt || this.#found.has(corrupt.name)) return;
+    this.#found.set(corrupt.name, corrupt);
+    this.#database?.onCorruption();
+  }
+
+  #pathOf(number: number): string {
+    return join(this.#directory, tableName(number));
+  }
+
+  /**
+   * Stops the scrubber, and verifies the files that the last compactions have replaced. Call it once LevelDB is closed. Set `isSuspect` if
+   * LevelDB has reported corruption: all files are then verified, until a damaged one is found.
+   */
+  async close(isSuspect: boolean): Promise<void> {
+    this.#stopped.abort();
+    await this.#loops;
+    await this.#updates.run(async () => {
+      const tables = [...this.#tables.values()];
+      for (const table of tables) await this.#release(table, !existsSync(this.#pathOf(table.number)));
+      for (const table of tables) if (isSuspect && this.#found.size === 0) await this.#checkWhole(table);
+    });
+  }
+}

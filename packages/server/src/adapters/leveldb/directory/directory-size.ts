@@ -1,0 +1,44 @@
+import { readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { TableSizes } from '../corruption/table-monitor.ts';
+import { tableName } from '../sstable/table-file.ts';
+
+/** A store with more SSTables looks at its other files only every `LISTED_MS`, so that a health check costs the same at any size. */
+const FEW_TABLES = 100;
+const LISTED_MS = 10_000;
+
+/** How much the files of a store take. */
+export class DirectorySize {
+  readonly #directory: string;
+  #others: { readonly bytes: Promise<number>; readonly atMs: number } | undefined;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  async bytes(tables: TableSizes): Promise<number> {
+    if (tables.size <= FEW_TABLES) return bytesIn(this.#directory, new Set());
+    const atMs = performance.now();
+    if (!this.#others || atMs - this.#others.atMs > LISTED_MS)
+      this.#others = { bytes: bytesIn(this.#directory, new Set([...tables.keys()].map(tableName))), atMs };
+    let sum = await this.#others.bytes;
+    for (const bytes of tables.values()) sum += bytes;
+    return sum;
+  }
+}
+
+/** The total size of the files in a folder and its subfolders, except those with the names in `known`. */
+async function bytesIn(directory: string, known: ReadonlySet<string>): Promise<number> {
+  const entries = await readdir(directory, { recursive: true, withFileTypes: true });
+  const files = entries.filter((entry) => entry.isFile() && !known.has(entry.name));
+  // A compaction may delete a file after it was listed. Such a file counts as 0 bytes.
+  const sizes = await Promise.all(
+    files.map(({ parentPath, name }) =>
+      stat(join(parentPath, name)).then(
+        ({ size }) => size,
+        () => 0,
+      ),
+    ),
+  );
+  return sizes.reduce((sum, size) => sum + size, 0);
+}

@@ -1,0 +1,94 @@
+import { isIP } from 'node:net';
+import { type Document, parseDocument } from 'yaml';
+import type { ClusterNode } from '../../config/cluster-file.ts';
+import { isLoopback } from '../../config/loopback.ts';
+import { SettingError } from '../../config/setting-error.ts';
+import { databaseOf } from '../../config/store-location.ts';
+import { addressOf, REDIS_PORT_OFFSET, splitAddress } from './hosts.ts';
+import { installText, type NodeInstallation, unitName, unitText } from './install-script.ts';
+import { NAMES, type NewFile, type ReadInDirectory } from './new-files.ts';
+import { certificateFor, type Signer } from './node-certificate.ts';
+
+const [CERTIFICATE, KEY] = ['node.pem', 'node.key'];
+const FIRST_SETTINGS = '# The settings of `meridian serve` in this folder. `meridian serve --help` explains them.\n';
+
+export interface Sources {
+  readonly cluster: string;
+  readonly signer: Signer;
+  /** The URLs of the cluster's backups. */
+  readonly backups: readonly string[];
+  /** The files that are the same at all nodes. */
+  readonly shared: readonly NewFile[];
+  readonly read: ReadInDirectory;
+  /** Each node's `store` as it is written. A relative path is resolved on the node's machine. */
+  readonly stores: ReadonlyMap<string, string>;
+}
+
+/** The files that a node needs on its machine. `before` is the node as the cluster file had it when its folder was last written. */
+export async function nodeFiles(
+  node: ClusterNode,
+  before: ClusterNode | undefined,
+  { cluster, signer, backups, shared, read, stores }: Sources,
+): Promise<readonly NewFile[]> {
+  const inDirectory = (path: string): string => `${NAMES.nodes}/${node.name}/${path}`;
+  const present = { certificate: read(inDirectory(CERTIFICATE)), key: read(inDirectory(KEY)) };
+  const { certificate, key } = await certificateFor(node.name, splitAddress(node.http).host, present, signer);
+  const written = read(inDirectory(NAMES.settings));
+  const settings = parseDocument(written ?? FIRST_SETTINGS);
+  if (settings.errors.length > 0) throw new SettingError(inDirectory(NAMES.settings), 'is no valid YAML');
+  const hasMoved = before !== undefined && (before.http !== node.http || before.peer !== node.peer);
+  const isKept = written !== undefined && !hasMoved;
+  if (!isKept) setNameAndAddresses(settings, node);
+  const files: NewFile[] = [
+    ...shared,
+    { path: NAMES.root, text: signer.roots },
+    { path: KEY, text: key, mode: 'secret' },
+    { path: CERTIFICATE, text: certificate },
+    { path: NAMES.settings, text: isKept ? written : settings.toString() },
+  ];
+  const listening = settings.get('http-listen');
+  const installed: NodeInstallation = {
+    cluster,
+    node: node.name,
+    endpoint: ownEndpoint(typeof listening === 'string' ? listening : node.http),
+    files: files.map(({ path }) => path),
+    secrets: secretsOfNode(shared),
+    backups,
+    directory: databaseOf(node.store) === undefined ? stores.get(node.name) : undefined,
+  };
+  files.push(
+    { path: unitName(installed), text: unitText(installed) },
+    { path: 'install.sh', text: installText(installed), mode: 'program' },
+  );
+  return files.map((file) => ({ ...file, path: inDirectory(file.path) }));
+}
+
+/** The files that `install.sh` replaces only with `--replace-secrets`. */
+export function secretsOfNode(shared: readonly NewFile[]): readonly string[] {
+  return [...shared.map(({ path }) => path).filter((path) => path !== NAMES.cluster), NAMES.root, KEY];
+}
+
+/** An operator's other settings stay. */
+function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNode): void {
+  const listening = (address: string, offset = 0): string => {
+    const { host, port } = splitAddress(address);
+    // The address in the cluster file may be that of a router in front of the machine.
+    const everywhere = isIP(host) === 6 ? '::' : '0.0.0.0';
+    return addressOf(isLoopback(host) ? host : everywhere, port + offset);
+  };
+  const place = {
+    node: name,
+    'http-listen': listening(http),
+    'peer-listen': listening(peer),
+    'redis-listen': listening(http, REDIS_PORT_OFFSET),
+  };
+  const tls = { 'tls-certificate-file': CERTIFICATE, 'tls-key-file': KEY, 'tls-ca-file': NAMES.root };
+  const isNew = !settings.has('node');
+  for (const [setting, value] of Object.entries(isNew ? { ...place, ...tls, 'peer-tls': 'require' } : place))
+    if (isNew || settings.has(setting)) settings.set(setting, value);
+}
+
+function ownEndpoint(listening: string): string {
+  const { host, port } = splitAddress(listening);
+  return `https://${addressOf(host === '0.0.0.0' || host === '::' ? 'localhost' : host, port)}`;
+}

@@ -1,0 +1,32 @@
+import type { FastifyRequest } from 'fastify';
+import type { RequiredOnAnyKey, RequiredPermission } from '../../node/service/permissions.ts';
+import type { HttpContext } from '../http-context.ts';
+import { keyOf, namespaceOf, serviceOf } from './call.ts';
+import { traceIdOf } from './trace-parent.ts';
+
+/**
+ * Refuses a request before its body is read or decompressed, if the client lacks the right for any body that it could send. The service
+ * checks the exact rights later. @throws FORBIDDEN, UNAUTHENTICATED, INVALID_KEY
+ */
+export function checkPermissionToSend(http: HttpContext, request: FastifyRequest): void {
+  if (http.access.isOpen) return;
+  const service = serviceOf(http, request);
+  const caller = { requestId: request.id, traceId: traceIdOf(request), address: http.addresses.of(request.raw) };
+  for (const wanted of permissionsFor(request)) service.checkAhead(wanted, caller);
+}
+
+function permissionsFor(request: FastifyRequest): readonly (RequiredPermission | RequiredOnAnyKey)[] {
+  const path = request.routeOptions.url ?? '';
+  const namespace = namespaceOf(request);
+  if (path.endsWith('/kv/*')) {
+    if (request.method === 'DELETE') return [{ verb: 'delete', namespace, key: keyOf(request) }];
+    const verbs = request.method === 'PATCH' ? (['read', 'write'] as const) : (['write'] as const);
+    return verbs.map((verb) => ({ verb, namespace, key: keyOf(request) }));
+  }
+  // The right that the deletion of a prefix needs depends on whether it is a dry run.
+  if (request.method === 'DELETE' && /\/kv\/?$/.test(path)) return [{ somewhereIn: namespace }];
+  // These name their keys in the body.
+  if (path.endsWith('/kv/batch') || path.endsWith('/transaction')) return [{ somewhereIn: namespace }];
+  if (/\/(?:kv\/?|ledger\/restore)$/.test(path)) return [{ somewhereIn: namespace, verb: 'write' }];
+  return [path.startsWith('/namespaces/') ? { verb: 'admin', namespace } : { verb: 'admin' }];
+}

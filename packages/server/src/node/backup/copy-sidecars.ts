@@ -1,0 +1,86 @@
+import type { StoreId } from '@meridian/core/base/ids';
+import { orUndefined } from '@meridian/core/base/or-undefined';
+import { folderOf, obsoleteSegments, type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
+import type { BackupTarget } from '../../ports/backup-target.ts';
+import { readIfThere } from './concurrent-requests.ts';
+import type { BackupListing } from './listing.ts';
+
+/* The small objects that may lie beside the segments of a copy. Release 0.3.0 ignores them. */
+
+type Copy = Pick<SegmentName, 'store' | 'copy' | 'epoch'>;
+
+/** What a copy was made with. A copy with neither has no such note, and nor has one that release 0.3.0 began. */
+export interface CopySettings {
+  readonly publicKey?: string | undefined;
+  /** The copy has only the namespaces that had replicas in this region. */
+  readonly region?: string | undefined;
+}
+
+/**
+ * Whether a namespace with this placement may be copied to a backup target in `region`. A target without a region takes every namespace.
+ */
+export function isCovered(region: string | undefined, placement: 'all' | Readonly<Record<string, number>>): boolean {
+  return region === undefined || placement === 'all' || (placement[region] ?? 0) > 0;
+}
+
+const settingsName = (copy: Copy): string => `${folderOf(copy)}settings.json`;
+
+/** `meridian backup verify` writes an object of this name to ask for a new copy. */
+export const corruptionName = (copy: Copy): string => `${folderOf(copy)}damaged`;
+
+/** A store writes an object of this name if it begins the copy because its disk does not know how the one before has ended. */
+export const forkName = (copy: Copy): string => `${folderOf(copy)}forked`;
+
+/** The numbers of the store's copies that have that note. It counts even if its copy never got a segment. */
+export function forksOf(store: StoreId, { notes: sidecars }: BackupListing): readonly number[] {
+  const directory = segmentsOf(store);
+  return [...sidecars]
+    .filter((name) => name.startsWith(directory) && name.endsWith('/forked'))
+    .map((name) => Number.parseInt(name.slice(directory.length), 10));
+}
+
+/**
+ * Each store adds this note to its own copy for every store id that has lost rows. A summary would not do: a restore to a time before the
+ * loss was detected reads no later segment.
+ */
+export const incompleteName = (copy: Copy, id: StoreId): string => `${folderOf(copy)}incomplete.${id}`;
+
+const incompleteIdIn = (name: string) => /\/incomplete\.([^/]+)$/.exec(name)?.[1] as StoreId | undefined;
+
+export function incompleteIn({ notes: sidecars }: BackupListing): ReadonlySet<StoreId> {
+  return new Set([...sidecars].flatMap((name) => incompleteIdIn(name) ?? []));
+}
+
+/** @throws BackupTargetError */
+export async function writeSettings(
+  target: BackupTarget,
+  copy: Copy,
+  { publicKey, region }: CopySettings,
+): Promise<void> {
+  if (publicKey === undefined && region === undefined) return;
+  await target.write(settingsName(copy), Buffer.from(`${JSON.stringify({ publicKey, region })}\n`));
+}
+
+/** A damaged note counts as none. @throws BackupTargetError */
+export async function settingsOf(
+  target: BackupTarget,
+  copy: Copy,
+  { notes: sidecars }: BackupListing,
+): Promise<CopySettings> {
+  const bytes = sidecars.has(settingsName(copy)) ? await readIfThere(target, settingsName(copy)) : undefined;
+  return orUndefined(() => Object(JSON.parse(Buffer.from(bytes ?? []).toString()))) ?? {};
+}
+
+/** The names of the objects that are not needed to restore any moment since `fromMs`, in the order in which to remove them. */
+export function namesToPrune(listing: BackupListing, fromMs: number): readonly string[] {
+  const [{ segments, packed, notes: sidecars }, incomplete] = [listing, [...incompleteIn(listing)]];
+  const needless = obsoleteSegments([...segments, ...packed], fromMs);
+  const copies = new Map(needless.map((segment) => [folderOf(segment), segment]));
+  const theirSidecars = [...copies.values()].flatMap((copy) => [
+    settingsName(copy),
+    corruptionName(copy),
+    forkName(copy),
+    ...incomplete.map((id) => incompleteName(copy, id)),
+  ]);
+  return [...needless.map(({ object }) => object.name), ...theirSidecars.filter((name) => sidecars.has(name))];
+}

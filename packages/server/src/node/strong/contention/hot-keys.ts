@@ -1,0 +1,286 @@
+import { BoundedMap } from '@meridian/core/base/bounded-map';
+import {
+  type NamespaceId,
+  type NodeName,
+  namespaceIdOf,
+  type RecordKey,
+  type RegionName,
+  storeNameOf,
+} from '@meridian/core/base/ids';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
+import { type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
+import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import { USED_KEYS_SINCE } from '@meridian/core/protocol/protocol';
+import { AWAY, type Grade, SLOW, WELL, worse } from '../../cluster/grade.ts';
+import type { Peer } from '../../cluster/peer.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { KeyUsers, USED_MS } from './key-users.ts';
+import type { Reservations } from './reservations.ts';
+
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'self' | 'status' | 'upgrade'>;
+type ReservationQueue = Pick<Reservations, 'nodesInQueue' | 'vacate'>;
+
+const HOT_MS = 5_000;
+/** While a key stays hot, the other nodes hear of it again after this time. */
+const RENOTIFY_MS = 1_000;
+/** A key that turns hot by a loss to another region counts as shared for this long. By then the winner has said whether it goes on using it. */
+const RIVAL_MS = 1_000;
+const KEYS_MAX = 10_000;
+/** Round-trip times are compared in buckets of this width, so that jitter rarely changes which node is the meeting node. */
+const DISTANCE_STEP_MS = 20;
+/** This is more than any real distance, and less than a bad link adds to one. */
+const BAD_STEP_MS = 5_000;
+const NEVER = Number.NEGATIVE_INFINITY;
+
+/** How nodes tell each other of hot keys. */
+export interface HotNotices {
+  /** The distance from the replicas of a namespace that a node, which may be this one, has last reported. */
+  distanceMs(namespace: NamespaceId, node: NodeName): number | undefined;
+  announceDistance(key: RecordKey): unknown;
+  announceHot(key: RecordKey, isChanging: boolean): void;
+  /** See `KeyUsers.onTold`. */
+  announceUsed(key: RecordKey, sharedMs: number): void;
+}
+
+interface HotKeyState {
+  hotAtMs: number;
+  changedAtMs: number;
+  notifiedAtMs: number;
+  askedBy: NodeName | undefined;
+  readonly users: KeyUsers;
+  /** The sole region of its users, when they were last looked at. */
+  meetsIn: RegionName | undefined;
+  /** What this node has last said about its use of the key. */
+  sentUse: { readonly atMs: number; readonly isShared: boolean } | undefined;
+}
+
+/**
+ * Tracks hot keys, on which requests conflict, and chooses the *meeting node*, to which their writes are sent. Nodes need not agree on the
+ * hot keys or on the meeting node, because these affect only speed and fairness.
+ */
+export class HotKeys {
+  readonly #context: Dependencies;
+  readonly #notices: HotNotices;
+  readonly #reservations: ReservationQueue;
+  readonly #keys = new BoundedMap<RecordKey, HotKeyState>(KEYS_MAX);
+
+  constructor(context: Dependencies, notices: HotNotices, reservations: ReservationQueue) {
+    this.#context = context;
+    this.#notices = notices;
+    this.#reservations = reservations;
+  }
+
+  /** Notes a conflict, and tells the other nodes. Transactions also conflict on a key that they only read, which is not `isChanging`. */
+  mark(key: RecordKey, isChanging = false): void {
+    if (isIdempotencyRecordKey(key) || isInCatalog(key)) return;
+    const isNews = isChanging && !this.isChanging(key);
+    const heat = this.#heated(key, isChanging);
+    if (!isNews && heat.hotAtMs - heat.notifiedAtMs < RENOTIFY_MS) return;
+    heat.notifiedAtMs = heat.hotAtMs;
+    this.#notices.announceHot(key, isChanging);
+  }
+
+  /** Like `mark`, for a conflict with another proposer. A `rival` that is unknown counts as one of another region. */
+  onLost(key: RecordKey, rival: ProposerId | undefined, isChanging = false): void {
+    const wasHot = this.isHot(key);
+    this.mark(key, isChanging);
+    if (!wasHot) this.onUsed([key], rival && this.#isOfThisRegion(rival) ? 0 : RIVAL_MS);
+  }
+
+  #isOfThisRegion(proposer: ProposerId): boolean {
+    const { peers, self } = this.#context;
+    const store = storeNameOf(proposerStoreOf(proposer));
+    return store === self.store || peers.ofStore(store)?.region === self.region;
+  }
+
+  /** Notes what another node has said. It is not passed on, or nodes would keep a key hot by telling each other. */
+  onHotNotice(key: RecordKey, isChanging: boolean): void {
+    this.#heated(key, isChanging);
+    // A node outside the placement is never the meeting node, so nobody needs its distance.
+    if (this.#context.catalog.isPlacedIn(namespaceIdOf(key), this.#context.self.region))
+      this.#notices.announceDistance(key);
+  }
+
+  /**
+   * Notes that a request of this region uses those of `keys` that are hot, and tells the other nodes. If one is shared, the request takes
+   * the others along to its meeting node, so they are shared for as long. They are so for at least `sharedMsMin`.
+   */
+  onUsed(keys: readonly RecordKey[], sharedMsMin = 0): void {
+    const { catalog, clock, self, upgrade } = this.#context;
+    if (!upgrade.isOn(USED_KEYS_SINCE)) return;
+    const nowMs = clock.monotonicMs();
+    const hot = keys.flatMap((key) => {
+      const heat = catalog.isPlacedIn(namespaceIdOf(key), self.region) && this.#heatOf(key);
+      return heat ? { key, heat } : [];
+    });
+    for (const { heat } of hot) heat.users.onUse(self.region, nowMs);
+    const sharedMs = Math.max(sharedMsMin, ...hot.map(({ heat }) => heat.users.sharedMs(nowMs)));
+    const isShared = sharedMs > 0;
+    for (const { key, heat } of hot) {
+      heat.users.shareUntil(nowMs + sharedMs);
+      // The former meeting node may have let the key cool down, and would not note where it has gone.
+      if (heat.sentUse?.isShared && !isShared) this.mark(key);
+      if (heat.sentUse?.isShared !== isShared || nowMs - heat.sentUse.atMs >= RENOTIFY_MS) {
+        heat.sentUse = { atMs: nowMs, isShared };
+        this.#notices.announceUsed(key, sharedMs);
+      }
+      this.#handleMove(key, heat);
+    }
+  }
+
+  /** Marks a lock that has waiters. It counts as shared, because its line would lose its order if it moved when a region joins. */
+  onWaitedFor(key: RecordKey): void {
+    this.mark(key, true);
+    this.onUsed([key], USED_MS);
+  }
+
+  /** Notes that a node of `region` uses a key. If that node has not heard of another user, the two would compete, so it is told. */
+  onUsedNotice(key: RecordKey, region: RegionName, sharedMs: number): void {
+    const [heat, nowMs] = [this.#heatOf(key), this.#context.clock.monotonicMs()];
+    if (!heat) return;
+    // A region whose only request waits here says nothing meanwhile. It would lose its place if the key moved.
+    for (const node of new Set(this.#reservations.nodesInQueue(key)))
+      heat.users.onUse(this.#context.peers.get(node)?.region ?? this.#context.self.region, nowMs);
+    if (heat.users.onUsedNotice(region, sharedMs, nowMs)) this.#notices.announceUsed(key, heat.users.sharedMs(nowMs));
+    this.#handleMove(key, heat);
+  }
+
+  /** Ends the turns at this node when the key moves to another region. */
+  #handleMove(key: RecordKey, heat: HotKeyState): void {
+    const { clock, self } = this.#context;
+    const region = heat.users.soleRegion(clock.monotonicMs());
+    if (region === heat.meetsIn) return;
+    heat.meetsIn = region;
+    const peer = this.meetingPeer(namespaceIdOf(key), key);
+    if (peer && peer.region !== self.region) this.#reservations.vacate(key);
+  }
+
+  /** The one region that uses all those of `keys` that are hot. */
+  #soleRegionOf(keys: readonly RecordKey[]): RegionName | undefined {
+    const nowMs = this.#context.clock.monotonicMs();
+    const regions = keys.flatMap((key) => this.#heatOf(key) ?? []).map(({ users }) => users.soleRegion(nowMs));
+    return regions.every((region) => region === regions[0]) ? regions[0] : undefined;
+  }
+
+  #heatOf(key: RecordKey): HotKeyState | undefined {
+    const heat = this.#keys.get(key);
+    return this.#isRecent(heat?.hotAtMs) ? heat : undefined;
+  }
+
+  #heated(key: RecordKey, isChanging: boolean): HotKeyState {
+    let heat = this.#heatOf(key);
+    if (!heat) {
+      heat = {
+        hotAtMs: NEVER,
+        changedAtMs: NEVER,
+        notifiedAtMs: NEVER,
+        askedBy: undefined,
+        users: new KeyUsers(),
+        meetsIn: undefined,
+        sentUse: undefined,
+      };
+      this.#keys.set(key, heat);
+    }
+    heat.hotAtMs = this.#context.clock.monotonicMs();
+    if (isChanging) heat.changedAtMs = heat.hotAtMs;
+    return heat;
+  }
+
+  isHot(key: RecordKey): boolean {
+    return this.#keys.size > 0 && this.#isRecent(this.#keys.get(key)?.hotAtMs);
+  }
+
+  /** Whether a hot key has been written lately. Only then is a turn on it worth the wait of the others. */
+  isChanging(key: RecordKey): boolean {
+    return this.#isRecent(this.#keys.get(key)?.changedAtMs);
+  }
+
+  #isRecent(atMs: number | undefined): boolean {
+    return atMs !== undefined && this.#context.clock.monotonicMs() - atMs < HOT_MS;
+  }
+
+  /** Records that node `by` has sent a request on a hot key here. The key stays hot for as long as different nodes keep using it. */
+  onAsked(key: RecordKey, by: NodeName, isWrite: boolean): void {
+    if (this.#keys.get(key)?.askedBy !== by) this.mark(key, isWrite);
+    const heat = this.#keys.get(key);
+    if (heat) heat.askedBy = by;
+    if (heat && isWrite) heat.changedAtMs = this.#context.clock.monotonicMs();
+  }
+
+  /** How long it takes until all nodes at which a key that was just marked may meet have reported their distance. It is 0 once they have. */
+  msUntilKnown(key: RecordKey): number {
+    const { catalog, peers } = this.#context;
+    const sole = this.#soleRegionOf([key]);
+    const others = catalog
+      .replicas(key)
+      .flatMap(({ store }) => peers.nodesOf(store))
+      .filter(({ region }) => sole === undefined || region === sole);
+    const unknown = others.filter(
+      (peer) =>
+        peers.gradeOf(peer) <= peers.own.grade && this.#notices.distanceMs(namespaceIdOf(key), peer.node) === undefined,
+    );
+    return Math.max(0, ...unknown.map(({ nearestRttMs = 0 }) => nearestRttMs + DISTANCE_STEP_MS));
+  }
+
+  /**
+   * Returns the meeting node, or `undefined` if this node is it. Of those with the best grade, it is in the only region that uses the
+   * key, or else nearest to all replicas. It is chosen among the replicas of the key. It gets the values of other nodes' clients, so it
+   * always lies in a region of the namespace. A node outside these regions gets `undefined` only if it knows no such node.
+   */
+  meetingPeer(namespace: NamespaceId, key: RecordKey): Peer | undefined {
+    return this.#bestPeer(namespace, this.#soleRegionOf([key]), key);
+  }
+
+  /** Like `meetingPeer`, for transactions on these keys. It need not be a replica of them. */
+  meetingPeerOfAll(namespace: NamespaceId, keys: readonly RecordKey[]): Peer | undefined {
+    return this.#bestPeer(namespace, this.#soleRegionOf(keys));
+  }
+
+  #bestPeer(namespace: NamespaceId, preferred: RegionName | undefined, key?: RecordKey): Peer | undefined {
+    const { catalog, peers, self, status } = this.#context;
+    // The others pass over a node whose disk fails, so it must do so too.
+    const isUnfit = !status.isStoreFit || !catalog.isPlacedIn(namespace, self.region);
+    const distanceOf = (node: NodeName): number | undefined => this.#notices.distanceMs(namespace, node);
+    const stepOf = ({ node, region }: Pick<Peer, 'node' | 'region'>): number =>
+      stepsIn(distanceOf(node) ?? Number.POSITIVE_INFINITY, region === preferred);
+    let best: Peer | undefined;
+    let bestGrade = isUnfit ? AWAY : peers.own.grade;
+    for (const peer of peers.all()) {
+      const grade = this.#gradeOf(peer);
+      if (grade === AWAY || distanceOf(peer.node) === undefined) continue;
+      if (!catalog.isPlacedIn(namespace, peer.region)) continue;
+      if (key && !catalog.replicas(key).some(({ store }) => store === peer.storeName)) continue;
+      const other = best ?? self;
+      const order = grade - bestGrade || stepOf(peer) - stepOf(other);
+      if (order < 0 || (order === 0 && peer.node < other.node)) [best, bestGrade] = [peer, grade];
+    }
+    return best;
+  }
+
+  /** Whether to put off the clean-up of a key. A slow node or disk has an old view of a hot one, and would interrupt its writers. */
+  isLeftToOthers(key: RecordKey): boolean {
+    if (this.#context.peers.own.grade === WELL || !this.isHot(key)) return false;
+    return this.meetingPeer(namespaceIdOf(key), key)?.reportedGrades.links === WELL;
+  }
+
+  /** Whether a key meets in the only region that uses it, and that is another one. */
+  belongsElsewhere(key: RecordKey): boolean {
+    const sole = this.isHot(key) ? this.#soleRegionOf([key]) : undefined;
+    if (sole === undefined || sole === this.#context.self.region) return false;
+    return this.meetingPeer(namespaceIdOf(key), key)?.region === sole;
+  }
+
+  /** Two meeting nodes compete, which is worse than one that is a little slow. So this leaves out most of what only this node sees. */
+  #gradeOf(peer: Peer): Grade {
+    const { peers } = this.#context;
+    const isUnheard = peer.isUp ? peers.isQuiet(peer) : this.#isRecent(peer.lastMessageAtMs);
+    const isOnlyUnheard = peers.own.links !== WELL && peer.isServing && isUnheard;
+    const grade = peers.gradeOf(peer);
+    return isOnlyUnheard || grade === SLOW ? worse(peer.reportedGrades.disk, peer.reportedGrades.links) : grade;
+  }
+}
+
+/** The nodes of a key's only region come before all others. Among them only a bad link counts, or jitter would move the key about. */
+function stepsIn(distanceMs: number, isPreferred: boolean): number {
+  return isPreferred ? Math.floor(distanceMs / BAD_STEP_MS) - 1 : Math.floor(distanceMs / DISTANCE_STEP_MS);
+}

@@ -1,0 +1,280 @@
+import { BoundedMap } from '@meridian/core/base/bounded-map';
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
+import type { CancelTimer, Clock } from '../../../ports/clock.ts';
+import type { Deadline } from '../../runtime/deadline.ts';
+import { KeyQueue } from '../../runtime/key-queue.ts';
+import { RESERVATION_LIMITS } from '../../runtime/limits.ts';
+
+const CALLERS_MAX = 10_000;
+
+/** The values of some keys at one moment during a write that was applied. */
+export type ValuesAfter = ReadonlyMap<RecordKey, RegisterValue>;
+
+/** A request that may have to wait for the turns of others. */
+export interface ReservationRequest {
+  /** Stands for one caller in all its tries. Writes without a turn may have none. */
+  readonly name: string | undefined;
+  /** The node that has sent it here, or this one. */
+  readonly from?: NodeName | undefined;
+  readonly keys: readonly RecordKey[];
+  /** After this time the request goes ahead anyway (`waitMsOf`). */
+  readonly waitMs: number;
+}
+
+export interface ReservedWrite<Result> extends ReservationRequest {
+  run(): Promise<Result>;
+  /** `undefined` if the write was refused. */
+  valuesAfter(result: Result): ValuesAfter | undefined;
+  /** If given, it takes the place of `run` once another write has changed a key during the wait. */
+  readonly ifOvertaken?: (() => Promise<Result>) | undefined;
+}
+
+interface Caller {
+  /** The number of its first request. It keeps this place until it has written, so the oldest caller wins in the end. */
+  readonly place: number;
+  reservationMs: number;
+  /** How much of that it has used since its last write. So a caller that only reads holds up the others only once. */
+  usedMs: number;
+  /** When its first turn since then began. */
+  beganAtMs: number | undefined;
+}
+
+interface Waiter {
+  readonly from: NodeName | undefined;
+  readonly keys: readonly RecordKey[];
+  readonly place: number;
+  readonly arrival: number;
+  /** The caller's name if it waits for a turn, and not to write. */
+  readonly wants: string | undefined;
+  readonly leavesIfOvertaken: boolean;
+  readonly end: (why: 'free' | 'late' | 'overtaken', values?: ValuesAfter) => void;
+}
+
+interface Reservation {
+  readonly from: NodeName | undefined;
+  readonly keys: readonly RecordKey[];
+  readonly fromMs: number;
+  readonly cancelTimer: CancelTimer;
+}
+
+/** How long a request may wait for turns, and still have the time for its rounds and the way back. */
+export function waitMsOf({ leftMs }: Deadline, roundMs: number): number {
+  return Math.max(leftMs / 4, leftMs - 250 - 6 * roundMs);
+}
+
+/**
+ * A *turn* keeps other writes off some keys between a caller's read and its write. Without turns, the caller nearest to a majority would win
+ * every conflict. Callers get them in the order of their first request, and writes without a turn take their place in the same line.
+ *
+ * Turns only decide the order of work. Conditions are still checked by consensus, so nothing breaks if a turn runs out, or a write passes one.
+ */
+export class Reservations {
+  readonly #clock: Clock;
+  readonly #callers = new BoundedMap<string, Caller>(CALLERS_MAX);
+  readonly #reservations = new Map<string, Reservation>();
+  readonly #held = new Set<RecordKey>();
+  /** How many writes of each key are under way. A turn begins only after them. */
+  readonly #writes = new Map<RecordKey, number>();
+  readonly #line = new KeyQueue<Waiter>();
+  #arrivals = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  has(name: string | undefined): boolean {
+    return name !== undefined && this.#reservations.has(name);
+  }
+
+  isHeld(key: RecordKey): boolean {
+    return this.#held.has(key);
+  }
+
+  /** The nodes whose requests wait for the key, or have a turn on it. */
+  nodesInQueue(key: RecordKey): readonly NodeName[] {
+    return [...this.#reservations.values(), ...this.#line.waiters].flatMap(({ from, keys }) =>
+      from && keys.includes(key) ? from : [],
+    );
+  }
+
+  /**
+   * Waits for a turn, in place of any that the caller has. So no two callers wait for each other. `has` then says whether it came in time.
+   * The result may have the values that the write before it has left. They were current during the wait, so they can answer a read.
+   */
+  take({ name, from, keys, waitMs }: ReservationRequest & { readonly name: string }): Promise<ValuesAfter | undefined> {
+    this.#drop(name);
+    const caller = this.#callers.get(name) ?? {
+      place: ++this.#arrivals,
+      reservationMs: RESERVATION_LIMITS.firstMs,
+      usedMs: 0,
+      beganAtMs: undefined,
+    };
+    this.#callers.set(name, caller);
+    if (caller.usedMs >= caller.reservationMs) {
+      this.#admit();
+      return Promise.resolve(undefined);
+    }
+    return new Promise((resolve) => {
+      const end: Waiter['end'] = (why, values) => {
+        if (why === 'free') {
+          caller.beganAtMs ??= this.#clock.monotonicMs();
+          this.#begin(name, from, keys, caller.reservationMs - caller.usedMs);
+        }
+        resolve(values);
+      };
+      this.#wait({ from, keys, place: caller.place, wants: name, leavesIfOvertaken: false, end }, waitMs);
+    });
+  }
+
+  /** Begins a turn at once. No other turn may hold one of the keys. If it runs out, `onUnused` can pass it on. */
+  give(name: string, keys: readonly RecordKey[], reservationMs: number, onUnused?: () => void): void {
+    this.#begin(name, undefined, keys, reservationMs, onUnused);
+  }
+
+  #begin(
+    name: string,
+    from: NodeName | undefined,
+    keys: readonly RecordKey[],
+    reservationMs: number,
+    onUnused?: () => void,
+  ): void {
+    const cancelTimer = this.#clock.timer(Math.ceil(reservationMs), () => {
+      this.#release(name);
+      onUnused?.();
+      this.#admit();
+    });
+    this.#reservations.set(name, { from, keys, fromMs: this.#clock.monotonicMs(), cancelTimer });
+    for (const key of keys) this.#held.add(key);
+  }
+
+  /** Ends all turns, and lets everybody go ahead who waits. */
+  stop(): void {
+    for (const waiter of this.#line.waiters) this.#dismiss(waiter);
+    for (const name of this.#reservations.keys()) this.#release(name);
+  }
+
+  /** Like `stop`, for one key. Its writes go to another node now, so each turn here would only run out. */
+  vacate(key: RecordKey): void {
+    for (const waiter of this.#line.waiters.filter(({ keys }) => keys.includes(key))) this.#dismiss(waiter);
+    for (const [name, { keys }] of this.#reservations) if (keys.includes(key)) this.#release(name);
+    this.#admit();
+  }
+
+  /** The caller will not write after all. */
+  cancel(name: string | undefined): void {
+    if (name === undefined) return;
+    this.#drop(name);
+    this.#callers.delete(name);
+    this.#admit();
+  }
+
+  /** Runs a write at once if its caller has a turn, which ends with it, and otherwise after those who came earlier. */
+  write<Result>(write: ReservedWrite<Result>): Promise<Result> {
+    const { name, keys, waitMs, ifOvertaken } = write;
+    if (this.has(name)) return this.#run(write);
+    const place = this.#afterWrite(name)?.place ?? ++this.#arrivals;
+    return new Promise((resolve) => {
+      const end: Waiter['end'] = (why) =>
+        resolve(ifOvertaken && why === 'overtaken' ? Promise.resolve().then(ifOvertaken) : this.#run(write));
+      this.#wait(
+        { from: write.from, keys, place, wants: undefined, leavesIfOvertaken: ifOvertaken !== undefined, end },
+        waitMs,
+      );
+    });
+  }
+
+  async #run<Result>(write: ReservedWrite<Result>): Promise<Result> {
+    const { name, keys } = write;
+    const [arrivedBefore, reservation] = [
+      this.#arrivals,
+      name === undefined ? undefined : this.#reservations.get(name),
+    ];
+    reservation?.cancelTimer();
+    this.#countWrites(keys, 1);
+    let values: ValuesAfter | undefined;
+    try {
+      const result = await write.run();
+      values = write.valuesAfter(result);
+      return result;
+    } finally {
+      this.#countWrites(keys, -1);
+      if (name !== undefined && this.#reservations.get(name) === reservation) this.#release(name);
+      this.#afterWrite(name);
+      if (name !== undefined && values) this.#callers.delete(name);
+      this.#admit(values, arrivedBefore);
+    }
+  }
+
+  /** Called if a write was refused without coming here. */
+  onRejected(name: string): void {
+    this.#afterWrite(name);
+  }
+
+  /** A caller that has come to write gets a whole turn for its next try. If it came too late, that is twice the time that it has needed. */
+  #afterWrite(name: string | undefined): Caller | undefined {
+    const caller = name === undefined ? undefined : this.#callers.get(name);
+    if (caller?.beganAtMs === undefined) return caller;
+    if (caller.usedMs >= caller.reservationMs)
+      caller.reservationMs = Math.min(RESERVATION_LIMITS.msMax, 2 * (this.#clock.monotonicMs() - caller.beganAtMs));
+    [caller.usedMs, caller.beganAtMs] = [0, undefined];
+    return caller;
+  }
+
+  #countWrites(keys: readonly RecordKey[], step: number): void {
+    for (const key of keys) {
+      const count = (this.#writes.get(key) ?? 0) + step;
+      if (count === 0) this.#writes.delete(key);
+      else this.#writes.set(key, count);
+    }
+  }
+
+  #wait(request: Omit<Waiter, 'arrival'>, waitMs: number): void {
+    const isFull = this.#line.waiters.length >= RESERVATION_LIMITS.waitingMax;
+    const cancelTimer = this.#clock.timer(isFull ? 0 : waitMs, () => {
+      this.#dismiss(waiter);
+      this.#admit();
+    });
+    const end: Waiter['end'] = (why, values) => {
+      cancelTimer();
+      request.end(why, values);
+    };
+    const waiter = { ...request, arrival: ++this.#arrivals, end };
+    this.#line.add(waiter, this.#line.waiters.findLastIndex(({ place }) => place <= request.place) + 1);
+    this.#admit();
+  }
+
+  #dismiss(waiter: Waiter): void {
+    this.#line.remove(waiter);
+    waiter.end('late');
+  }
+
+  /** Lets those go ahead whose keys are free. `values` come from a write that has just ended, and that began after `arrivedBefore`. */
+  #admit(values?: ValuesAfter, arrivedBefore = 0): void {
+    this.#line.advance(({ keys, wants, arrival, leavesIfOvertaken, end }, isFirst) => {
+      const isTaken = (key: RecordKey): boolean =>
+        this.#held.has(key) || (wants !== undefined && this.#writes.has(key));
+      if (leavesIfOvertaken && keys.some((key) => values?.has(key))) end('overtaken');
+      else if (isFirst && !keys.some(isTaken)) end('free', arrival <= arrivedBefore ? values : undefined);
+      else return false;
+      return true;
+    });
+  }
+
+  /** Ends the caller's turn, and its wait for one. */
+  #drop(name: string): void {
+    this.#release(name);
+    const earlier = this.#line.waiters.find(({ wants }) => wants === name);
+    if (earlier) this.#dismiss(earlier);
+  }
+
+  #release(name: string): void {
+    const [reservation, caller] = [this.#reservations.get(name), this.#callers.get(name)];
+    if (!reservation) return;
+    reservation.cancelTimer();
+    // Timers may fire a little early.
+    if (caller) caller.usedMs += this.#clock.monotonicMs() - reservation.fromMs + 1;
+    this.#reservations.delete(name);
+    for (const key of reservation.keys) this.#held.delete(key);
+  }
+}

@@ -1,0 +1,157 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import { decodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
+import { isAbsent, type RegisterValue } from '@meridian/core/consensus/paxos/register';
+import { unlessBlank, withMarkers } from '@meridian/core/consensus/transactions/markers';
+import { TRANSACTION_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
+import { CONSULT, consultResult } from '@meridian/core/protocol/calls';
+import { EXTRA } from '@meridian/core/protocol/extra-fields';
+import { isLive } from '@meridian/core/record/entries/record';
+import { plainBytesOf } from '@meridian/core/record/values/compressed-value';
+import type { Peer } from '../../cluster/peer.ts';
+import { forwardRead } from '../../routing/forward.ts';
+import type { Served } from '../../routing/outcomes.ts';
+import type { RunningRequest } from '../../runtime/deadline.ts';
+import type { NodeContext } from '../../store/context.ts';
+import type { HotKeys } from '../contention/hot-keys.ts';
+import type { Reservations } from '../contention/reservations.ts';
+import type { LocalRequests } from './local-requests.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'clusterClock' | 'metrics' | 'peers' | 'self' | 'status'
+>;
+
+interface Collaborators {
+  readonly localRequests: LocalRequests;
+  readonly hotKeys: HotKeys;
+  readonly turns: Reservations;
+}
+
+export interface OptimisticRead {
+  readonly value: RegisterValue | null;
+  readonly served: Served;
+}
+
+/** After a new connection, replication needs about this long to bring what a short outage has kept from a store. */
+const STEADY_MS = 2_000;
+/** A round trip up to this long is too cheap to risk an outdated value for. It covers the data centers of one city. */
+const NEAR_RTT_MS = 5;
+/** Another replica gets this share of a read's time for a guess. The rest is for a linearizable read. */
+const FORWARDED_SHARE = 1 / 4;
+/** So many keys are guessed at once, so that large values are given up before they are all in memory. */
+const KEYS_AT_ONCE = 16;
+
+/**
+ * Answers reads that a commit will check with the nearest chosen value, without asking a majority. Such a *guess* may be outdated. A wrong
+ * one costs a round trip and a run of the caller's function, so none is made if there is a sign that it would be wrong.
+ */
+export class OptimisticReads {
+  readonly #context: Dependencies;
+  readonly #collaborators: Collaborators;
+
+  constructor(context: Dependencies, collaborators: Collaborators) {
+    this.#context = context;
+    this.#collaborators = collaborators;
+  }
+
+  /** Returns `undefined` if the key should be read linearizably. Never rejects. */
+  async of(key: RecordKey, request: RunningRequest): Promise<OptimisticRead | undefined> {
+    if (this.#context.catalog.isReplicaHere(key)) return this.here(key);
+    return this.#isContended(key) ? undefined : this.#elsewhere(key, request).catch(() => undefined);
+  }
+
+  /** The values of all keys, which need not be of one moment, or `undefined` unless each has a guess. */
+  async ofAll(keys: readonly RecordKey[], request: RunningRequest): Promise<readonly OptimisticRead[] | undefined> {
+    if (keys.some((key) => this.#isContended(key))) return undefined;
+    const all: OptimisticRead[] = [];
+    let bytes = 0;
+    for (let at = 0; at < keys.length; at += KEYS_AT_ONCE)
+      for (const optimisticRead of await Promise.all(
+        keys.slice(at, at + KEYS_AT_ONCE).map((key) => this.of(key, request)),
+      )) {
+        bytes += optimisticRead?.value ? plainBytesOf(optimisticRead.value) : 0;
+        if (!optimisticRead || bytes > TRANSACTION_BYTES_MAX) return undefined;
+        all.push(optimisticRead);
+      }
+    return all;
+  }
+
+  /** The guess of this node's own store, which must be a replica of the key. */
+  async here(key: RecordKey, hasReservation = false): Promise<OptimisticRead | undefined> {
+    if ((!hasReservation && this.#isContended(key)) || !this.#isSteadilyConnected(key) || this.#isMajorityNear(key))
+      return undefined;
+    const [chosen, accepted = null] = await this.#collaborators.localRequests.latestValues(key);
+    if (chosen === undefined || isChanging(chosen, accepted)) return undefined;
+    // Only a majority decides that a value has expired.
+    if (!isAbsent(chosen) && !isLive(chosen, this.#context.clusterClock.wallMs())) return undefined;
+    const value = unlessBlank(chosen);
+    const served = {
+      ...this.#context.self.whoAmI(),
+      asked: 1,
+      answered: 1,
+      hops: [],
+      rounds: 0,
+      isGuess: true,
+    } as const;
+    return { value: value && withMarkers(value, undefined), served };
+  }
+
+  /** A replica that makes no guess reads linearizably instead, which takes it at least one round unless it has a lease. */
+  async #elsewhere(key: RecordKey, request: RunningRequest): Promise<OptimisticRead> {
+    const soon = { ...request, deadline: request.deadline.share(FORWARDED_SHARE) };
+    const extras = [[EXTRA.allowsOptimisticRead, true]] as const;
+    const { result, hop } = await forwardRead(this.#context, key, [CONSULT, key], consultResult, soon, extras);
+    const [store, value, rounds, asked, responded] = result;
+    const served = {
+      node: hop.node,
+      region: hop.region,
+      store,
+      asked,
+      answered: responded,
+      hops: [hop],
+      rounds: rounds + 1,
+    };
+    return { value: decodeRegisterValue(value), served: rounds > 0 ? served : { ...served, isGuess: true } };
+  }
+
+  /** The reads of a busy key wait for their turns, which a guess would jump. */
+  #isContended(key: RecordKey): boolean {
+    return this.#collaborators.hotKeys.isHot(key) || this.#collaborators.turns.isHeld(key);
+  }
+
+  /**
+   * Whether this store has its data, and has been connected to a majority for long enough to get what it had missed. Its bound on
+   * staleness would be the wrong measure, because that rises while writes keep coming, although their notices arrive.
+   */
+  #isSteadilyConnected(key: RecordKey): boolean {
+    const { catalog, clock, status } = this.#context;
+    if (!status.mayVote || !status.isReady || catalog.layout.isChanging) return false;
+    const nowMs = clock.monotonicMs();
+    return this.#hasMajority(key, ({ isUp, upAtMs }) => isUp && nowMs - upAtMs >= STEADY_MS);
+  }
+
+  /** The node's own region counts as near whatever was measured, so that load does not change what callers see. */
+  #isMajorityNear(key: RecordKey): boolean {
+    return this.#hasMajority(
+      key,
+      ({ isUp, region, nearestRttMs = Number.POSITIVE_INFINITY }) =>
+        isUp && (region === this.#context.self.region || nearestRttMs <= NEAR_RTT_MS),
+    );
+  }
+
+  /** Whether this store and those with a matching node form a majority of the key's replicas. */
+  #hasMajority(key: RecordKey, matches: (peer: Peer) => boolean): boolean {
+    const { catalog, peers, self } = this.#context;
+    const replicas = catalog.replicas(key);
+    const stores = replicas
+      .map(({ store }) => store)
+      .filter((store) => store === self.store || peers.nodesOf(store).some(matches));
+    return isEnough(catalog.quorum(replicas), new Set(stores));
+  }
+}
+
+/** Whether a write or a transaction is under way. A proposal that only resolves markers keeps the version. */
+function isChanging(chosen: RegisterValue | null, accepted: RegisterValue | null): boolean {
+  return chosen?.version !== accepted?.version || (chosen?.markers?.intent ?? accepted?.markers?.intent) !== undefined;
+}

@@ -1,0 +1,60 @@
+import type { NamespaceId } from '@meridian/core/base/ids';
+import type { RestoreRisk, RiskReason } from '../contract/restore-risk.ts';
+import type { StoreCopy } from './store-copy.ts';
+
+const EXAMPLES_MAX = 3;
+/** Several losses can concern the same key. A doubt remembers this many keys to count them once. Further ones may count again. */
+const REMEMBERED_MAX = 10_000;
+
+/** The doubts about each namespace of a backup. */
+export class RestoreRisks {
+  readonly #byNamespace = new Map<NamespaceId, RestoreRisk[]>();
+  readonly #counted = new Map<RestoreRisk, Set<string>>();
+
+  about(id: NamespaceId): readonly RestoreRisk[] {
+    return this.#byNamespace.get(id) ?? [];
+  }
+
+  add(id: NamespaceId, reason: RiskReason, copies: readonly StoreCopy[] = [], key?: string): void {
+    let risk = this.about(id).find((one) => one.reason === reason);
+    if (!risk) {
+      risk = { reason, stores: new Set(), copiedAtMs: 0, keys: 0, examples: [] };
+      this.#byNamespace.set(id, [...this.about(id), risk]);
+    }
+    for (const { point } of copies) {
+      risk.stores.add(point.id);
+      risk.copiedAtMs = Math.max(risk.copiedAtMs, point.atMs);
+    }
+    if (key !== undefined) this.#count(risk, key);
+  }
+
+  #count(risk: RestoreRisk, key: string): void {
+    const counted = this.#counted.get(risk) ?? new Set();
+    if (counted.has(key)) return;
+    if (counted.size < REMEMBERED_MAX) this.#counted.set(risk, counted.add(key));
+    if (++risk.keys <= EXAMPLES_MAX) risk.examples.push(key);
+  }
+
+  recordCut(id: NamespaceId, reason: RiskReason, atMs: number): void {
+    for (const risk of this.about(id)) if (risk.reason === reason) risk.cutAtMs = atMs;
+  }
+
+  has(id: NamespaceId, reason: RiskReason): boolean {
+    return this.about(id).some((risk) => risk.reason === reason);
+  }
+
+  leavesOut(id: NamespaceId, reason: RiskReason): boolean {
+    return this.about(id).some((risk) => risk.reason === reason && risk.isLeftOut);
+  }
+
+  markLeftOut(id: NamespaceId, reason: RiskReason): void {
+    for (const risk of this.about(id)) if (risk.reason === reason) risk.isLeftOut = true;
+  }
+
+  /** With a `reason`, it takes only those doubts. */
+  takeOver(other: RestoreRisks, id: NamespaceId, reason?: RiskReason): void {
+    const taken = other.about(id).filter((risk) => !reason || risk.reason === reason);
+    this.#byNamespace.set(id, [...this.about(id), ...taken]);
+    for (const risk of taken) this.#counted.set(risk, other.#counted.get(risk) ?? new Set());
+  }
+}
