@@ -8,7 +8,7 @@ const SYNCS = 200;
  */
 const PAGE_BYTES = 4_096;
 
-/** Returns the median time of an fdatasync after writing one page, on the disk of `folder`. */
+/** Returns the median time of an fdatasync after writing one page, on the disk of `directory`. */
 export function measureFdatasyncMs(directory: string): number {
   const path = join(directory, 'fdatasync.probe');
   const file = openSync(path, 'w');

@@ -267,7 +267,7 @@ export class World {
     await this.#databases.get(region)?.heal();
   }
 
-  /** Breaks all connections to the database of a region. With `isRefusing`, also refuses new ones. */
+  /** Breaks all connections to the database of a region. With `isRejecting`, also refuses new ones. */
   cutDatabase(region: string, isRejecting: boolean): void {
     this.#fault(`${isRejecting ? 'refuse' : 'cut'} the database of ${region}`);
     const database = this.#databases.get(region);

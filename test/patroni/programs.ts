@@ -19,7 +19,7 @@ export interface Programs {
 }
 
 /**
- * Copies Patroni and PostgreSQL to `folder`, because the user who runs them cannot read root's cache. Puts etcd and HAProxy
+ * Copies Patroni and PostgreSQL to `directory`, because the user who runs them cannot read root's cache. Puts etcd and HAProxy
  * on the PATH. For v3, Patroni and etcd come from Debian 13, because `configure` rejects the Patroni of Debian 12.
  * @throws MissingError if a program is unavailable, or if the faults would trigger a real watchdog
  */

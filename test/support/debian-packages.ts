@@ -73,7 +73,7 @@ function unpackDownloads(
   rmSync(downloads, { recursive: true });
 }
 
-/** The folders with the unpacked shared libraries, relative to `folder`. */
+/** The folders with the unpacked shared libraries, relative to `directory`. */
 export function libraryDirectories(directory: string): readonly string[] {
   return globSync('root/{usr/,}lib/*-linux-*', { cwd: directory });
 }

@@ -80,7 +80,7 @@ export class FrontEnds {
     return replies;
   }
 
-  /** Like `inTurn`, but in the eventual namespaces no region sees the steps of another until all are taken. */
+  /** Like `scheduleDecode`, but in the eventual namespaces no region sees the steps of another until all are taken. */
   async inSplit(prefix: string, steps: readonly Step[]): Promise<readonly string[]> {
     const replies: string[] = [];
     for (const step of steps) replies.push(await this.#take('strong', prefix, step));

@@ -36,7 +36,7 @@ it.each(['eventual', 'strong'] as const)('never gives a part of a restored names
   await restoreSimulated(cluster, requests, ['orders']);
   operator.stop(cluster.members.slice(1, 2));
   await backUp();
-  await expect(restoredKeys(operator)).rejects.toMatchObject({ refusal: { doubts: [{ reason: 'copied-before' }] } });
+  await expect(restoredKeys(operator)).rejects.toMatchObject({ rejection: { doubts: [{ reason: 'copied-before' }] } });
   expect(await restoredKeys(operator, beforeMs)).toBe(KEYS);
 
   await operator.heal();

@@ -7,7 +7,7 @@ export const SMALL_DISK_BYTES = 64 * MEBIBYTE;
 const FILLER = 'filler';
 
 /**
- * Returns the start of a command line. The command after it runs with a new disk of 64 MiB at `folder`, with
+ * Returns the start of a command line. The command after it runs with a new disk of 64 MiB at `directory`, with
  * `fillBytes` in use. The disk is in a mount namespace of that process, so no other program sees it, and nothing stays
  * mounted.
  */

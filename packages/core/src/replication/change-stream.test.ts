@@ -44,7 +44,7 @@ describe('isWanted', () => {
   });
 });
 
-describe('joinsOn', () => {
+describe('isContiguous', () => {
   it('takes the next batch, and any that begins below the cursor', () => {
     expect(isContiguous(position(5, 0), batch(5, 9))).toBe(true);
     expect(isContiguous(position(5, 0), batch(2, 9))).toBe(true);

@@ -2,7 +2,7 @@ import { KeyReservations } from '@meridian/server/node/eventual/key-reservations
 
 /*
  * A store is not told which request a write belongs to, and the node does not show it, because the nodes of one database forward writes to
- * each other. `KeyTurns.between` is the last stage that knows the request, and its callback starts the store's update synchronously.
+ * each other. `KeyReservations.whenUnreserved` is the last stage that knows the request, and its callback starts the store's update synchronously.
  */
 
 let current: string | undefined;

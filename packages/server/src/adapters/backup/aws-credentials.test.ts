@@ -50,7 +50,7 @@ it('reads a profile of a file, again for each request', async () => {
   });
 });
 
-/** The command prints `answer`, and notes its arguments. */
+/** The command prints `response`, and notes its arguments. */
 function command(response: unknown, ...args: readonly string[]): { readonly credentialsCommand: string } {
   const script = join(directory, 'script.mjs');
   const log = JSON.stringify(join(directory, 'log'));

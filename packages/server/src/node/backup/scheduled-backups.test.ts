@@ -297,7 +297,7 @@ describe('a restore', () => {
     for (const store of ['/us-1.', '/eu-1.']) lose(store);
     expect(await keysIn(target)).toHaveLength(3);
     await expect(keysIn(target, { withoutStores: ['ap-1'] })).rejects.toMatchObject({
-      refusal: { kind: 'keys-missing' },
+      rejection: { kind: 'keys-missing' },
     });
   });
 
@@ -307,7 +307,7 @@ describe('a restore', () => {
       await sleep(cluster, 3_000);
     };
     const target = await targetAfter({ us: 1, eu: 1 }, story, { region: 'us' });
-    await expect(keysIn(target, {}, 'private')).rejects.toMatchObject({ refusal: { kind: 'never-held' } });
+    await expect(keysIn(target, {}, 'private')).rejects.toMatchObject({ rejection: { kind: 'never-held' } });
   });
 
   it('leaves out a retired store, which has not heard of a deletion', async () => {

@@ -134,7 +134,7 @@ it('refuses the keys that have changed since an old cut, unless the user accepts
   const target = await targetAfter(THREE_REGIONS, story, () => undefined);
   for (const prefix of ['changed', 'new', 'old:'])
     await expect(isSureOf(target, prefix), prefix).rejects.toMatchObject({
-      refusal: { kind: 'in-doubt', doubts: [{ reason: 'cut-behind' }] },
+      rejection: { kind: 'in-doubt', doubts: [{ reason: 'cut-behind' }] },
     });
   expect([await isSureOf(target, 'old:same'), await isSureOf(target, '', true)]).toEqual([true, false]);
   expect(await restored(target)).toEqual({

@@ -22,7 +22,7 @@ it.each([
     isStoreServing: (name: string) => name !== down,
     ofStore: (name: string) => ({
       isBootstrapped: name !== bootstrapping,
-      told: { disk: Number(name === slow), links: 0 },
+      reportedGrades: { disk: Number(name === slow), links: 0 },
     }),
   };
   expect(gatewayOf(stub({ catalog, peers, self: { store: 'far' } }), storedKey('a'), 'eu' as RegionName)).toBe(

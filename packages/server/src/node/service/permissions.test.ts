@@ -14,7 +14,7 @@ const CALLER = optionsOf();
 type Call = `${keyof Service}.${string}`;
 type Result = (...args: never[]) => unknown;
 
-/** Calls a guarded service whose node answers every call with `answer`. */
+/** Calls a guarded service whose node answers every call with `respond`. */
 async function callWith(
   grants: readonly Grant[],
   call: Call,

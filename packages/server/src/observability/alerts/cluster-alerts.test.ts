@@ -155,11 +155,11 @@ describe('the alerts of a cluster', () => {
       cluster.crash('us-1');
       await cluster.time.sleep(20 * MINUTE);
       expect(receivers.texts).toHaveLength(2);
-      expect(receivers.texts.at(-1)).toMatch(/^shop: us cannot be reached .*\nshop: still: us-1 takes no writes/);
+      expect(receivers.texts.at(-1)).toMatch(/^shop: us cannot be reached .*\nshop: still: us-1 rejects writes/);
       cluster.disk('us-1').isFull = false;
       await cluster.start('us-1');
       await cluster.time.sleep(2 * MINUTE);
-      expect(receivers.texts.slice(2).join('\n')).toContain('shop: over: us-1 takes no writes');
+      expect(receivers.texts.slice(2).join('\n')).toContain('shop: over: us-1 rejects writes');
     }));
 
   it('arrive through another node if one does not reach the receiver', () =>

@@ -112,5 +112,5 @@ it.each([
   const source = { backup, atMs: hour(1) + offsetMs, nowMs: hour(5), scratchDirectory: tmpdir() };
   await expect(
     planOrAdvise(source, { kind: 'namespace', namespace: 'shop' }, { cluster: undefined, observer: observerOf() }),
-  ).rejects.toMatchObject({ refusal: { kind }, alternatives: [{ kind: 'later', atMs: hour(3) + 1 }] });
+  ).rejects.toMatchObject({ rejection: { kind }, alternatives: [{ kind: 'later', atMs: hour(3) + 1 }] });
 });

@@ -87,7 +87,7 @@ describe('the plan of a restore', () => {
   ])('is refused if the cluster cannot read at home yet: %j', async (wanted) => {
     const rows = [PRIVATE, namespaceRow('users', { mode: 'strong', localReads: 'home' })];
     const planIf = (can: boolean) => planOf(rows, wanted, { cluster: { ...cluster, canReadAtHome: async () => can } });
-    await expect(planIf(false)).rejects.toMatchObject({ refusal: { kind: 'needs-upgrade', namespace: 'users' } });
+    await expect(planIf(false)).rejects.toMatchObject({ rejection: { kind: 'needs-upgrade', namespace: 'users' } });
     expect((await planIf(true)).namespaces.at(-1)?.from.name).toBe('users');
   });
 
@@ -154,7 +154,7 @@ describe('the plan of a restore', () => {
   it('refuses a token whose role is nowhere, if tokens are wanted', async () => {
     const rows = [accessRow({ name: 'app', roles: ['former'], expiresAtMs: null })];
     await expect(planOf(rows, { kind: 'all' }, { withAccess: true })).rejects.toMatchObject({
-      refusal: { kind: 'no-such-role', role: 'former' },
+      rejection: { kind: 'no-such-role', role: 'former' },
     });
     expect(await planOf(rows, { kind: 'all' })).toMatchObject({ withAccess: false });
   });

@@ -144,14 +144,14 @@ describe('a restore changes nothing', () => {
     [{ ...SOME, namespace: 'other' }, 'no-live-namespace'],
   ])('if %j is refused as %s', async (wanted, kind) => {
     const scene = new Scene();
-    await expect(scene.run(wanted)).rejects.toMatchObject({ refusal: { kind } });
+    await expect(scene.run(wanted)).rejects.toMatchObject({ rejection: { kind } });
     expect(scene.steps).toEqual([]);
   });
 
   it('and does not ask, if the store has no room', async () => {
     const scene = new Scene();
     scene.cluster.store = async () => ({ name: 'us-1', bytesFree: 5 });
-    await expect(scene.run(WHOLE)).rejects.toMatchObject({ refusal: { kind: 'no-room', bytesNeeded: 33 } });
+    await expect(scene.run(WHOLE)).rejects.toMatchObject({ rejection: { kind: 'no-room', bytesNeeded: 33 } });
     expect(scene.steps).toEqual(['plan 3 for default']);
   });
 

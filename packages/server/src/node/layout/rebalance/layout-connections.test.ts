@@ -5,9 +5,9 @@ import { LayoutConnections } from './layout-connections.ts';
 
 it('tells a node that it has left, and disconnects from it ten seconds after the change', () => {
   let nowMs = 0;
-  const [follow, tell] = [vi.fn(), vi.fn()];
+  const [follow, sendLayoutTo] = [vi.fn(), vi.fn()];
   const context = { clock: { monotonicMs: () => nowMs }, self: { node: 'us-1' } };
-  const connections = new LayoutConnections(context as never, { follow } as never, { tell } as never);
+  const connections = new LayoutConnections(context as never, { follow } as never, { sendLayoutTo } as never);
   const connectedAfter = (ms: number) => {
     nowMs += ms;
     connections.onTick();
@@ -19,5 +19,5 @@ it('tells a node that it has left, and disconnects from it ten seconds after the
   connections.follow({ ...change, epoch: 7, phase: 'stable' });
   expect(connectedAfter(9_999)).toEqual(['us-1', 'ap-1', 'eu-1']);
   expect(connectedAfter(1)).toEqual(['us-1', 'ap-1']);
-  expect(tell.mock.calls).toEqual([['eu-1']]);
+  expect(sendLayoutTo.mock.calls).toEqual([['eu-1']]);
 });

@@ -55,7 +55,7 @@ function readsOf({ acceptor, clock, store, disk }: AcceptorAlone) {
   } as unknown as NodeContext;
   const noted: number[] = [];
   const unfinished = {
-    record: (_key: string, { round }: { round: number }) => noted.push(round),
+    note: (_key: string, { round }: { round: number }) => noted.push(round),
     mayLackLater: () => false,
   };
   const view = new VisibleRegister(flags, () => 0);

@@ -47,7 +47,7 @@ class Bench {
       calls: { call },
     };
     const acceptor = {
-      answer: async (keys: readonly RecordKey[], questions: readonly Question[]) => {
+      handleQuestions: async (keys: readonly RecordKey[], questions: readonly Question[]) => {
         if (this.isAway) throw new Error('the disk failed');
         return take('here', keys, questions);
       },

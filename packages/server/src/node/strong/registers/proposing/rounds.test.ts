@@ -77,7 +77,7 @@ class TurnClock implements Clock {
 
 type Replies = (name: string, key: RecordKey, question: Question) => PaxosReply | undefined;
 
-/** A node whose replicas answer by `answers`, each a turn of the event loop after it was asked. */
+/** A node whose replicas answer by `replies`, each a turn of the event loop after it was asked. */
 class Bench {
   /** As `replica: what about which keys`, one for each call. */
   readonly asked: string[] = [];
