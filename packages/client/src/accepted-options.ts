@@ -1,22 +1,24 @@
+// Lists the options that each client call accepts, with advice for unsupported options that users bring from other clients.
+
 import type { OptionName } from './option-kinds.ts';
 import type * as Options from './options.ts';
 import type * as Transactions from './transaction/types.ts';
 import type { ListRange } from './types.ts';
 import type { LockOptions, MirrorOptions, WatchOptions } from './watch/types.ts';
 
-/** Names of options, and what to do instead of using them. The names are matched in lower case, without `_` and `-`. */
+/** Pairs of a pattern for unsupported option names and what to use instead. Names are matched in lower case, without `_` and `-`. */
 export type Advice = readonly (readonly [names: RegExp, instead: string])[];
 
-/** The options of a call. It ignores all others with a warning, unless that could change its outcome. */
+/** The options that a call accepts. Any other option is ignored with a warning, unless ignoring it could change the call's outcome. */
 export interface Accepted {
   readonly names: readonly OptionName[];
-  /** Whether the call changes something. */
+  /** Whether the call modifies anything. */
   readonly isWrite: boolean;
-  /** The options that must not be ignored. The first match counts. */
+  /** Unsupported options that are rejected rather than ignored. The first match wins. */
   readonly refused: Advice;
 }
 
-/** The type checker makes sure that no option of the type is missing, and that each has a kind. */
+/** Lists the option names of a type. The type checker ensures that none is missing, and that each has a declared kind. */
 function namesOf<Given>(names: Record<keyof Given, true>): readonly (keyof Given)[] {
   return Object.keys(names) as (keyof Given)[];
 }
@@ -60,7 +62,7 @@ const REJECTED_BY_WRITES: Advice = [
   ],
 ];
 
-/** Advice for options of other clients that can be ignored. */
+/** Advice for other clients' options that are safe to ignore. */
 export const HINTS: Advice = [
   [/timeout$/, 'Use `timeoutMs`, for the client or for a key operation.'],
   [/^(?:password|username|auth|apikey|token)$/, 'A client logs in with the option `token` of its constructor.'],
@@ -76,7 +78,7 @@ function reading(names: readonly OptionName[], ...rejected: Advice): Accepted {
   return { names, isWrite: false, refused: [...rejected, KEY_SPACE, SCHEMA] };
 }
 
-/** For a call that changes something. `refused` comes before what all such calls refuse. */
+/** The accepted options of a write call. `refused` is matched before the options that all write calls reject. */
 export function writing(names: readonly OptionName[], ...rejected: Advice): Accepted {
   return { names, isWrite: true, refused: [...rejected, ...REJECTED_BY_WRITES] };
 }
@@ -129,9 +131,9 @@ export const RANGE = namesOf<ListRange>({
   sizes: true,
   cursor: true,
 });
-/** Other clients split these over two arguments in their own ways, and call the size of a page `batchSize` or `count`. */
+/** Other clients divide these options between two arguments in different ways, and call the page size `batchSize` or `count`. */
 export const LIST = reading([...RANGE, ...read, 'maxItems', 'batchSize', 'count'], FILTER);
-/** If a misspelt bound were ignored, the caller would go on to work on keys that it did not mean. */
+/** Rejects every unknown option: if a misspelled bound were ignored, the caller would operate on unintended keys. */
 export const LIST_RANGE = reading(LIST.names, FILTER, [/(?:)/, `A range has \`${RANGE.join('`, `')}\`.`]);
 
 const following = { namespace: true, signal: true, onError: true } as const;
@@ -233,7 +235,7 @@ export const TRANSACTION = writing(
   READ_INSTEAD,
 );
 
-/** For a write within the function of a transaction. */
+/** The accepted options of a buffered write inside a transaction callback. */
 function buffering(names: readonly OptionName[]): Accepted {
   return writing(
     names,

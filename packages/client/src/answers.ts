@@ -1,3 +1,5 @@
+// Interprets HTTP responses: turns error statuses into exceptions, and extracts Meridian's metadata from the headers.
+
 import type { HttpAnswer } from './connection.ts';
 import { problemOf } from './errors.ts';
 import { textOf } from './internal/utf8.ts';
@@ -19,7 +21,7 @@ export function unlessNotFound(response: HttpAnswer): HttpAnswer | undefined {
   throw problemOf(response);
 }
 
-/** Unlike `problemOf`, it creates no error, whose stack would cost more than the rest of a read. */
+/** The error code of a response. Unlike `problemOf`, this creates no error, whose stack trace would cost more than the rest of a read. */
 function codeOf(response: HttpAnswer): unknown {
   try {
     return ((response.json ?? JSON.parse(textOf(response))) as { readonly code?: unknown }).code;
@@ -51,17 +53,17 @@ function fillHead<Head extends { -readonly [Name in keyof AnswerHead]: AnswerHea
   return head;
 }
 
-/** The head of an answer about a value. A proxy may have removed the tag; an empty one matches no version. */
+/** The header metadata of a response about a value. A proxy may have removed the ETag; the empty default matches no version. */
 export function valueHeadOf(response: HttpAnswer): ValueHead {
   return fillHead({ context: '', etag: '""' }, response);
 }
 
-/** `false` also if a proxy has removed the tag, which alone shows the mode. */
+/** Also `false` if a proxy has removed the ETag, which is the only indication of the namespace's mode. */
 export function isOfEventualNamespace({ etag = '""', version }: AnswerHead): boolean {
   return etag !== '""' && version === undefined;
 }
 
-/** Tags of strong namespaces are `"v<version>.<generation of the namespace>"`. */
+/** ETags of strong namespaces have the form `"v<version>.<namespace generation>"`. */
 function versionOf(etag: string | undefined): number | undefined {
   const version = /"v(\d+)\./.exec(etag ?? '')?.[1];
   return version === undefined ? undefined : Number(version);

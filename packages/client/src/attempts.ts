@@ -20,13 +20,13 @@ import { isFrameworkSignal } from './runtimes.ts';
 import type { Slot } from './slots.ts';
 
 export interface Pace {
-  /** How long the request may take in total, without the time on the network. */
+  /** The total time allowed for the request, excluding network time. */
   readonly timeoutMs: number;
-  /** After this time without a response, the next node is asked too, if sending the request twice does no harm. */
+  /** The hedging delay: after this long without a response, the request also goes to the next node, if a duplicate is harmless. */
   readonly patienceMs: number;
-  /** The slot that the request has at its first node. */
+  /** The in-flight slot that the request holds at its first node. */
   readonly slot?: Slot | undefined;
-  /** The client's option. */
+  /** The client option of the same name. */
   readonly retryUnsent?: boolean | undefined;
 }
 
@@ -42,14 +42,14 @@ interface TrackedAttempt extends Attempt {
   error?: unknown;
 }
 
-/** Carries out the steps of the retry policy (`internal/retry-policy.ts`) for one request. */
+/** Runs one request across nodes, by executing the steps that the retry policy (`internal/retry-policy.ts`) decides. */
 export class Attempts<Node extends Receiver = HttpConnection> {
   readonly #nodes: readonly Node[];
   readonly #request: HttpRequest;
   readonly #call: Call;
   readonly #firstSlot: Slot | undefined;
   readonly #attempts: TrackedAttempt[] = [];
-  /** Ends the attempts that have lost. A call that never has two in flight needs none. */
+  /** Aborts the remaining attempts once the call ends. Not needed for a call that never has two attempts in flight. */
   readonly #stop: AbortController | undefined;
   #isOver = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -74,7 +74,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     this.#stop = sendsDuplicates(this.#call) ? new AbortController() : undefined;
   }
 
-  /** @throws like `HttpConnection.attempt`; if no node responded, one error that names them all */
+  /** @throws the same errors as `HttpConnection.attempt`; if no node responded, a single error that names all nodes */
   async run(): Promise<Served<Node>> {
     const { signal } = this.#request;
     signal?.throwIfAborted();
@@ -134,7 +134,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     }
     node.attempt(request, slot).then(
       (answer) => {
-        // Another node has responded first, or the caller has given up.
+        // Another node responded first, or the caller aborted.
         if (this.#isOver) answer.stream?.cancel().catch(() => undefined);
         if (answer.headers.has('meridian-ticket')) this.#onKeyServed(made, sentAtMs);
         made.answer = answer;
@@ -143,7 +143,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
       (error: unknown) => {
         made.error = error;
         made.ending = endingOfError(error, this.#call.kind);
-        // A framework has stopped the call, so another node would not help.
+        // A framework interrupted the call, so trying another node would not help.
         if (isFrameworkSignal(error)) this.#end(undefined);
         else this.#onEnded(made, made.ending);
       },
@@ -159,7 +159,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   #end(made: TrackedAttempt | undefined): void {
     this.#isOver = true;
     clearTimeout(this.#timer);
-    // An abort creates an exception, which costs as much as the rest of a call.
+    // Aborts only if needed: an abort creates an exception, which costs as much as the rest of a call.
     if (this.#attempts.some(({ ending }) => ending === undefined)) this.#stop?.abort();
     this.#resolve(made);
   }
@@ -186,7 +186,10 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     throw new MeridianUnreachableError(endpoint, `${reason}. ${denial}`, { isTimeout, wasSent, cause, message });
   }
 
-  /** A denied retry does not settle the outcome, but the caller has to fix its credentials before anything else can. */
+  /**
+   * Describes a retry that was denied access. A denial does not resolve the outcome, but nothing else
+   * can until the caller fixes its credentials.
+   */
   #denial(): string | undefined {
     const isDenied = ({ answer, isLookup }: TrackedAttempt): boolean =>
       answer?.status === 401 || (answer?.status === 403 && !isLookup);

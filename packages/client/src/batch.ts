@@ -7,7 +7,7 @@ import { mayBeApplied, outcomeOfCode } from './retries.ts';
 import type { BatchOperation, BatchResult } from './types.ts';
 import { withText } from './values.ts';
 
-/** Operations of a batch may queue this long before their own timeout begins. */
+/** How long a batch's operations may be queued before their own timeout starts. */
 export const BATCH_WAIT_MS = 30_000;
 
 interface IndexedOperation extends Pick<BatchOperation, 'op' | 'key'> {
@@ -15,8 +15,8 @@ interface IndexedOperation extends Pick<BatchOperation, 'op' | 'key'> {
 }
 
 /**
- * Sends operations, which are JSON texts, and takes those that a node could not serve to the next one. Once a node has answered, only an
- * abort fails the call: any other error would hide what has been applied.
+ * Sends a batch of operations, given as JSON texts, and retries on the next node any that a node could not serve. Once a node
+ * has responded, only an abort fails the call: any other error would hide which operations were applied.
  */
 export async function sendBatch(
   requests: Requests,
@@ -29,7 +29,7 @@ export async function sendBatch(
   const onServed = (untried: readonly string[]): void => {
     among = untried;
   };
-  // A node refuses the session for each operation. Its answer has a token if any operation has run.
+  // A node rejects an invalid session per operation. Its response carries a session token if any operation ran.
   const rejectsSession = (response: HttpAnswer): boolean => {
     if (response.status !== 200 || response.headers.has('meridian-session')) return false;
     const results = requests.listIn<BatchResult>(requests.json(response), 'results');
@@ -57,7 +57,7 @@ export async function sendBatch(
       for (const [index, { at }] of left.entries()) results[at] = next[index] as BatchResult;
     } catch (error) {
       options.signal?.throwIfAborted();
-      // This call hides the error, so the next one must tell it.
+      // This call swallows the error, so the next call must report it.
       if (error instanceof MeridianRequestError && error.code === 'INVALID_SESSION')
         requests.session.isEndUntold = true;
       const isUnreadable = error instanceof MeridianRequestError && error.status < 300;
@@ -69,7 +69,10 @@ export async function sendBatch(
   return results;
 }
 
-/** Operations on a key run in order, so one is repeated only together with all later ones on its key. */
+/**
+ * The operations that are safe to retry. Operations on a key run in order, so an operation is retried
+ * only together with all later operations on its key.
+ */
 function repeatable(operations: readonly string[], results: readonly BatchResult[]): readonly IndexedOperation[] {
   const outcomes = results.map(({ status, code = '' }) => (Number(status) < 500 ? 'decided' : outcomeOfCode(code)));
   if (results.length !== operations.length || outcomes.every((outcome) => outcome === 'decided')) return [];

@@ -1,4 +1,4 @@
-// What the function of an `update` has changed in an object, as a merge patch (RFC 7396).
+// The changes that an `update` callback made to an object, as a merge patch (RFC 7396).
 
 import { hasFields } from './edits.ts';
 import { type Digits, parseExact } from './exact-json.ts';
@@ -8,25 +8,27 @@ import { randomHex } from './runtimes.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** A copy of an object as it is stored, with all digits of its numbers. `undefined` for any other value. */
+/** Copies an object in its stored form, with numbers at full precision. Returns `undefined` for a non-object. */
 export function storedFields(value: unknown, digits: Digits | undefined): Fields | undefined {
   if (!hasFields(value)) return undefined;
   try {
     const stored = plainCopy(value) ?? parseExact(jsonText(value, digits, true));
     return hasFields(stored) ? stored : undefined;
   } catch {
-    // A whole write of it says what JSON cannot hold.
+    // The write of the whole value will report what JSON cannot represent.
     return undefined;
   }
 }
 
-/** The members of a request that say what to merge. */
+/** The request fields that describe a merge. */
 export interface FieldChanges {
   readonly merge: object;
   readonly removeWith?: string;
 }
 
-/** The merge that makes `after` of `before`. Unless a field becomes `null`, it is a plain merge patch, which nodes of 0.6.0 take too. */
+/**
+ * The merge that turns `before` into `after`. Unless a field becomes `null`, this is a plain merge patch, which 0.6.0 nodes also accept.
+ */
 export function changesBetween(before: Fields, after: Fields): FieldChanges {
   const removeWith = randomHex(12);
   const merge = difference(before, after, removeWith);
@@ -49,7 +51,10 @@ function setsNull(patch: unknown): boolean {
   return patch === null || (hasFields(patch) && Object.values(patch).some(setsNull));
 }
 
-/** Whether a merge replaces something that only this sibling has. A merge changes all siblings, but the function has seen only the winner. */
+/**
+ * Whether a merge would replace data that only this sibling has. A merge changes all siblings, but the
+ * `update` callback saw only the winner.
+ */
 export function overwritesSibling(patch: unknown, winner: unknown, sibling: unknown): boolean {
   if (sibling === undefined || isSame(winner, sibling)) return false;
   if (!hasFields(patch) || !hasFields(sibling)) return true;
@@ -62,7 +67,7 @@ function fieldOf(value: unknown, name: string): unknown {
   return hasFields(value) && Object.hasOwn(value, name) ? value[name] : undefined;
 }
 
-/** The order of fields does not count. */
+/** Deep equality, ignoring field order. */
 function isSame(one: unknown, other: unknown): boolean {
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return one === other;
   if (Array.isArray(one))

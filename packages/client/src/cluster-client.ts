@@ -11,16 +11,16 @@ import { namespacePath, type Path, path, segment } from './paths.ts';
 import type { Requests } from './requests.ts';
 import type * as Api from './types.ts';
 
-/** A comparison of stores can take long. Some platforms abort requests after five minutes without an answer. */
+/** Comparing stores can take a long time. Some platforms abort a request after five minutes without a response. */
 const SYNC_WAIT_MS = 280_000;
-/** A webhook gets ten seconds for each of two messages. */
+/** Allows the webhook ten seconds for each of the two messages. */
 const TEST_ALERT_WAIT_MS = 20_000;
 
-/** What operators do with a cluster: its namespaces, access, layout and health. */
+/** The client's administrative API: namespaces, access control, layout and health. */
 export class ClusterClient {
   readonly #requests: Requests;
 
-  // The nodes check the fields of settings and layouts themselves.
+  // Guards the methods that take no options. The fields of settings and layouts are validated by the nodes.
   static {
     expectNoOptions(ClusterClient.prototype, NO_OPTIONS, {
       namespaces: 0,
@@ -82,22 +82,23 @@ export class ClusterClient {
     return this.#requests.withField<Api.NamespaceInfo>(await this.#requests.ask('GET', namespacePath(name)), 'mode');
   }
 
-  /** The id changes when a namespace is created anew, or is restored from a backup. */
+  /** The id changes when a namespace is recreated, or restored from a backup. */
   async namespaceId(name: string): Promise<string> {
     const response = await this.#requests.ask('GET', path`${namespacePath(name)}/partitions`);
     return this.#requests.withField<{ readonly id: string }>(response, 'id').id;
   }
 
   /**
-   * Creates a namespace. Of several calls for one name, in any regions, only one succeeds. The name of a dropped namespace is free.
-   * @throws MeridianRequestError CONDITION_FAILED if the namespace exists. NAMESPACE_CONFLICT if a node before 0.8.0 has found it created
-   * at the same moment, and may have changed its settings.
+   * Creates a namespace. Of several calls with the same name, in any regions, only one succeeds. The
+   * name of a dropped namespace can be reused.
+   * @throws MeridianRequestError CONDITION_FAILED if the namespace exists. NAMESPACE_CONFLICT if a node
+   * before 0.8.0 found it created concurrently, and may have changed its settings.
    */
   async createNamespace(name: string, settings: Api.NamespaceSettings = {}): Promise<Api.NamespaceInfo> {
     return createNamespace(this.#requests, name, argumentText('settings', withNullLimits(settings)));
   }
 
-  /** Creates a namespace, or changes the given settings of the one that exists. Another `placement` moves its data. */
+  /** Creates a namespace, or changes the given settings of an existing one. Changing `placement` moves its data. */
   async putNamespace(name: string, settings: Api.NamespaceSettings): Promise<Api.NamespaceInfo> {
     return this.#requests.withField<Api.NamespaceInfo>(
       await this.#requests.ask('PUT', namespacePath(name), wholeBody('settings', withNullLimits(settings))),
@@ -106,8 +107,8 @@ export class ClusterClient {
   }
 
   /**
-   * Drops a namespace, and returns until when it can be restored. With `purge`, its data is removed at once, and the
-   * result is `null`. `purge` works on a dropped namespace too.
+   * Drops a namespace, and returns the time until which it can be restored. With `purge`, its data is removed
+   * immediately, and that time is `null`. `purge` also works on an already dropped namespace.
    */
   async dropNamespace(
     name: string,
@@ -123,9 +124,9 @@ export class ClusterClient {
   }
 
   /**
-   * Restores a dropped namespace with its data and settings. `id` comes from `droppedNamespaces`; without it, the
-   * namespace dropped last is restored. With `replace`, it takes the place of the live namespace of this name, which can
-   * be restored in turn.
+   * Restores a dropped namespace with its data and settings. `id` comes from `droppedNamespaces`;
+   * without it, the most recently dropped namespace is restored. With `replace`, it replaces the live
+   * namespace of this name, which then becomes restorable itself.
    */
   async restoreNamespace(
     name: string,
@@ -145,14 +146,14 @@ export class ClusterClient {
   }
 
   /**
-   * Reads the health of the node. A node that is not healthy answers 503, which is no error here.
-   * @throws MeridianRequestError FORBIDDEN if the token may not see more than that the node is healthy
+   * Returns the node's health. An unhealthy node responds with 503, which is not treated as an error here.
+   * @throws MeridianRequestError FORBIDDEN if the token may see only the node's overall status
    */
   async health(): Promise<Api.Health> {
     const response = await this.#requests.connection.send({ method: 'GET', path: path`/health` });
     const isHealth = response.status < 400 || response.status === 503;
     const health = this.#requests.json(isHealth ? response : ensureSuccess(response)) as Partial<Api.Health> | null;
-    // A 503 of another server is an error.
+    // A 503 from a server that is not a Meridian node is an error.
     if (typeof health?.node !== 'string') ensureSuccess(response);
     if (typeof health?.status === 'string' && health.node === undefined)
       throw healthHidden(this.#requests.options.token);
@@ -175,12 +176,12 @@ export class ClusterClient {
     return this.#list(path`/admin/regions`, 'regions');
   }
 
-  /** The keys that clients of this node have used most in the last minute, as far as this client may list them. */
+  /** The hot keys: those that this node's clients used most in the last minute, limited to keys that this client may list. */
   async busiestKeys(): Promise<readonly Api.BusyKey[]> {
     return this.#list(path`/admin/busy-keys`, 'keys');
   }
 
-  /** The clock, the disk and the open files of this node. */
+  /** Stats on this node's clock, disk and open files. */
   async machine(): Promise<Api.MachineFigures> {
     return this.#requests.withField<Api.MachineFigures>(
       await this.#requests.ask('GET', path`/admin/machine`),
@@ -188,7 +189,7 @@ export class ClusterClient {
     );
   }
 
-  /** Has this node begin a step of `meridian erase`. */
+  /** Starts a step of `meridian erase` on this node. */
   async beginErasure(step: 'remove' | 'erase'): Promise<Api.ErasureStatus> {
     const response = await this.#requests.ask(
       'POST',
@@ -205,7 +206,7 @@ export class ClusterClient {
     return this.#requests.withField<Api.ErasureStatus>(await this.#requests.ask('GET', path`/admin/erasure`), 'phase');
   }
 
-  /** Has the node send an alert and its end to its webhook. Resolves with the reason if that fails. */
+  /** Makes the node send a test alert and its resolution to its webhook. Resolves with the reason if that fails. */
   async sendTestAlert(): Promise<string | undefined> {
     const response = await this.#requests.ask('POST', path`/admin/test-alert`, undefined, {
       waitMs: TEST_ALERT_WAIT_MS,
@@ -213,17 +214,17 @@ export class ClusterClient {
     return this.#requests.withField<{ readonly problem: string | null }>(response, 'problem').problem ?? undefined;
   }
 
-  /** The slowest operations on keys of the last quarter of an hour at this node, the slowest first. */
+  /** The slowest key operations on this node in the last 15 minutes, slowest first. */
   async slowRequests(): Promise<readonly Api.SlowRequest[]> {
     return this.#list(path`/admin/requests`, 'requests');
   }
 
-  /** The figures of the last hour at this node, and its recent events. Nodes before 0.4.0 do not support it. */
+  /** This node's metrics for the last hour, and its recent events. Not supported by nodes before 0.4.0. */
   async history(): Promise<Api.NodeHistory> {
     return this.#requests.withList<Api.NodeHistory>(await this.#requests.ask('GET', path`/admin/history`), 'periods');
   }
 
-  /** What this client may do. */
+  /** This client's permissions. */
   async grants(): Promise<readonly Api.Grant[]> {
     return this.#list(path`/admin/grants`, 'grants');
   }
@@ -248,7 +249,7 @@ export class ClusterClient {
     );
   }
 
-  /** Within 5 seconds, the token stops working in every region that can be reached. */
+  /** Revokes a token. It stops working within 5 seconds in every reachable region. */
   async revokeToken(id: string): Promise<void> {
     await this.#requests.ask('DELETE', path`/admin/tokens/${segment('id', id)}`);
   }
@@ -275,8 +276,8 @@ export class ClusterClient {
   }
 
   /**
-   * Turns on the features that the previous release does not know. After that, no node can go back to it.
-   * @throws MeridianRequestError UPGRADE_NOT_READY while a node runs the previous release or cannot be reached
+   * Enables the features that the previous release does not support. After that, no node can be rolled back to that release.
+   * @throws MeridianRequestError UPGRADE_NOT_READY while a node runs the previous release or is unreachable
    */
   async finishUpgrade(): Promise<Api.UpgradeStatus> {
     const response = await this.#requests.ask('POST', path`/admin/upgrade`, bodyOf({ action: 'finish' }), {
@@ -291,7 +292,7 @@ export class ClusterClient {
   }
 
   /**
-   * Lets the other stores go on without one that is lost.
+   * Retires a lost store, so that the other stores continue without it.
    * @throws MeridianRequestError LAYOUT_CONFLICT if the store is up, or has the only replica of some keys
    */
   async retireStore(store: string): Promise<Api.LayoutInfo> {
@@ -305,8 +306,9 @@ export class ClusterClient {
   }
 
   /**
-   * Accepts that acknowledged writes may be lost with a majority of their replicas, so that such strong keys are served again. If no loss is
-   * known, as after all disks were put back, it raises the versions of all strong namespaces.
+   * Accepts that acknowledged writes may have been lost along with a majority of their replicas, so that
+   * the affected strong keys are served again. If no loss is known, as after all disks were rolled back
+   * to a snapshot, it raises the versions of all strong namespaces.
    */
   async acceptLoss(): Promise<Api.AcceptedLoss> {
     const response = await this.#requests.ask('POST', path`/admin/loss`, bodyOf({ action: 'accept' }), {
@@ -316,7 +318,7 @@ export class ClusterClient {
   }
 
   /**
-   * Makes a store that has lost rows copy them from the other replicas. Resolves once the copy has begun.
+   * Makes a store that has lost rows copy them from the other replicas. Resolves once copying has started.
    * @throws MeridianRequestError LAYOUT_CONFLICT if any store is down, or another is being bootstrapped
    */
   async refillStore(store: string): Promise<Api.StartedRefill> {
@@ -325,7 +327,10 @@ export class ClusterClient {
     return this.#requests.withField<Api.StartedRefill>(response, 'store');
   }
 
-  /** Lets the first node of a new or renamed cluster serve before it has met a peer. Use a client with only that node's endpoint. */
+  /**
+   * Lets the first node of a new or renamed cluster serve requests before it has contacted a peer. Use a
+   * client with only that node's endpoint.
+   */
   async startAlone(): Promise<Api.LoneStart> {
     const response = await this.#requests.ask('POST', path`/admin/start`, bodyOf({ action: 'alone' }), {
       repeated: 'same',
@@ -334,8 +339,8 @@ export class ClusterClient {
   }
 
   /**
-   * Says what another layout would move, and changes nothing. Without `layout`, it says what would even out the stores
-   * of each region, or how even they are if the node accepts no changes.
+   * Dry run of a layout change: reports which data would move. Without `layout`, reports what would rebalance
+   * the stores of each region, or how balanced they are if the node accepts no changes.
    * @throws MeridianRequestError LAYOUT_CONFLICT if the change is impossible, with the reason
    */
   async planLayout(layout?: Api.WantedLayout): Promise<Api.LayoutPlan> {
@@ -346,10 +351,9 @@ export class ClusterClient {
   }
 
   /**
-   * Begins to change the layout while the cluster runs. Without `layout`,
-   * evens out the stores of each region. `version`: that of the plan.
-   * `layoutChange` says how far the change is.
-   * @throws MeridianRequestError LAYOUT_CONFLICT if the change is impossible, or the layout has changed since
+   * Starts an online layout change. Without `layout`, rebalances the stores of each region. `version` is
+   * the version returned with the plan. `layoutChange` reports the progress.
+   * @throws MeridianRequestError LAYOUT_CONFLICT if the change is impossible, or the layout has changed since the plan
    */
   async changeLayout(layout: Api.WantedLayout | undefined, version: number): Promise<Api.LayoutChange> {
     const response = await this.#requests.ask(
@@ -360,7 +364,7 @@ export class ClusterClient {
     return this.#requests.withList<Api.LayoutChange>(response, 'waitingFor');
   }
 
-  /** How far the change of the layout is, and what it waits for. */
+  /** The progress of the layout change, and what it is waiting for. */
   async layoutChange(): Promise<Api.LayoutChange> {
     return this.#requests.withList<Api.LayoutChange>(
       await this.#requests.ask('GET', path`/admin/rebalance`),
@@ -369,7 +373,7 @@ export class ClusterClient {
   }
 
   /**
-   * Pauses, resumes or cancels the change of the layout. Does nothing if none is under way.
+   * Pauses, resumes or cancels the layout change. Does nothing if none is in progress.
    * @throws MeridianRequestError LAYOUT_CONFLICT if it is too late to cancel
    */
   async steerLayoutChange(action: 'pause' | 'resume' | 'cancel'): Promise<Api.LayoutChange> {
@@ -392,7 +396,7 @@ export class ClusterClient {
     );
   }
 
-  /** Lists the partitions that each store holds of a namespace, and those that a layout change is moving. */
+  /** Lists each store's partitions of a namespace, and the partitions that a layout change is moving. */
   async rings(options?: Pick<RequestOptions, 'namespace'>): Promise<Api.RegionRings> {
     const namespace = this.#requests.namespaceOf(optionsOf('rings', options, RING));
     const query = { namespace: taken('namespace', namespace, TEXT) };
@@ -422,10 +426,7 @@ export class ClusterClient {
     return this.#requests.withList<Api.MetricsSummary>(response, 'unreachablePeers');
   }
 
-  /**
-   * Reads the emulated links of this node, after it has applied `change`. Works only on nodes that run with
-   * `--wan-lab`.
-   */
+  /** Applies `change`, if given, and returns this node's emulated WAN links. Works only on nodes that run with `--wan-lab`. */
   async wan(change?: Api.WanChange): Promise<Api.WanStatus> {
     const body = wholeBody('change', change ?? undefined);
     const asked = this.#requests.ask(body ? 'POST' : 'GET', path`/admin/wan`, body);
@@ -438,8 +439,9 @@ export class ClusterClient {
   }
 
   /**
-   * Has every store copy what a target lacks: a folder that all nodes can write to, or a bucket. `backups` says how far
-   * they are. `publicKey` encrypts the backup for its owner. `takeOver` lets a restored cluster go on in the place of the lost one.
+   * Starts an incremental backup of every store to `target`: a directory that all nodes can write to, or a
+   * bucket. `backups` reports the progress. `publicKey` encrypts the backup for the key's owner. `takeOver`
+   * lets a restored cluster continue the backups of the lost cluster.
    */
   async startBackup(
     target: string,
@@ -460,8 +462,8 @@ export class ClusterClient {
   }
 
   /**
-   * Prepares a namespace that nobody sees, to fill it with `restoreRecords`. Then `restoreNamespace` with `replace` puts
-   * it in the place of the live one. Returns its id.
+   * Creates a hidden namespace to be filled with `restoreRecords`, and returns its id.
+   * `restoreNamespace` with `replace` then swaps it in for the live namespace.
    */
   async prepareRestore(
     name: string,
@@ -480,8 +482,9 @@ export class ClusterClient {
   }
 
   /**
-   * Writes values of a backup. `into`: the name of a namespace, or the id of one that was prepared. Keys that have a value
-   * keep it, unless `replace` is true. Pass `repeated` if an earlier try has failed: it may have written only some values of a key.
+   * Writes values from a backup. `into` is the name of a namespace, or the id of a prepared namespace.
+   * Keys that have a value keep it, unless `replace` is true. Pass `repeated` if an earlier attempt
+   * failed, since that may have written only some of a key's values.
    */
   async restoreRecords(
     into: string,
@@ -498,7 +501,7 @@ export class ClusterClient {
     return this.#requests.withField<Api.RestoreCounts>(response, 'written');
   }
 
-  /** Adds the roles and tokens of a backup, and returns how many were new. A role that exists keeps its rights. */
+  /** Adds the roles and tokens of a backup, and returns how many were new. An existing role keeps its permissions. */
   async restoreAccess(access: Api.RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }> {
     const response = await this.#requests.ask('POST', path`/admin/restore-access`, wholeBody('access', access), {
       repeated: 'same',
@@ -506,7 +509,10 @@ export class ClusterClient {
     return this.#requests.withField<{ readonly roles: number; readonly tokens: number }>(response, 'tokens');
   }
 
-  /** A page of what the store of this node has changed in a namespace after a sequence. Fails with `CHANGES_FORGOTTEN` if that is too long ago. */
+  /**
+   * One page of the changes to a namespace in this node's store after the sequence number `since`. Fails
+   * with `CHANGES_FORGOTTEN` if `since` is too old.
+   */
   async changes(namespace: string, since: number): Promise<Api.ChangePage> {
     const query = {
       namespace: taken('namespace', namespace, TEXT),
@@ -517,7 +523,7 @@ export class ClusterClient {
     return this.#requests.withList<Api.ChangePage>(response, 'changes');
   }
 
-  /** Merges versioned records, as replication does. Can be repeated safely. */
+  /** Merges versioned records, as replication does. Idempotent. */
   async replicate(records: readonly unknown[]): Promise<Api.ReplicateAnswer> {
     return this.#requests.withField<Api.ReplicateAnswer>(
       await this.#requests.ask('POST', path`/replicate`, bodyOf({ records }), { repeated: 'same' }),
@@ -533,7 +539,7 @@ export class ClusterClient {
     return this.#requests.withField<Api.SyncAnswer>(response, 'partitionsCompared');
   }
 
-  /** The list in this field of the answer. */
+  /** Fetches `route`, and returns the list in the given field of the response. */
   async #list<Item>(route: Path, field: string): Promise<readonly Item[]> {
     return this.#requests.listIn(await this.#requests.ask('GET', route), field);
   }
@@ -553,12 +559,12 @@ function bodyOf(members: object): Json {
   return jsonObject(argumentTexts(members));
 }
 
-/** For an argument that is the body. */
+/** Serializes an argument that forms the whole request body. */
 function wholeBody(name: string, given: unknown): Json | undefined {
   return given === undefined ? undefined : argumentText(name, given);
 }
 
-/** A node of a closed cluster tells other clients only its `status`. */
+/** The error for hidden health details: in a cluster that requires authentication, a node shows unauthorized clients only its `status`. */
 function healthHidden(token: unknown): MeridianRequestError {
   return token === undefined
     ? new MeridianRequestError(401, 'UNAUTHENTICATED', 'The health of the node is shown only to clients with a token.')

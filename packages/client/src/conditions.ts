@@ -1,20 +1,18 @@
 import { tagsIn, versionTagOf } from '../../core/src/base/entity-tags.ts';
 import { MeridianRequestError } from './errors.ts';
 
-/**
- * Conditions for a write. Only namespaces of mode strong accept them; others answer CONDITION_NEEDS_STRONG_NAMESPACE.
- */
+/** Conditions for a write. Only strong namespaces accept them; others respond with CONDITION_NEEDS_STRONG_NAMESPACE. */
 export interface WriteConditions {
   /**
-   * The entity tag that the value must have (`head.etag`), several tags with commas between them, or `*` for any live
-   * value. An `undefined` is refused, because it usually comes from a read that found nothing.
+   * The entity tag that the value must have (`head.etag`), several comma-separated tags, or `*` for any live value. An
+   * explicit `undefined` is rejected, because it usually comes from a read that found nothing.
    */
   readonly ifMatch?: string | undefined;
   /** The key must have no live value. */
   readonly ifNoneMatch?: '*' | undefined;
   /**
-   * 1 to 256 printable ASCII characters. If a change with this key was applied within the last hour, the server sends
-   * the same answer again, and does not apply the change twice.
+   * 1 to 256 printable ASCII characters. If a change with this idempotency key was applied within the
+   * last hour, the server repeats its response, and does not apply the change twice.
    */
   readonly idempotencyKey?: string | undefined;
 }
@@ -42,8 +40,9 @@ export function conditionHeaders(conditions: WriteConditions): { readonly [name:
 }
 
 /**
- * Adds missing quotes, which a shell may have removed: without them, the tag would match nothing. Removes suffixes that
- * a proxy or the form of the answer added, because nodes of earlier releases know only the version's own tag.
+ * Normalizes the entity tags for `If-Match`. Adds missing quotes, which a shell may have removed: without
+ * them, the tag would match nothing. Removes suffixes added by a proxy or for the response format,
+ * because nodes of earlier releases recognize only the bare version tag.
  */
 function tagsOf(text: string): string {
   if (!/^[ -~]*$/.test(text)) {

@@ -1,3 +1,5 @@
+// HTTP requests to a single node: timeouts, the in-flight limit, and fallback to the request format of older nodes.
+
 import { RESULT_OF } from '../../core/src/base/write-id.ts';
 import { type Doubt, foreign, MeridianUnreachableError, problemOf } from './errors.ts';
 import { endingOfError } from './internal/endings.ts';
@@ -18,79 +20,82 @@ import { type Claim, type Slot, Slots } from './slots.ts';
 export type RepeatedEffect = 'none' | 'same' | 'again';
 
 export interface HttpRequest extends Target {
-  /** The path of the key, for a request that names it only in its body. */
+  /** The key's path, for a request that has the key only in its body. */
   readonly keyPath?: string | undefined;
-  /** For an automatic batch: the path of one of its keys, which all have the same holder. */
+  /** For routing an automatic batch: the path of one of its keys, which are all held by the same node. */
   readonly routedLike?: string | undefined;
   readonly headers?: Readonly<Record<string, string | undefined>>;
   readonly body?: string | Uint8Array;
   /** How long the server may take for an operation. */
   readonly timeoutMs?: number | undefined;
-  /** How much longer the whole request may take. */
+  /** Extra time allowed for the whole request, beyond `timeoutMs`. */
   readonly waitMs?: number;
-  /** For how long the server may hold a read back on purpose, because it waits for a change. Until then no other node is asked. */
+  /** How long the server may deliberately hold a read while waiting for a change (long poll). No other node is tried during this time. */
   readonly holdMs?: number;
-  /** The body of a successful answer is not read, but returned as `stream`. */
+  /** If set, the body of a successful response is not buffered, but returned as `stream`. */
   readonly isStream?: boolean;
   /** Aborts the wait. The server may still apply a change that was sent. */
   readonly signal?: AbortSignal | undefined;
-  /** The request neither waits for a slot nor takes one. Nor does a stream, or a read that the server holds back. */
+  /** The request bypasses the in-flight limit: it neither waits for a slot nor takes one. Streams and long polls always bypass it. */
   readonly skipsQueue?: boolean | undefined;
   /** Called when the request has left the queue. */
   readonly onSent?: (() => void) | undefined;
-  /** Called when an answer begins. The rest of a long answer may take a while. */
+  /** Called when the response headers arrive. The body of a large response may take longer. */
   readonly onHead?: (() => void) | undefined;
-  /** The effect of sending the request twice. By default, the method and the idempotency key decide. */
+  /** The effect of sending the request twice. By default, it is derived from the method and the idempotency key. */
   readonly repeated?: RepeatedEffect;
   /**
-   * For a caller that settles doubts itself. It gets a node's refusal even if another node may have applied the change, and this is
-   * called first. Without it, the doubt is reported in place of the refusal.
+   * For a caller that resolves unknown outcomes itself. If a node rejects the request but another node may have applied the
+   * change, this is called and the rejection is then returned. Without it, the unknown outcome is reported instead of the
+   * rejection.
    */
   readonly onDoubt?: (() => void) | undefined;
-  /** Returns the `Accept` header with the id of a write. */
+  /** Returns the `Accept` header, which carries the write's id. */
   readonly identify?: (isRetry: boolean) => string;
-  /** A header `Authorization` that has been fetched already. The first send takes it, so that a later one gets a fresh token. */
+  /** A prefetched `Authorization` header. The first send consumes it, so that later sends fetch a fresh token. */
   readonly unusedTokens?: string[];
-  /** Set on a copy of a write that is sent while another may be applied. */
+  /** Set on a duplicate of a write, sent while an earlier attempt may still be applied. */
   readonly isRetry?: boolean;
-  /** Set on a request that only asks for the result of the write that it repeats. No node can apply it. */
+  /** Set on a request that only looks up the result of the write that it repeats. No node can apply it. */
   readonly isLookup?: boolean;
-  /** By endpoint. The concurrent writes of a key share it. */
+  /** Each endpoint's progress on the key, shared by the key's concurrent writes. */
   readonly keyProgress?: Map<string, KeyProgress>;
-  /** Of several endpoints, only these are asked. */
+  /** With several endpoints, restricts the request to these. */
   readonly among?: readonly string[] | undefined;
-  /** With several endpoints, it is called with those that come after the one that has answered. */
+  /** With several endpoints, called with the endpoints that come after the one that responded. */
   readonly onServed?: (untried: readonly string[]) => void;
-  /** The request has no choice of consistency, so the client's default is not sent. */
+  /** The request has no consistency option, so the client's default level is not sent. */
   readonly isAlwaysStrong?: boolean;
 }
 
 export interface HttpAnswer {
   readonly status: number;
-  /** Takes names in lower case. */
+  /** Header names must be given in lower case. */
   readonly headers: Pick<Headers, 'get' | 'has'>;
   readonly bytes: Uint8Array;
   /** The body, if it has been parsed already and has no rounded numbers. */
   readonly json?: unknown;
-  /** See `isStream`. Whoever gets it must read it to its end, or cancel it. */
+  /** See `isStream`. The receiver must read the stream to its end, or cancel it. */
   readonly stream?: ReadableStream<Uint8Array>;
-  /** Of the node that sends `stream`. */
+  /** The liveness of the node that sends `stream`. */
   readonly liveness?: Liveness;
-  /** Says why a later attempt was denied, if that has left the outcome unknown. */
+  /** Why a later attempt was denied access, if that left the outcome unknown. */
   readonly denial?: string;
-  /** Set if the answer leaves open whether a write was applied. */
+  /** Set if the response leaves it unknown whether a write was applied. */
   readonly doubt?: Doubt;
 }
 
-/** How much longer the client waits than the server's deadline, for the time on the network. */
+/** How long the client waits beyond the server's deadline, to allow for network time. */
 export const TRAVEL_MS = 2_000;
-/** Large bodies take longer. This is a link of 1 Mbit/s. */
+/** The assumed bandwidth, 1 Mbit/s, used to extend timeouts for large bodies. */
 export const BODY_BYTES_PER_MS = 125;
 
-/** A shorter response is not worth a later deadline. */
+/** Responses of at least this size extend the deadline. For smaller ones it is not worthwhile. */
 const LONG_FROM_BYTES = 8_192;
 
-/** After a node has refused the new form of a request, its endpoint gets the older one for this long. It may be upgraded at any time. */
+/**
+ * After a node rejects the new request format, its endpoint is sent the older format for this long. The node may be upgraded at any time.
+ */
 const OLDER_FORM_MS = 10_000;
 
 /** The longest timeout that timers support. */
@@ -98,7 +103,10 @@ const DELAY_MS_MAX = 2 ** 31 - 1;
 /** @deprecated Use `timerDelayMs`. */
 export const TIMER_MS_MAX = DELAY_MS_MAX;
 
-/** The nearest delay that timers support. Node prints a warning for any other, such as the time until a deadline that has passed. */
+/**
+ * Clamps a delay to the range that timers support. Node.js prints a warning for other values, such as
+ * the time until a deadline that has passed.
+ */
 export function timerDelayMs(ms: number): number {
   return Math.min(Math.max(0, ms), DELAY_MS_MAX);
 }
@@ -109,7 +117,7 @@ export interface Sender {
   send(request: HttpRequest): Promise<HttpAnswer>;
 }
 
-/** Sends requests to one endpoint, within its bound on the requests in flight. */
+/** Sends requests to one endpoint, within its limit on in-flight requests. */
 export class HttpConnection implements Sender {
   readonly endpoint: string;
   readonly slots: Slots;
@@ -133,7 +141,7 @@ export class HttpConnection implements Sender {
     this.#transport = (typeof network === 'function' ? fetchNetwork(network) : network).transportTo(this.endpoint);
   }
 
-  /** Like `attempt`, but a read whose connection breaks is sent once more, in the time that is left. */
+  /** Like `attempt`, but a read whose connection breaks is retried once, within the remaining time. */
   async send(request: HttpRequest, taken?: Slot): Promise<HttpAnswer> {
     const deadlineMs = performance.now() + (request.timeoutMs ?? this.#timeoutMs);
     try {
@@ -146,9 +154,9 @@ export class HttpConnection implements Sender {
 
   /**
    * Sends a request once, and returns the response, whatever its status.
-   * @param taken a slot of this connection, if the caller has already waited for one
-   * @throws MeridianUnreachableError if no response came; MeridianRequestError for a redirect, which no node sends; the
-   * reason of `signal` if it aborted.
+   * @param taken a slot of this connection, if the caller has already acquired one
+   * @throws MeridianUnreachableError if no response arrived; MeridianRequestError for a redirect, which
+   * nodes never send; the reason of `signal` if it aborted.
    */
   async attempt(request: HttpRequest, taken?: Slot): Promise<HttpAnswer> {
     const timeoutMs = request.timeoutMs ?? this.#timeoutMs;
@@ -180,12 +188,13 @@ export class HttpConnection implements Sender {
     const form = performance.now() < this.#olderUntilMs ? olderForm(request) : proxySafeForm(request);
     let response = await send(form, firstTimeoutMs);
     if (form.isNew && refusesNewForm(response)) {
-      // A gateway may reject only the path of lookups.
+      // A gateway may reject only the lookup path, so a rejected lookup does not switch the format.
       if (!request.isLookup) this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
       response = await send(olderForm(request));
     } else if (form.isNew && isForbiddenByGateway(response)) {
       response = await send(olderForm(request));
-      // The gateway may forbid this request in any form. That must not expose other writes to a proxy's retries.
+      // Switches only if the older format succeeded. The gateway may forbid this request in any format, and
+      // that must not expose other writes to a proxy's retries.
       if (response.status >= 200 && response.status < 300) this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
     }
     if (isRedirect(response))
@@ -237,7 +246,7 @@ export class HttpConnection implements Sender {
     }
   }
 
-  /** Only the origin: the rest of a redirect's URL often contains a secret. */
+  /** The redirect target, reduced to its origin: the rest of the URL often contains a secret. */
   #redirectTargetOf({ headers }: HttpAnswer): string {
     const location = headers.get('location');
     const target =
@@ -246,14 +255,14 @@ export class HttpConnection implements Sender {
   }
 }
 
-/** What a request needs to wait for a slot. `undefined` if it takes none. */
+/** The parameters with which a request waits for an in-flight slot. `undefined` if it needs no slot. */
 export function claimOf(request: HttpRequest, startedMs: number, timeoutMs: number): Claim | undefined {
   if (request.skipsQueue || request.isStream || request.holdMs !== undefined) return undefined;
   const isRead = request.method === 'GET' || request.repeated === 'none';
   return { startedMs, timeoutMs, overtimeMs: overtimeOf(request), signal: request.signal, isRead };
 }
 
-/** How much longer than its timeout the client waits for an answer to begin, in milliseconds. */
+/** How long the client waits beyond the request's timeout for the response to start, in milliseconds. */
 function overtimeOf({ waitMs = 0, holdMs = 0, body }: HttpRequest): number {
   return waitMs + holdMs + TRAVEL_MS + (body?.length ?? 0) / BODY_BYTES_PER_MS;
 }
@@ -296,7 +305,7 @@ function queryText(query: Target['query']): string {
   return text;
 }
 
-/** What a query holds unchanged. */
+/** Matches text that needs no escaping in a query string. */
 const PLAIN = /^[\w.-]*$/;
 
 function headersOf({ headers: given, identify, isRetry }: HttpRequest, timeoutMs: number): Record<string, string> {

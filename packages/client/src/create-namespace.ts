@@ -6,8 +6,8 @@ import { JSON_BODY, type Requests } from './requests.ts';
 import type { NamespaceInfo } from './types.ts';
 
 /**
- * Nodes before 0.8.0 ignore `If-None-Match` here, and any request may reach one during an upgrade. So the name is looked up first, and a
- * change that slips in between is reported.
+ * Creates a namespace only if it does not exist. Nodes before 0.8.0 ignore `If-None-Match` here, and any request may reach such a
+ * node during an upgrade. So the name is looked up first, and a concurrent creation between the two requests is reported.
  */
 export async function createNamespace(requests: Requests, name: string, body: Json): Promise<NamespaceInfo> {
   const path = namespacePath(name);

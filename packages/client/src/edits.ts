@@ -1,3 +1,5 @@
+// Helpers for `increment`: validates the amount, and extracts the exact results from the response.
+
 import type { HttpAnswer } from './connection.ts';
 import { exactTextOf, parseExact } from './exact-json.ts';
 import { refusal } from './given-options.ts';
@@ -6,21 +8,21 @@ import { textOf } from './internal/utf8.ts';
 type Parse = (text: string) => unknown;
 type Fields = Readonly<Record<string, unknown>>;
 
-/** In an answer, never inside of a text: there the quotes have a backslash before them. */
+/** Matches a numeric `value` in a response. It never matches inside a JSON string, where quotes are escaped. */
 const COUNTER = /[{,]"value":(-?\d[\d.eE+-]*)[,}]/;
 const WHOLE = /^-?\d+$/;
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i;
 
-/** Options of `increment` that are numbers. `ttl`, `min` and `max` are not here: they are words that a program may well count. */
+/** The numeric options of `increment`. `ttl`, `min` and `max` are omitted, because they are plausible names for counter fields. */
 const NUMBER_OPTIONS: ReadonlySet<string> = new Set(['ttlSeconds', 'timeoutMs']);
 
-/** Whether a step names fields. A number of `parseExact` is an object too. */
+/** Whether an increment amount is an object of fields. Numbers from `parseExact` are objects too, and are excluded. */
 export function hasFields(step: unknown): step is Fields {
   return Object.prototype.toString.call(step) === '[object Object]' && exactTextOf(step) === undefined;
 }
 
 /**
- * Refuses options in the place of the step, which would be counted as fields.
+ * Rejects options passed in place of the amount, which would otherwise be incremented as fields.
  * @throws MeridianRequestError INVALID_PARAMETER
  */
 export function refuseOptionsAsStep(step: Fields, optionNames: readonly string[]): void {
@@ -30,7 +32,10 @@ export function refuseOptionsAsStep(step: Fields, optionNames: readonly string[]
     throw refusal('by', '`increment` takes the amount before its options, as in `increment(key, 1, options)`.');
 }
 
-/** The number after an increment: a `bigint` if it is whole and a `number` could not hold it. `undefined` if the answer has none. */
+/**
+ * The counter's value after an increment: a `bigint` if it is an integer that a `number` cannot
+ * represent. `undefined` if the response has no number.
+ */
 export function counterIn(response: HttpAnswer, parse: Parse): unknown {
   const parsed = (response.json as { readonly value?: unknown } | undefined)?.value;
   if (Number.isSafeInteger(parsed)) return parsed;
@@ -38,12 +43,12 @@ export function counterIn(response: HttpAnswer, parse: Parse): unknown {
   return text === undefined ? undefined : exactSum(text, parse);
 }
 
-/** The `value` of an answer, with the digits of its numbers. */
+/** The `value` of a response, with numbers at full precision. */
 export function exactValueIn(response: HttpAnswer): unknown {
   return (parseExact(textOf(response)) as { readonly value?: unknown } | null)?.value;
 }
 
-/** What the fields that `steps` names hold in `value`, which comes from `exactValueIn`. A missing field counts as 0. */
+/** Picks the fields named in `steps` from `value`, which comes from `exactValueIn`. A missing field counts as 0. */
 export function sumsOf(steps: Fields, value: unknown, parse: Parse): Fields {
   const sumOf = (name: string, step: unknown): unknown => {
     const sum = hasFields(value) && Object.hasOwn(value, name) ? value[name] : 0;

@@ -1,3 +1,5 @@
+// Chooses the node for each request: prefers the fastest node, routes key requests to a replica, and fails over.
+
 import { Attempts, type Pace } from './attempts.ts';
 import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest, type Sender } from './connection.ts';
 import { Holders } from './holders.ts';
@@ -6,22 +8,23 @@ import type { Network } from './internal/transport/transport.ts';
 import { pause } from './patience.ts';
 import { lot } from './runtimes.ts';
 
-/** A node that answers this fast is near enough, and is not compared with others. */
+/** A node that responds this fast is near enough, and is not compared with others. */
 const NEAR_MS = 10;
 /** How long a more distant node is preferred before it is compared with others again. */
 const COMPARE_EVERY_MS = 30_000;
-/** After a failure, the nodes are compared sooner, but at most once in this time. */
+/** After a failure, the nodes are compared sooner, but at most once per this interval. */
 const COMPARE_AGAIN_MS = 1_000;
 /** The longest that a request waits for a comparison. */
 const COMPARE_MS_MAX = 1_000;
-/** Requests leave the comparison to one that has begun less than this long ago, and look at these intervals whether it has ended. */
+/** Requests share a comparison that started less than `SHARED_MS` ago, and poll for its end every `POLL_INTERVAL_MS`. */
 const [SHARED_MS, POLL_INTERVAL_MS] = [50, 2];
 /**
- * The default bound on the requests in flight to each node. Each takes a connection, and many systems let a process open 1,024 files. A
- * client of several nodes may hold connections to three of them after failovers. A lower bound would cost bursts another round trip.
+ * The default limit on in-flight requests per node. Each takes a connection, and many systems limit a
+ * process to 1,024 open files. A client of several nodes may hold connections to three of them after
+ * failovers. A lower limit would cost bursts an extra round trip.
  */
 const IN_FLIGHT_MAX = { ofOneNode: 512, ofSeveral: 300 };
-/** Bun's `fetch` queues what exceeds 256 requests in a process. A silent node must not hold them all, nor keep watches out. */
+/** Bun's `fetch` queues requests beyond 256 per process. An unresponsive node must not use them all up, or block watches. */
 const IN_FLIGHT_MAX_IN_BUN = 208;
 
 function defaultBound(nodeCount: number): number {
@@ -66,17 +69,14 @@ function shuffled<Item>(items: readonly Item[]): readonly Item[] {
 }
 
 /**
- * Sends each request to the node that answers fastest, and to others if that one fails. If that node's region has several stores, a
- * request about a key goes first to a node there that holds it.
- *
- * To find the fastest, it asks the preferred node whether it is ready, and the others a moment later. The first one to
- * answer is preferred from then on. Only a request can start this comparison, so that an idle client sends nothing and
- * has no timers.
- *
- * A request waits for a slot at its first node before anything is timed, so a long queue does not make that node look slow.
- *
- * Requests share only times and results, and none depends on a promise of another. Edge runtimes drop the timers and connections of a
- * request that has ended, so a promise of that request may never settle.
+ * Sends each request to the node that responds fastest, and fails over to the others. If that node's region
+ * has several stores, a request for a key goes first to a node there that holds the key.
+ * To find the fastest node, it sends a readiness probe to the preferred node, and to the others a
+ * moment later. The first to respond becomes the preferred node. Only a request can start this
+ * comparison, so that an idle client sends nothing and has no timers.
+ * A request waits for a slot at its first node before any timing starts, so a long queue does not make that node appear slow.
+ * Requests share only timestamps and results, and never await another request's promise. Edge runtimes drop
+ * the timers and connections of a finished request, so its promises may never settle.
  */
 export class Endpoints implements Sender {
   readonly #timeoutMs: number;
@@ -99,13 +99,13 @@ export class Endpoints implements Sender {
     return this.#nodes[0]?.endpoint ?? '';
   }
 
-  /** The endpoint that gets the requests about this key, unless that is the preferred one. */
+  /** The endpoint that receives the requests for this key. `undefined` if that is the preferred endpoint. */
   holderOf(keyPath: string): string | undefined {
     const ordered = this.#holders.inOrder(this.#nodes, { method: 'GET', path: keyPath });
     return ordered === this.#nodes ? undefined : ordered[0]?.endpoint;
   }
 
-  /** @throws like `HttpConnection.send`; if no node answered, one error that names all that were asked */
+  /** @throws the same errors as `HttpConnection.send`; if no node responded, a single error that names all nodes tried */
   async send(request: HttpRequest): Promise<HttpAnswer> {
     const { timeoutMs = this.#timeoutMs, waitMs = 0, holdMs = 0 } = request;
     const startedMs = performance.now();
@@ -132,7 +132,7 @@ export class Endpoints implements Sender {
     }
   }
 
-  /** What happens here says nothing about which node is the nearest. */
+  /** Sends a request to a node that holds its key. The outcome does not affect which node is preferred as the nearest. */
   async #sendToHolder(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const holder = nodes[0] as HttpConnection;
     const forget = (): void => {
@@ -158,7 +158,7 @@ export class Endpoints implements Sender {
     const [preferred] = this.#nodes;
     const askedMs = performance.now();
     const signs = nodes[0]?.liveness.signs ?? 0;
-    // If the node has stopped, only the requests that it has got by then wait for it.
+    // Marks the node as slow early, so that if it has stopped, only the requests already sent by then wait for it.
     const slow = setTimeout(() => this.#onSlow(nodes[0], signs), SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();
@@ -204,7 +204,7 @@ export class Endpoints implements Sender {
       const { answer: response, node } = await new Attempts(this.#nodes, request, pace).run();
       if (response.status < 500) this.#prefer(node);
     } catch {
-      // No node is ready. The waiting requests ask all nodes themselves, and report the reason.
+      // No node is ready. The waiting requests try all nodes themselves, and report the reason.
     }
     clearTimeout(timer);
     signal?.removeEventListener('abort', abort);
@@ -213,7 +213,10 @@ export class Endpoints implements Sender {
     this.#nextComparisonAtMs = this.#comparedAtMs + COMPARE_EVERY_MS;
   }
 
-  /** Watches, and the requests in the queue, have passed the point at which they would compare the nodes, and no new request may come. */
+  /**
+   * Handles an overdue response. Starts a comparison itself if watches or queued requests are waiting: they
+   * are past the point where they would start one, and no new request may arrive.
+   */
   #onSlow(node: HttpConnection | undefined, signs: number): void {
     node?.liveness.onOverdue(signs);
     this.#compareSoon();
@@ -226,7 +229,7 @@ export class Endpoints implements Sender {
     this.#nextComparisonAtMs = Math.min(this.#nextComparisonAtMs, this.#comparedAtMs + COMPARE_AGAIN_MS);
   }
 
-  /** Moves the nodes before this one to the end, because they failed or were slower. */
+  /** Makes this node the preferred one. The nodes before it move to the end, because they failed or were slower. */
   #prefer(node: HttpConnection): void {
     const at = this.#nodes.indexOf(node);
     if (at <= 0) return;

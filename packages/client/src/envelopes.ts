@@ -1,3 +1,5 @@
+// Builds the JSON request bodies (envelopes) of writes: the value, its encoding and media type, and the TTL.
+
 import { valueForm } from '../../core/src/base/media-types.ts';
 import type { Digits } from './exact-json.ts';
 import { refusal, warnOnce, withOwnTtl } from './given-options.ts';
@@ -16,13 +18,16 @@ const BYTES_MEDIA = 'application/octet-stream';
 const BYTES_WARNING =
   'The value is bytes, which `get` reads back as a string, in base64 unless they are text. Use `putRaw` or `createRaw`, and `getRaw`.';
 
-/** Like `valueFields`, and reads a `Blob`. */
+/** Like `valueFields`, but also accepts a `Blob`. */
 export async function contentOf(value: unknown, options: PutOptions = {}, digits?: Digits): Promise<JsonMembers> {
   if (!isBlob(value)) return valueFields(value, options, digits);
   return bytesFields(new Uint8Array(await value.arrayBuffer()), options.contentType ?? (value.type || BYTES_MEDIA));
 }
 
-/** Bytes are stored as bytes, all else as JSON or text. @throws MeridianRequestError INVALID_BODY like `jsonText` */
+/**
+ * The envelope fields for a value. Bytes are stored as bytes, anything else as JSON or text.
+ * @throws MeridianRequestError INVALID_BODY like `jsonText`
+ */
 export function valueFields(value: unknown, { contentType, encoding }: PutOptions, digits?: Digits): JsonMembers {
   const bytes = bytesIn(value);
   if (bytes) return bytesFields(bytes, contentType ?? BYTES_MEDIA);
@@ -50,7 +55,10 @@ export function ttlOf({ ttlSeconds, ttl }: Pick<WriteOptions, 'ttlSeconds' | 'tt
   return ttlSeconds === undefined ? ttl : ttlSeconds;
 }
 
-/** The members of a change in place. A merge is refused without its fields, because the rest would be another change. */
+/**
+ * The request fields of a partial update. A merge without fields to merge is rejected, because the
+ * remaining members would describe a different operation.
+ */
 export function editFields(change: Edit, isMerge: boolean, digits?: Digits): JsonMembers {
   const { increment, merge, ...others } = change;
   return {
@@ -66,7 +74,7 @@ export interface Edit {
   readonly ttl?: unknown;
 }
 
-/** The fields of an operation that the client reads itself. The node checks all others, and refuses those that it does not know. */
+/** The operation fields that the client interprets itself. The node validates all others, and rejects unknown fields. */
 const PUT_OPTIONS = ['ttlSeconds', 'ttl', 'expiresAt', 'encoding', 'contentType', 'siblings'] as const;
 const EDIT_OPTIONS = ['ttlSeconds', 'ttl'] as const;
 
@@ -94,7 +102,7 @@ export function operationText(given: BatchOperation, digits?: Digits): Json {
   });
 }
 
-/** @throws MeridianRequestError INVALID_PARAMETER unless a header can carry it */
+/** @throws MeridianRequestError INVALID_PARAMETER unless the media type is a valid header value */
 export function mediaTypeOf(contentType: unknown): string {
   if (typeof contentType !== 'string')
     throw refusal('contentType', "The media type, such as 'image/png', comes after the bytes and before the options.");
@@ -106,7 +114,7 @@ function utf8Of(text: string): Uint8Array {
 }
 
 /**
- * The bytes of a raw value. Plain JavaScript may pass any kind of buffer, a `Blob` or a text.
+ * The bytes of a raw value. Plain JavaScript may pass any kind of buffer, a `Blob` or a string.
  * @throws MeridianRequestError INVALID_PARAMETER for anything else
  */
 export async function rawBytesOf(value: unknown): Promise<Uint8Array> {
@@ -117,7 +125,7 @@ export async function rawBytesOf(value: unknown): Promise<Uint8Array> {
   return bytes;
 }
 
-/** Not for the function of a transaction, which reads bytes as bytes. */
+/** Warns that `get` returns a binary value as a string. Not for transaction callbacks, whose reads return bytes as bytes. */
 export function warnOfBytes(value: unknown): void {
   if (bytesIn(value) || isBlob(value)) warnOnce(BYTES_WARNING, BYTES_WARNING);
 }
@@ -135,7 +143,7 @@ export function bytesFields(bytes: Uint8Array, contentType: string): JsonMembers
   return argumentTexts({ value: base64Of(bytes), encoding: 'base64', contentType });
 }
 
-/** Like `toBase64` of newer platforms. Works in parts, because a call takes a limited number of arguments. */
+/** Like `toBase64` on newer platforms. Works in chunks, because a call takes a limited number of arguments. */
 function base64Of(bytes: Uint8Array): string {
   const chunks: string[] = [];
   for (let at = 0; at < bytes.length; at += CHUNK_BYTES)

@@ -1,3 +1,5 @@
+// The client's error classes, and the parsing of error responses into them.
+
 import { ERRORS, type ErrorCode, type Figures, isErrorCode, type RetryAdvice } from '../../core/src/base/errors.ts';
 import { TextDecoder } from './platform.ts';
 
@@ -6,21 +8,21 @@ export type { ErrorCode, Figures, RetryAdvice } from '../../core/src/base/errors
 /** Any string. Editors suggest the codes of this release. */
 type KnownCode = ErrorCode | (string & Record<never, never>);
 
-/** What is known of a write that may have been applied. */
+/** What is known about a write whose outcome is unknown. */
 export interface Doubt {
   readonly idempotencyKey?: string;
 }
 
-/** The server refused the request. Has the fields of its problem document (RFC 9457). */
+/** The server rejected the request. Carries the fields of the problem document (RFC 9457). */
 export class MeridianRequestError extends Error {
   override readonly name = 'MeridianRequestError';
   readonly status: number;
-  /** A code of docs/reference/errors.md. A server of another version may have others. */
+  /** A code from docs/reference/errors.md. A server of another version may send other codes. */
   readonly code: KnownCode;
   readonly detail: string;
-  /** Further fields of the error, such as `required`, `reached` and `missingRegions` of QUORUM_UNAVAILABLE. */
+  /** The error's details, such as `required`, `reached` and `missingRegions` for QUORUM_UNAVAILABLE. */
   readonly figures: Figures;
-  /** Finds the request in the log and the spans of its node. `undefined` if the error is not the answer of a node. */
+  /** Identifies the request in its node's log and trace spans. `undefined` if the error did not come from a node's response. */
   readonly requestId: string | undefined;
   readonly #isInDoubt: boolean;
 
@@ -34,12 +36,12 @@ export class MeridianRequestError extends Error {
     this.#isInDoubt = doubt !== undefined;
   }
 
-  /** What to do: retry at once, retry later, change the request, check the outcome first, or give up. */
+  /** What to do: retry immediately, retry later, change the request, check the outcome first, or give up. */
   get retry(): RetryAdvice {
     return this.#isInDoubt ? 'check' : adviceFor(this.status, this.code);
   }
 
-  /** Of a write that may have been applied. Repeat the call with it to learn the outcome. */
+  /** The idempotency key of a write that may have been applied. Retry the call with it to learn the outcome. */
   get idempotencyKey(): string | undefined {
     const { idempotencyKey } = this.figures;
     return typeof idempotencyKey === 'string' ? idempotencyKey : undefined;
@@ -60,20 +62,17 @@ interface UnreachableOptions {
   readonly message?: string;
 }
 
-/**
- * No answer came: the server could not be reached, or did not answer in time. A write may have been applied, unless
- * `wasSent` is false.
- */
+/** No response arrived: the server was unreachable, or timed out. A write may have been applied, unless `wasSent` is false. */
 export class MeridianUnreachableError extends Error {
   override readonly name = 'MeridianUnreachableError';
-  /** With several nodes, all that were asked, with commas between them. */
+  /** With several nodes, a comma-separated list of all that were tried. */
   readonly endpoint: string;
-  /** Why no answer came. */
+  /** Why no response arrived. */
   readonly reason: string;
   readonly isTimeout: boolean;
-  /** `false` only if the request certainly was not sent. */
+  /** `false` only if the request was definitely not sent. */
   readonly wasSent: boolean;
-  /** Of a write that may have been applied. Repeat the call with it to learn the outcome. */
+  /** The idempotency key of a write that may have been applied. Retry the call with it to learn the outcome. */
   declare readonly idempotencyKey?: string;
 
   constructor(endpoint: string, reason: string, options: UnreachableOptions) {
@@ -85,10 +84,10 @@ export class MeridianUnreachableError extends Error {
   }
 }
 
-/** One error for a request that each of these nodes failed to answer. */
+/** Combines the errors of a request to which none of the nodes responded into a single error. */
 export function allFailed(errors: readonly unknown[]): unknown {
   const unreachable = errors.filter((error) => error instanceof MeridianUnreachableError);
-  // An answer of a server that is not a node matters more than nodes that do not answer.
+  // A response from a server that is not a Meridian node takes precedence over unresponsive nodes.
   if (unreachable.length < errors.length) return errors.find((error) => !(error instanceof MeridianUnreachableError));
   const endpoint = unreachable.map((error) => error.endpoint).join(', ');
   const reasons = unreachable.map((error) => `${error.endpoint} (${error.reason})`).join(', ');
@@ -106,13 +105,13 @@ export function allFailed(errors: readonly unknown[]): unknown {
       });
 }
 
-/** The error for an answer of another server. `how` may say what showed it. */
+/** The error for a response from a server that is not a Meridian node. `how` optionally gives the evidence. */
 export function foreign(endpoint: string, status = 200, how = ''): MeridianRequestError {
   const detail = `The server at ${endpoint} is not a Meridian node${how && `: ${how}`}.`;
   return new MeridianRequestError(status, 'NOT_MERIDIAN', detail);
 }
 
-/** The advice from the error table. For a code that this client does not know, the status decides. */
+/** The retry advice from the error table. For a code unknown to this client, it is derived from the status. */
 export function adviceFor(status: number, code: string): RetryAdvice {
   if (isErrorCode(code)) return ERRORS[code].retry;
   if (status === 408) return 'retry';
@@ -122,7 +121,7 @@ export function adviceFor(status: number, code: string): RetryAdvice {
 
 const STANDARD_MEMBERS = new Set(['type', 'title', 'status', 'code', 'detail', 'instance', 'requestId']);
 
-/** A node explains each of its errors, so an answer without an explanation is most likely that of a proxy. */
+/** Nodes explain all their errors, so an error response without an explanation most likely comes from a proxy. */
 const CAUSES_AT_PROXIES: Readonly<Record<number, string>> = {
   413: 'limits the size of bodies. Raise that limit, which is `client_max_body_size` in nginx',
   414: 'limits the length of URLs. Raise that limit, or use shorter keys',
@@ -137,7 +136,7 @@ function unexplained(status: number): string {
   return `The server responded with status ${status}.${cause ? ` Probably a proxy in front of the nodes ${cause}.` : ''}`;
 }
 
-/** Reads a problem document. For other answers, such as a proxy's page, only the status is known. */
+/** Parses a problem document into an error. For other responses, such as a proxy's error page, only the status is known. */
 export function problemOf({
   status,
   bytes,
@@ -158,7 +157,7 @@ export function problemOf({
   return new MeridianRequestError(status, code, detail, figures as Figures, doubt, requestId);
 }
 
-/** Empty if the text is no JSON object. */
+/** Returns an empty object if the text is not a JSON object. */
 function parseObject(text: string): Record<string, unknown> {
   try {
     const parsed: unknown = JSON.parse(text);
@@ -170,7 +169,7 @@ function parseObject(text: string): Record<string, unknown> {
 
 /** The operation that made a transaction fail. */
 export interface FailedOperation {
-  /** Counted from 0, among the operations that were sent. */
+  /** The zero-based index among the operations that were sent. */
   readonly index: number;
   readonly key: string;
   readonly reason: 'changed' | 'exists' | 'absent' | 'out-of-bounds' | 'wrong-type' | 'too-large';

@@ -1,8 +1,10 @@
+// Parses JSON without losing the precision or the formatting of numbers.
+
 import { endOfString, parseJson } from './parse-json.ts';
 
 export { endOfString };
 
-/** A number with the text that it had in JSON. `JSON.rawJSON` makes them where it exists: Node 22 and newer browsers. */
+/** A number that keeps its JSON source text. Where available (Node 22 and newer browsers), `JSON.rawJSON` is used instead. */
 export class ExactNumber {
   readonly rawJSON: string;
 
@@ -21,7 +23,10 @@ const { rawJSON = (text: string): unknown => new ExactNumber(text), isRawJSON = 
   readonly isRawJSON?: (value: unknown) => boolean;
 };
 
-/** The text of a number of `parseExact`. `undefined` for all else, also for a program's own object with a field `rawJSON`. */
+/**
+ * The source text of a number from `parseExact`. `undefined` for anything else, including an
+ * application's own object with a `rawJSON` field.
+ */
 export function exactTextOf(value: unknown): string | undefined {
   return value instanceof ExactNumber || isRawJSON(value) ? (value as ExactNumber).rawJSON : undefined;
 }
@@ -31,7 +36,7 @@ const NUMBERS = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 const LONG_INTEGER = /\d{16}/;
 const INTEGER = /^-?\d{16,}$/;
 
-/** The digits of integers that JavaScript has rounded, by the rounded number. `undefined` if several became the same number. */
+/** Maps each integer that JavaScript rounded to its original digits, or to `undefined` if several integers rounded to the same number. */
 export type Digits = ReadonlyMap<number, string | undefined>;
 
 /** The rounded integers in a JSON text. `undefined` if there are none. */
@@ -50,11 +55,13 @@ export function digitsIn(text: string): Digits | undefined {
 }
 
 /**
- * Like `JSON.parse`, but writing the result to JSON gives numbers as they were in the source: `1.0`, `1e400`,
- * `12345678901234567890`. On platforms without `JSON.rawJSON`, such as Node 20, only the client's own calls write them so.
+ * Like `JSON.parse`, but serializing the result reproduces numbers as they were in the source: `1.0`, `1e400`,
+ * `12345678901234567890`. On platforms without `JSON.rawJSON`, such as Node 20, only the client's own calls serialize them that
+ * way.
  */
 export function parseExact(text: string): unknown {
-  // Numbers that would change are parsed as strings with a mark. Nobody can have written the mark into a value before.
+  // Numbers that parsing would alter are parsed as strings with a marker prefix. The marker is random,
+  // so no existing value can contain it.
   const mark = `${Math.random()}:`;
   const marked = outsideStrings(text, (part) =>
     part.replace(NUMBERS, (source) => (String(Number(source)) === source ? source : `"${mark}${source}"`)),
@@ -65,7 +72,7 @@ export function parseExact(text: string): unknown {
   );
 }
 
-/** Changes the parts of a JSON text between its strings. */
+/** Applies `change` to the parts of a JSON text that are outside its strings. */
 function outsideStrings(text: string, change: (part: string) => string): string {
   const parts: string[] = [];
   let at = 0;

@@ -1,10 +1,10 @@
 import { isConnectError } from './internal/connect-errors.ts';
 
-/** Why `fetch` got no answer. Platforms report this in different ways, and browsers not at all. */
+/** Why `fetch` received no response. Platforms report this in different ways, and browsers not at all. */
 export interface FetchFailure {
   readonly cause: unknown;
   readonly reason: string;
-  /** `false` only if certainly no server has read any part of the request. */
+  /** `false` only if it is certain that no server has read any part of the request. */
   readonly wasSent: boolean;
 }
 
@@ -15,7 +15,7 @@ interface SystemError {
 
 /** Node gives no code for a port that `fetch` blocks, only a message. */
 const BLOCKED_PORT = 'bad port';
-/** The code of Bun before 1.5. */
+/** The error code used by Bun before 1.5. */
 const BUN_REFUSED = 'ConnectionRefused';
 const NEVER_SENT = new Set([
   BLOCKED_PORT,
@@ -35,7 +35,7 @@ const NEVER_SENT = new Set([
   'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
   'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
 ]);
-/** Bytes that are not TLS. They can also arrive after the request, from a faulty proxy. */
+/** Error codes for received bytes that are not TLS. These can also occur after the request was sent, with a faulty proxy. */
 const NOT_TLS = new Set(['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG']);
 const NOT_TRUSTED =
   "the server's certificate is from an authority that is not trusted. Pass its CA certificate with `ca` or --ca-file";
@@ -56,12 +56,12 @@ const REASONS: Readonly<Record<string, string>> = {
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: NOT_TRUSTED,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: NOT_TRUSTED,
 };
-/** Browsers do not tell a page why a request to another origin failed. */
+/** Browsers do not reveal to a page why a cross-origin request failed. */
 const BROWSER_HINT = ": the node is down, or its setting --cors-origins lacks this page's origin";
 /** Deno has no error codes. Its messages name the failed step, then the reason. */
 const DENO_CONNECT = 'client error (Connect): ';
 
-/** @param hasConnected whether the request has got a connection, if the transport knows that */
+/** @param hasConnected whether a connection was established for the request, if the transport reports that */
 export function failureOf(error: unknown, hasConnected?: boolean): FetchFailure {
   const cause = isError(error) && isError(error.cause) ? error.cause : error;
   const { code, syscall } = cause as SystemError;
@@ -83,7 +83,7 @@ export function failureOf(error: unknown, hasConnected?: boolean): FetchFailure 
   };
 }
 
-/** In Jest, the errors of `fetch` come from another context, which has its own `Error`. */
+/** In Jest, `fetch` errors come from another VM context, which has its own `Error` class. */
 function isError(value: unknown): value is Error {
   return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]';
 }

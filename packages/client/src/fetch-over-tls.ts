@@ -6,15 +6,16 @@ import type { ClientCertificate, TlsOptions } from './internal/tls-options.ts';
 
 type Zlib = typeof import('node:zlib');
 
-/** Statuses whose answers have no body, not even an empty one, in `Response`. */
+/** Statuses for which a `Response` must have no body, not even an empty one. */
 const WITHOUT_BODY = new Set([204, 205, 304]);
 const ACCEPT_ZSTD = { 'accept-encoding': 'zstd' };
 
 export type { ClientCertificate, TlsOptions };
 
 /**
- * Returns a `fetch` that trusts only the root certificates of `ca`, and shows the client's certificate to the server. Node's own
- * `fetch` has no options for that, so this one uses `node:https`, for what the client needs: requests with whole bodies, and no redirects.
+ * Returns a `fetch` that trusts only the CA certificates in `ca`, and presents the client certificate to
+ * the server. Node's own `fetch` has no options for that, so this one uses `node:https`. It supports only
+ * what the client needs: non-streaming request bodies, and no redirects.
  * @throws TypeError on platforms without `node:https`, and if a certificate or key cannot be used
  */
 export function fetchOverTls(options: TlsOptions): typeof fetch {
@@ -22,7 +23,7 @@ export function fetchOverTls(options: TlsOptions): typeof fetch {
   return (input, init = {}) => {
     const url = input instanceof Request ? input.url : input.toString();
     if (!url.startsWith('https:')) return fetch(input, init);
-    // Not imports, so that tools that pack this file for browsers do not look for the modules.
+    // Not imported, so that browser bundlers do not try to resolve these modules.
     const https = process.getBuiltinModule('node:https');
     const { createZstdDecompress } = process.getBuiltinModule('node:zlib') as Partial<Zlib>;
     return new Promise((resolve, reject) => {
@@ -38,7 +39,7 @@ export function fetchOverTls(options: TlsOptions): typeof fetch {
         try {
           resolve(responseOf(incoming, createZstdDecompress));
         } catch (error) {
-          // A status or header that no `Response` can have: this is not an HTTP server.
+          // A status or header that is invalid in a `Response`: this is not an HTTP server.
           incoming.destroy();
           reject(error);
         }

@@ -1,3 +1,5 @@
+// Validates and normalizes the options passed to a client call at runtime.
+
 import { type Accepted, type Advice, HINTS } from './accepted-options.ts';
 import { isRecord, refusal } from './kinds.ts';
 import { plainOptions } from './option-kinds.ts';
@@ -6,7 +8,7 @@ export { refusal };
 
 type Given = Readonly<Record<string, unknown>>;
 
-/** The TTLs of Deno KV, Cloudflare KV and clients of Redis: the option that takes their place, and their unit. */
+/** The TTL options of Deno KV, Cloudflare KV and Redis clients, each with its Meridian equivalent and its unit. */
 const TTLS: ReadonlyMap<string, readonly [option: 'ttlSeconds' | 'expiresAt', unitMs: number]> = new Map([
   ['expirein', ['ttlSeconds', 1]],
   ['expirationttl', ['ttlSeconds', 1_000]],
@@ -19,7 +21,7 @@ const TTLS: ReadonlyMap<string, readonly [option: 'ttlSeconds' | 'expiresAt', un
 /** The latest time that a `Date` can hold. */
 const TIME_MS_MAX = 8.64e15;
 
-/** What a read returns can be passed as the options of a write, whole or in part. */
+/** The fields of a read result, which can be passed as the options of a write, whole or in part. */
 const READ_RESULT_FIELDS: ReadonlySet<string> = new Set([
   'key',
   'value',
@@ -42,17 +44,17 @@ const READ_RESULT_FIELDS: ReadonlySet<string> = new Set([
   'receipt',
 ]);
 
-/** For these options, `false` asks for something. */
+/** Options for which `false` is a meaningful setting, not the same as unset. */
 const CREATING = /^(?:create|upsert|createif(?:missing|notexists|absent))$/;
 
-/** A program that passes its data as options must not fill the log or the memory. */
+/** Caps the warnings, so that a program that passes its data as options does not flood the log or the memory. */
 const WARNINGS_MAX = 100;
 const warned = new Set<string>();
 
 /**
- * Checks the options of a call, which no compiler has done for plain JavaScript, and returns them as plain values of their kinds.
- * Translates the TTLs of other clients, and warns once of each option that is ignored.
- * @throws MeridianRequestError INVALID_PARAMETER for a value of another kind, or if ignoring an option could change the outcome
+ * Validates a call's options, which no compiler has checked in plain JavaScript, and returns them as plain values of
+ * their declared kinds. Translates other clients' TTL options, and warns once per ignored option.
+ * @throws MeridianRequestError INVALID_PARAMETER for a value of the wrong kind, or if ignoring an option could change the outcome
  */
 export function optionsOf<Options extends object>(
   method: string,
@@ -72,7 +74,7 @@ export function optionsOf<Options extends object>(
     isKnown ? given : withOthersChecked(method, given, names, accepted.refused),
     accepted.names,
   );
-  // Options that only the client itself and the command line pass, such as `TURN`.
+  // Copies the internal options that only the client itself and the CLI pass, such as `TURN`.
   for (const own of Object.getOwnPropertySymbols(given)) options[own] = Reflect.get(given, own);
   return options as Options;
 }
@@ -92,8 +94,9 @@ function withOthersChecked(method: string, given: Given, names: readonly string[
 }
 
 /**
- * Replaces a TTL of another client with one of `names`. Milliseconds are rounded up to seconds. A `ttlSeconds` or `ttl` wins.
- * @throws MeridianRequestError INVALID_PARAMETER if it is no positive number
+ * Replaces another client's TTL option with its equivalent in `names`. Milliseconds are rounded up to
+ * seconds. `ttlSeconds` or `ttl` takes precedence.
+ * @throws MeridianRequestError INVALID_PARAMETER if the TTL is not a positive number
  */
 export function withOwnTtl<Options extends object>(given: Options, names: readonly string[]): Options {
   let options = given as Given;
@@ -115,7 +118,7 @@ export function withOwnTtl<Options extends object>(given: Options, names: readon
 }
 
 /**
- * Makes methods that have no options check the argument after their last one, where a caller would pass them.
+ * Wraps methods that take no options, so that they validate the extra argument in which a caller would pass options.
  * @param counts how many arguments each method takes
  */
 export function expectNoOptions<Client extends object>(
@@ -133,11 +136,11 @@ export function expectNoOptions<Client extends object>(
   }
 }
 
-/** For what clients of Redis take in the place of options: a callback, more keys, or words such as `'EX', 60`. */
+/** Handles what Redis clients accept in place of options: a callback, more keys, or words such as `'EX', 60`. */
 function checkOtherArgument(method: string, given: unknown, { names, isWrite }: Accepted): void {
   if (typeof given === 'function') throw refusal('options', `\`${method}\` takes no callback. It returns a promise.`);
   const problem = `\`${method}\` takes its options as an object`;
-  // `keys.map(remove)` passes an index, which these calls cannot take for a TTL or a limit.
+  // `keys.map(remove)` passes an index, which in these calls cannot be meant as a TTL or a limit.
   const isIndex = typeof given === 'number' && (method === 'delete' || names.length === 0);
   if (!isWrite || isIndex) warnOnce(problem, `${problem}, and ignores anything else in their place.`);
   else if (method === 'delete') throw refusal('options', `${problem}. For several keys, use \`batch\`.`);
@@ -149,7 +152,10 @@ function warnOfCreating(method: string, name: string): void {
   warnOnce(`${name}: false`, warning);
 }
 
-/** In Deno KV, `versionstamp: null` is a condition: the key has no value. Database 0 is the default of Redis. */
+/**
+ * Whether a value amounts to not setting the option. In Deno KV, `versionstamp: null` is a condition:
+ * the key has no value. Database 0 is the Redis default.
+ */
 function isUnset(name: string, value: unknown): boolean {
   if (value === null) return name !== 'versionstamp';
   return value === undefined || value === false || (name === 'db' && value === 0);
@@ -163,7 +169,7 @@ function adviceFor(name: string, advice: Advice): string | undefined {
   return advice.find(([names]) => names.test(normalizedName(name)))?.[1];
 }
 
-/** Warns once in a process for each `subject`. */
+/** Warns once per process and `subject`. */
 export function warnOnce(subject: string, warning: string): void {
   if (warned.has(subject) || warned.size >= WARNINGS_MAX) return;
   warned.add(subject);

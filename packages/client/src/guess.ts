@@ -4,8 +4,9 @@ import { MeridianRequestError } from './errors.ts';
 import type { AnswerHead } from './types.ts';
 
 /**
- * The option with which a read takes a *guess*: the value that the nearest replica of a strong key has, which may be outdated. It becomes
- * the header `Meridian-Guess`. Only an applied write proves a guess. Any other ending of a call needs another read.
+ * The option that makes a read *optimistic*: it returns the value at the nearest replica of a strong
+ * key, which may be stale. Sent as the header `Meridian-Guess`. Only an applied write confirms an
+ * optimistic read. Any other outcome of the call requires another read.
  */
 export const GUESS: unique symbol = Symbol('guess');
 
@@ -13,14 +14,17 @@ export interface WithGuess {
   readonly [GUESS]?: boolean | undefined;
 }
 
-/** For a read that takes a guess. An answer that does not say counts as one, because a proxy may have removed the header. */
+/**
+ * Whether the response to an optimistic read may be stale. A response without the header counts as
+ * optimistic, because a proxy may have removed it.
+ */
 export function mayBeGuess({ headers }: HttpAnswer, head: AnswerHead): boolean {
   return headers.get('meridian-guess') !== '0' && !isOfEventualNamespace(head);
 }
 
 /**
- * Whether a write has certainly had no effect, for a reason that may lie in what it would write, such as its size, a quota or a missing
- * right. After a wrong guess, the right value might have led to another write.
+ * Whether a write definitely had no effect, for a reason that may depend on its content, such as its size, a quota or a
+ * missing permission. After a stale optimistic read, the current value might have led to a different write.
  */
 export function isRefusalOfContent(error: unknown): boolean {
   if (!(error instanceof MeridianRequestError) || error.code === 'INVALID_SESSION') return false;

@@ -5,15 +5,18 @@ import { partitionOf } from './partition.ts';
 import { DEFAULT_NAMESPACE } from './paths.ts';
 import { TextDecoder } from './platform.ts';
 
-/** The endpoints are asked about a namespace at most once in this time. */
+/** The endpoints are queried about a namespace at most once per this interval. */
 const REFRESH_INTERVAL_MS = 2_000;
-/** A node that has not answered for so long may have stopped. The preferred node would know by now, so its keys go there. */
+/**
+ * A node that has not responded for this long may have stopped. Its keys are sent to the preferred
+ * node, which would have detected that by then.
+ */
 const TRUSTED_MS = 2_000;
 const QUERY_TIMEOUT_MS = 2_000;
 const NAMESPACES_MAX = 1_000;
 const KEY_PATH = /^(?:\/namespaces\/([^/]+))?\/kv\/([^/]+)$/;
 
-/** The answer of `GET /namespaces/{ns}/partitions`. */
+/** The response of `GET /namespaces/{ns}/partitions`. */
 interface Partitions {
   readonly id: string;
   readonly partitionBy: PartitionBy;
@@ -27,14 +30,15 @@ interface NamespaceRouting {
 }
 
 /**
- * Knows which endpoints hold which keys, so that a request saves the hop from one node of a region to another. Any node takes any request,
- * so what is outdated here costs only that hop. The endpoints are asked only after one of them has said that it forwarded a request.
+ * Caches which endpoints hold which keys, so that a request avoids the hop between two nodes of a
+ * region. Any node accepts any request, so a stale entry costs only that hop. The endpoints are
+ * queried only after one of them reports that it forwarded a request.
  */
 export class Holders {
   readonly #namespaces = new BoundedMap<string, NamespaceRouting>(NAMESPACES_MAX);
   readonly #respondedAtMs = new Map<HttpConnection, number>();
 
-  /** Moves a node that holds the request's key to the front, if there is one in the region of the first. */
+  /** Moves a node that holds the request's key to the front, if there is one in the first node's region. */
   inOrder(nodes: readonly HttpConnection[], request: HttpRequest): readonly HttpConnection[] {
     const about = this.#namespaces.size > 0 ? keyOf(request) : undefined;
     const known = about && this.#namespaces.get(about.namespace)?.ofNodes;
@@ -55,7 +59,7 @@ export class Holders {
     this.#respondedAtMs.set(node, performance.now());
   }
 
-  /** Asks the endpoints in the background, if this answer shows that it would help. */
+  /** Queries the endpoints' partitions in the background, if this response shows that the request was forwarded. */
   onAnswer(nodes: readonly HttpConnection[], request: HttpRequest, response: HttpAnswer): void {
     const namespace = response.headers.has('meridian-forwarded') ? keyOf(request)?.namespace : undefined;
     if (namespace === undefined) return;
@@ -85,13 +89,13 @@ export class Holders {
         );
   }
 
-  /** A node that has failed or was slow gets no requests for its keys until it has answered the next question. */
+  /** Stops routing keys to a failed or slow node until it responds to the next partition query. */
   forget(node: HttpConnection): void {
     for (const { ofNodes } of this.#namespaces.values()) ofNodes.delete(node);
   }
 }
 
-/** Both are encoded as in the path. */
+/** The request's namespace and key, both URL-encoded as in the path. */
 function keyOf({
   method,
   path,
@@ -103,7 +107,7 @@ function keyOf({
   return key === undefined ? undefined : { namespace, key };
 }
 
-/** @throws for any other answer */
+/** @throws if the response is not a partition list */
 function partitionsIn({ bytes }: HttpAnswer): Partitions {
   const { id, partitionBy = 'key', region, held } = JSON.parse(new TextDecoder().decode(bytes)) as Partial<Partitions>;
   if (typeof id !== 'string' || typeof region !== 'string' || typeof held !== 'string')

@@ -1,3 +1,5 @@
+// The public entry point of the Meridian TypeScript client.
+
 export * from './client.ts';
 export * from './errors.ts';
 export type { Schema } from './standard-schema.ts';

@@ -1,4 +1,5 @@
-// All JSON text that the client sends is made or checked here, and joined only here. So no input can end its own value and begin another.
+// Builds, validates and concatenates all JSON text that the client sends. Doing that only here
+// prevents JSON injection: no input can end its own value and start another.
 
 import { MeridianRequestError } from './errors.ts';
 import { type Digits, ExactNumber } from './exact-json.ts';
@@ -12,12 +13,12 @@ declare const IS_JSON: unique symbol;
 export type Json = string & { readonly [IS_JSON]: true };
 export type JsonMembers = Readonly<Record<string, Json | undefined>>;
 
-/** Deeper values are left to `JSON.stringify`, which finds circles. */
+/** Deeper values are left to `JSON.stringify`, which detects cycles. */
 const DEPTH_MAX = 500;
-/** Objects that JSON writes as the plain value that they hold. */
+/** Boxed primitives, which JSON serializes as the value that they wrap. */
 const BOXES: ReadonlySet<string> = new Set(['Number', 'String', 'Boolean', 'BigInt']);
 
-/** Leaves out the members that are `undefined`. */
+/** Omits members that are `undefined`. */
 export function jsonObject(members: JsonMembers): Json {
   let text = '';
   for (const name of Object.keys(members))
@@ -25,7 +26,7 @@ export function jsonObject(members: JsonMembers): Json {
   return `{${text}}` as Json;
 }
 
-/** One object with the members of two objects, which have different names and are not empty. */
+/** Combines the members of two non-empty objects that have no member names in common. */
 export function jsonJoined(one: Json, other: Json): Json {
   return `${one.slice(0, -1)},${other.slice(1)}` as Json;
 }
@@ -39,9 +40,9 @@ export function jsonArray(items: readonly Json[]): Json {
 }
 
 /**
- * JSON text that a program has written itself, unchanged. Plain JavaScript may pass the bytes of a file, or a number.
- * @param isOperation whether its `key` must be valid Unicode. Elsewhere, a lone surrogate becomes U+FFFD.
- * @throws MeridianRequestError INVALID_BODY unless it is exactly one JSON value
+ * Validates JSON text supplied by the application, and returns it unchanged. Plain JavaScript may pass the bytes of a file, or a number.
+ * @param isOperation whether the text's `key` must be valid Unicode. Elsewhere, a lone surrogate becomes U+FFFD.
+ * @throws MeridianRequestError INVALID_BODY unless the text is exactly one JSON value
  */
 export function checkedJson(name: string, given: unknown, isOperation = false): Json {
   try {
@@ -50,7 +51,7 @@ export function checkedJson(name: string, given: unknown, isOperation = false): 
     if (text.isWellFormed()) return text as Json;
     if (!isOperation || String(key).isWellFormed()) return wellFormed(text) as Json;
   } catch {
-    // The error of the parser would quote the text.
+    // The parser's error is dropped, because it would quote the text.
   }
   throw invalid(name, `\`${name}\` must be the text of exactly one JSON value, in valid Unicode.`);
 }
@@ -61,18 +62,18 @@ function textOf(given: unknown): string | undefined {
 }
 
 /**
- * The JSON text of a value. A `bigint`, numbers of `parseExact`, and integers that were rounded when the key was read get all their
- * digits. As in `JSON.stringify`, members of an object that are `undefined` or functions are left out. Warns once of each kind
- * of value that is read back as something else, such as a `Buffer` or a `Date`.
- * @param isStored whether a `bigint` is such a value. As the step of an increment, it is not.
- * @throws MeridianRequestError INVALID_BODY for what JSON cannot hold, and `JSON.stringify` would replace without a word: `undefined`,
- * `NaN`, a promise, a map, a set, bytes inside of a value
+ * Serializes a value to JSON. A `bigint`, numbers from `parseExact`, and integers that were rounded when the key was read are
+ * written at full precision. As in `JSON.stringify`, object members that are `undefined` or functions are omitted. Warns once
+ * per kind of value that is read back as something else, such as a `Buffer` or a `Date`.
+ * @param isStored whether the value is stored, so that a `bigint` gets that warning. False for an increment amount.
+ * @throws MeridianRequestError INVALID_BODY for what JSON cannot represent, and `JSON.stringify` would
+ * silently replace: `undefined`, `NaN`, a promise, a map, a set, bytes nested in a value
  */
 export function jsonText(value: unknown, digits?: Digits, isStored = false, name = 'value'): Json {
   return serialize(value, { name, digits, isStored, isArgument: false, isPlain: true });
 }
 
-/** Like `jsonText`, for what is never read back, such as settings. It refuses a member that would be left out. */
+/** Like `jsonText`, for data that is never read back, such as settings. Rejects a member that would be omitted. */
 export function argumentText(name: string, value: unknown): Json {
   return serialize(value, { name, digits: undefined, isStored: false, isArgument: true, isPlain: true });
 }
@@ -84,12 +85,12 @@ export function argumentTexts(members: object): JsonMembers {
 }
 
 interface SerializeState {
-  /** That of the argument. */
+  /** The name of the argument being serialized. */
   readonly name: string;
   readonly digits: Digits | undefined;
   readonly isStored: boolean;
   readonly isArgument: boolean;
-  /** Whether all of it was checked, and `JSON.stringify` writes it exactly. */
+  /** Whether the whole value was checked, and `JSON.stringify` serializes it exactly. */
   isPlain: boolean;
 }
 
@@ -118,7 +119,7 @@ function checkNumber(value: number, path: string, state: SerializeState): void {
   state.isPlain = false;
 }
 
-/** At once, because a walk through an object that contains itself twice would never end. */
+/** Checks a deeply nested value in one step, because a walk through an object that contains itself twice would never end. */
 function checkDeep(value: object, path: string, state: SerializeState): void {
   state.isPlain = false;
   try {
@@ -153,7 +154,7 @@ function checkObject(value: object, path: string, depth: number, state: Serializ
   }
 }
 
-/** The name of an object whose content `JSON.stringify` would drop. */
+/** Describes an object whose content `JSON.stringify` would drop. `undefined` for any other object. */
 function describeDroppedContent(value: object): string | undefined {
   if (typeof (value as { then?: unknown }).then === 'function') return 'a promise: use `await` before it';
   const kind = tagOf(value);
@@ -166,7 +167,10 @@ function describeDroppedContent(value: object): string | undefined {
   return isLost ? `an object of type ${kind}` : undefined;
 }
 
-/** What JSON makes of an object that it can write, if the caller may not expect that. A program's own `toJSON` says what it wants. */
+/**
+ * Describes how JSON alters a serializable object, if the caller may not expect that. An application's
+ * own `toJSON` is taken as intentional.
+ */
 function describeAlteration(value: object): string | undefined {
   const prototype: unknown = Object.getPrototypeOf(value);
   // Not a comparison with `Object.prototype`, because sandboxes have their own.
@@ -198,14 +202,14 @@ function reject(state: SerializeState, path: string, what: string, advice = 'JSO
   throw invalid(state.name, `${placeOf(state, path)} is ${what}. ${advice}`);
 }
 
-/** With the code that a node has for such a body. */
+/** Creates an error with the code that a node would return for such a body. */
 export function invalid(parameter: string, problem: string): MeridianRequestError {
   return new MeridianRequestError(400, 'INVALID_BODY', `${problem} Nothing was written.`, { parameter });
 }
 
 /**
- * Writes exact numbers as strings with a mark, and then removes the mark and the quotes. It also sees what a `toJSON` returns, and refuses
- * what would become `null` there.
+ * Serializes exact numbers as strings with a marker, and then strips the marker and the quotes. It also
+ * checks the results of `toJSON`, and rejects anything in them that would become `null`.
  */
 function stringifyExact(value: unknown, state: SerializeState): string | undefined {
   const { digits } = state;

@@ -1,4 +1,4 @@
-// What arguments and options may be. No compiler has checked them if they come from plain JavaScript or from parsed JSON.
+// Runtime validators (kinds) for arguments and options, which no compiler has checked if they come from plain JavaScript or parsed JSON.
 
 import { MeridianRequestError } from './errors.ts';
 import { exactTextOf } from './exact-json.ts';
@@ -6,30 +6,33 @@ import { exactTextOf } from './exact-json.ts';
 const WRONG: unique symbol = Symbol('wrong');
 
 export interface Kind<Value> {
-  /** Completes "It must be". */
+  /** Completes the error message "It must be ...". */
   readonly what: string;
-  /** The plain value that `given` stands for. */
+  /** Converts `given` to its plain value, or returns `WRONG`. */
   readonly take: (given: unknown) => Value | typeof WRONG;
 }
 
-/** @throws MeridianRequestError INVALID_PARAMETER with the name. It never quotes the value, which may be a secret. */
+/**
+ * Validates `given` against a kind, and returns its plain value.
+ * @throws MeridianRequestError INVALID_PARAMETER with the name. The error never quotes the value, which may be a secret.
+ */
 export function taken<Value>(name: string, given: unknown, { what, take }: Kind<Value>): Value {
   const value = take(given);
   if (value === WRONG) throw refusal(name, `\`${name}\` must be ${what}`);
   return value;
 }
 
-/** The error for an argument that is refused before anything is sent. */
+/** The error for an argument that is rejected before anything is sent. */
 export function refusal(parameter: string, detail: string): MeridianRequestError {
   return new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { parameter });
 }
 
-/** A kind whose values are taken as they are. */
+/** A kind that accepts, without conversion, the values that satisfy `fits`. */
 export function fitting<Value>(what: string, fits: (given: unknown) => boolean): Kind<Value> {
   return { what, take: (given) => (fits(given) ? (given as Value) : WRONG) };
 }
 
-/** `null` means that the value is not given, and so do `others`. */
+/** Makes a kind optional: `null` and the values in `others` count as not given. */
 export function optional<Value>({ what, take }: Kind<Value>, ...others: readonly unknown[]): Kind<Value | undefined> {
   const isMissing = (given: unknown) => given === undefined || given === null || others.includes(given);
   return { what, take: (given) => (isMissing(given) ? undefined : take(given)) };
@@ -37,7 +40,7 @@ export function optional<Value>({ what, take }: Kind<Value>, ...others: readonly
 
 const DECIMAL = /^\s*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?\s*$/i;
 
-/** Also as text, because that is what an environment variable gives. Whether it is in range is for the node to say. */
+/** Also accepts numeric strings, as environment variables provide. The node checks the range. */
 export const NUMBER: Kind<number> = {
   what: 'a number.',
   take: (given) => {
@@ -53,14 +56,14 @@ export const LIMIT: Kind<number> = {
   take: (given) => (given === Number.POSITIVE_INFINITY ? given : NUMBER.take(given)),
 };
 
-/** As text, `null` is the word, like in a query. */
+/** Also accepts the string `null`, as in a query string. */
 export const TTL: Kind<number | null> = {
   what: 'a number of seconds, or null for a value that never expires.',
   take: (given) =>
     given === null || given === 'null' || given === Number.POSITIVE_INFINITY ? null : NUMBER.take(given),
 };
 
-/** UTF-8 cannot hold a lone surrogate, so another character would arrive in its place. */
+/** Rejects lone surrogates: UTF-8 cannot encode them, so the node would receive a different character. */
 export const TEXT: Kind<string> = {
   what: 'a string of valid Unicode.',
   take: (given) => {
@@ -70,7 +73,7 @@ export const TEXT: Kind<string> = {
   },
 };
 
-/** A prefix, or an end of a range. The text of an object would choose keys that the caller did not mean. */
+/** A key prefix or a range bound. Objects are rejected, because their string form would select unintended keys. */
 export const BOUND: Kind<string> = {
   what: "a string of valid Unicode. Join the parts of a key yourself, as in 'users/7/'.",
   take: (given) => (typeof given === 'object' ? WRONG : TEXT.take(given)),
@@ -82,7 +85,7 @@ export const TIME: Kind<string | null> = {
 };
 
 const LATIN_1_LINE = /^[\t -~\u0080-\u00ff]*$/;
-/** `fetch` drops these around the value of a header, such as the line break after a token that was read from a file. */
+/** `fetch` trims these characters from a header value, such as the line break after a token that was read from a file. */
 const BLANKS = '\t\n\r ';
 
 export const HEADER: Kind<string> = {
@@ -100,7 +103,7 @@ export const HEADER: Kind<string> = {
 const YES = /^(?:true|1|yes|on)$/i;
 const NO = /^(?:false|0|no|off|)$/i;
 
-/** Not whatever is truthy, because `purge: 'false'` must not purge. */
+/** Does not use truthiness, because `purge: 'false'` must not purge. */
 export const FLAG: Kind<boolean> = {
   what: 'true or false.',
   take: (given) => {
@@ -110,7 +113,7 @@ export const FLAG: Kind<boolean> = {
   },
 };
 
-/** For the options that have never taken a word. */
+/** A stricter `FLAG`, for options that have never accepted a word such as `'yes'`. */
 export const BOOLEAN: Kind<boolean> = {
   what: FLAG.what,
   take: (given) => (given && given !== true ? WRONG : FLAG.take(given)),
@@ -126,7 +129,7 @@ export const RECEIPT: Kind<unknown> = {
   take: (given) => (typeof given === 'function' ? given : FLAG.take(given)),
 };
 
-/** After a `?` or `#`, the path of a request would become part of the query, or be dropped. */
+/** Rejects `?` and `#`, after which the request path would become part of the query, or be dropped. */
 export const ENDPOINT: Kind<string> = {
   what: 'one URL without a query, such as http://127.0.0.1:8001. Name several nodes in `endpoints`.',
   take: (given) => {
@@ -143,14 +146,14 @@ export const ENDPOINTS: Kind<readonly string[]> = {
   },
 };
 
-/** The context of the first one is sent. */
+/** The first sibling's context is sent, so it must be a valid header value. */
 export const SIBLINGS = fitting<unknown>('the `siblings` of an entry that was read.', (given) => {
   if (!Array.isArray(given) || !given.every(isRecord)) return false;
   const context: unknown = given[0]?.valueContext ?? '';
   return HEADER.take(context) === context;
 });
 
-/** Whether it is an object of fields, unlike an array, a date, a map or a promise. */
+/** Whether `given` is an object with fields, as opposed to an array, a date, a map or a promise. */
 export function isRecord(given: unknown): given is Readonly<Record<string, unknown>> {
   return typeof given === 'object' && ['Object', 'Module'].includes(tagOf(given));
 }
@@ -159,7 +162,7 @@ export function tagOf(given: unknown): string {
   return Object.prototype.toString.call(given).slice(8, -1);
 }
 
-/** What an object says that it stands for: a number of `parseExact`, a `Date`, a `URL`, a decimal or an id of some library. */
+/** The primitive value that an object represents, for a number from `parseExact`, a `Date`, a `URL`, or a library's decimal or id type. */
 function unwrapped(given: unknown): unknown {
   if (typeof given !== 'object' || given === null) return given;
   const exact = exactTextOf(given);
@@ -169,7 +172,7 @@ function unwrapped(given: unknown): unknown {
   return ['Number', 'String'].includes(tagOf(given)) ? given.valueOf() : ownTextOf(given);
 }
 
-/** The result of a `toString` that a program has given to an object. */
+/** The result of an object's custom `toString`, if it has one. */
 export function ownTextOf(given: unknown): string | undefined {
   if (!isRecord(given) || typeof given.toString !== 'function') return undefined;
   const text: unknown = (given as { toString(): unknown }).toString();

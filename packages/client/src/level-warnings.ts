@@ -1,7 +1,9 @@
+// Warns when the consistency level `strong` cannot prevent a race, because the namespace is eventual.
+
 import { warnOnce } from './given-options.ts';
 import type { RequestOptions } from './options.ts';
 
-/** The option with which the command line prints these warnings in its own way. */
+/** The option through which the CLI prints these warnings in its own format. */
 export const ON_LEVEL_WARNING = Symbol('onLevelWarning');
 
 interface Defaults extends Pick<RequestOptions, 'consistency'> {
@@ -14,8 +16,8 @@ const RACES = {
 };
 
 /**
- * For a write that an eventual namespace has applied. In other stores, a strong level rules out its race. Programs of earlier releases make
- * such calls, so they cannot be refused.
+ * Call after a write was applied in an eventual namespace. In other databases, a strong consistency level would prevent the
+ * write's race. Programs written for earlier releases make such calls, so they cannot be rejected.
  */
 export function warnOfStrongLevel(write: keyof typeof RACES, options: RequestOptions, defaults: Defaults): void {
   if ((options.consistency ?? defaults.consistency) !== 'strong') return;

@@ -1,13 +1,15 @@
+// Normalizes the arguments of `list` and `listPage`.
+
 import { LIST, LIST_RANGE } from './accepted-options.ts';
 import { optionsOf, refusal } from './given-options.ts';
 import { BOUND, isRecord, taken } from './kinds.ts';
 import type { ReadOptions } from './options.ts';
 import type { ListAllRange, ListRange } from './types.ts';
 
-/** The most keys that nodes put on a page. */
+/** The maximum number of keys that a node returns per page. */
 const PAGE_SIZE_MAX = 1_000;
 
-/** What a call of `list` or `listPage` asks for. */
+/** The parameters of a `list` or `listPage` call. */
 export interface Listing {
   readonly range: Pick<ListRange, 'prefix' | 'start' | 'end' | 'reverse' | 'values' | 'conflicts' | 'sizes'>;
   readonly options: ReadOptions;
@@ -22,7 +24,7 @@ type Given = ListRange &
   Pick<ListAllRange, 'maxItems'> & { readonly batchSize?: number | undefined; readonly count?: number | undefined };
 
 /**
- * Reads the arguments of a listing. Each option counts in either of them, and `null` is none, as in Cloudflare KV.
+ * Parses the arguments of a listing. Any option is accepted in either argument, and `null` means unset, as in Cloudflare KV.
  * @throws MeridianRequestError INVALID_PARAMETER
  */
 export function listingOf(method: string, range: ListRange | undefined, options: ReadOptions | undefined): Listing {
@@ -30,7 +32,7 @@ export function listingOf(method: string, range: ListRange | undefined, options:
   const first = optionsOf<Given>(method, range, LIST_RANGE);
   const second = optionsOf<Given>(method, options, LIST);
   const given = <Name extends keyof Given>(name: Name): Given[Name] => second[name] ?? first[name] ?? undefined;
-  // Deno KV has its `limit` in the second argument, where it ends the listing. In the range it is the size of a page.
+  // In the second argument, `limit` caps the whole listing, as in Deno KV. In the range, it is the page size.
   const maxItems = given('maxItems') ?? second.limit ?? Number.POSITIVE_INFINITY;
   if (!(maxItems >= 0 && Math.floor(maxItems) === maxItems))
     throw refusal(
@@ -60,7 +62,7 @@ export function listingOf(method: string, range: ListRange | undefined, options:
   };
 }
 
-/** The size of the next page, which has no more keys than the caller wants. `undefined` leaves it to the node. */
+/** The size of the next page, capped at the number of keys still wanted. `undefined` uses the node's default. */
 export function pageSizeOf({ pageSize, maxItems }: Listing): number | undefined {
   return Number.isFinite(maxItems) ? Math.min(pageSize ?? PAGE_SIZE_MAX, maxItems) : pageSize;
 }

@@ -1,3 +1,5 @@
+// Distributed locks on a key in a strong namespace: acquisition, TTL renewal, loss detection and release.
+
 import { TRAVEL_MS, timerDelayMs } from './connection.ts';
 import { MeridianRequestError, MeridianUnreachableError } from './errors.ts';
 import { refusal } from './given-options.ts';
@@ -11,30 +13,33 @@ import type { ReadEntry, Written } from './types.ts';
 import type { HeldLock, LockOptions } from './watch/types.ts';
 
 const TTL_SECONDS = 15;
-/** The holder gives up this long before the TTL ends, because nodes decide that by their own clocks. At most a third of it. */
+/**
+ * The holder treats the lock as lost this long before the TTL ends, because nodes judge expiry by
+ * their own clocks. The margin is at most a third of the TTL.
+ */
 const MARGIN_MS_MAX = 2_000;
-/** One read waits this long for the lock to become free. After that, a node that has stopped is noticed. */
+/** How long one long poll waits for the lock to become free. A stopped node is detected after that. */
 const HOLD_MS = 5_000;
 const RETRY_MS = 250;
-/** Timers stand still while the machine sleeps, so a holder looks this often whether its time is over. */
+/** How often a holder checks whether its lock has expired. It polls because timers do not advance while the machine sleeps. */
 const EXPIRY_CHECK_MS = 250;
 const REQUEST_MS_MAX = 10_000;
-/** The pause after a refusal that needs a fix, and between the tries to remove a lock in the background. */
+/** The pause after a non-transient rejection, and between background attempts to remove a lock. */
 const SLOW_RETRY_MS = 1_000;
-/** A waiter warns if its requests have failed for this long. */
+/** A waiter warns if its requests have been failing for this long. */
 const SILENT_MS_MAX = 10_000;
 /**
- * A call that fails waits this long for the removal of a lock that it may have taken, because the program may end with the call. The
- * removal goes on after that, but the caller need not wait for a node that hangs.
+ * How long a failing call waits for the removal of a lock that it may have acquired, because the program may exit
+ * after the call. The removal continues after that, but the caller need not wait for a hung node.
  */
 const CLEAN_UP_MS_MAX = 1_000;
 
-/** The requests of a lock, in its namespace and at level strong. */
+/** The operations on a lock's key, bound to its namespace and the level `strong`. */
 export interface LockedKey {
   readonly key: string;
   create(value: unknown, options: WriteOptions): Promise<Written>;
   read(options: RequestOptions): Promise<ReadEntry | undefined>;
-  /** Resolves when it is this caller's turn to take the lock, or after `holdMs`. */
+  /** Resolves when this caller is first in the queue for the free lock, or after `holdMs`. */
   untilTurn(holdMs: number, options: RequestOptions): Promise<void>;
   touch(ttlSeconds: number, options: WriteOptions): Promise<Written | undefined>;
   delete(options: WriteOptions): Promise<unknown>;
@@ -44,7 +49,7 @@ interface Failure {
   readonly error: unknown;
 }
 
-/** A moment by both clocks: one can be set back, and the other stands still while the machine sleeps. */
+/** Measures elapsed time with both clocks: the wall clock can be set back, and the monotonic clock stops while the machine sleeps. */
 function stopwatch(): () => number {
   const [wallMs, monotonicMs] = [Date.now(), performance.now()];
   return () => Math.max(Date.now() - wallMs, performance.now() - monotonicMs);
@@ -101,7 +106,7 @@ function atMost(ms: number, promise: Promise<void>): Promise<void> {
   });
 }
 
-/** The node's own message is about the conditions of the request, which the caller has not written. */
+/** Rewords the error: the node's own message refers to request conditions that the caller did not specify. */
 function needsStrongNamespace(error: unknown): MeridianRequestError | undefined {
   if (!(error instanceof MeridianRequestError) || error.code !== 'CONDITION_NEEDS_STRONG_NAMESPACE') return undefined;
   const detail =
@@ -110,30 +115,33 @@ function needsStrongNamespace(error: unknown): MeridianRequestError | undefined 
 }
 
 /**
- * A key with a TTL, whose value names its holder. Its TTL is counted from when a request was sent, which is before any node began
- * to count it. No request has an idempotency key, because a key remembers only a thousand. After an unknown outcome, a read decides.
+ * A lock: a key with a TTL, whose value identifies the holder. The TTL is counted from when a request was
+ * sent, which is before any node started counting. No request has an idempotency key, because a key
+ * retains only a thousand of them. An unknown outcome is resolved by a read.
  */
 class Lock {
   readonly #key: LockedKey;
   readonly #ttlSeconds: number;
   readonly #safeMs: number;
-  /** A node that hangs must leave time to ask another. */
+  /** The timeout per request, short enough to leave time to try another node if one hangs. */
   readonly #requestMs: number;
   readonly #holder = randomHex(16);
   readonly #warned = new Set<string>();
   readonly #lost = new AbortController();
   readonly #released = new AbortController();
-  /** Of the last version that is known to be this holder's. */
+  /** The ETag of the last version known to belong to this holder. */
   #etag: string | undefined;
-  /** The time since the request was sent that has created or last renewed the lock, or since the first that may have created it. */
+  /** The time since sending the request that created or last renewed the lock, or the first request that may have created it. */
   #age: (() => number) | undefined;
-  /** The time since the last request to create the lock has ended without an outcome. A node may apply it until its timeout is over. */
+  /**
+   * The time since the last create request ended with an unknown outcome. A node may still apply that request until its timeout expires.
+   */
   #sinceDoubt: (() => number) | undefined;
-  /** Why the last renewal has failed, if it has. */
+  /** The error of the last renewal, if it failed. */
   #failure: unknown;
   #lossTimer: ReturnType<typeof setTimeout> | undefined;
   #renewing: Promise<void> | undefined;
-  /** Set once it has a place in the line. */
+  /** Set once this waiter has joined the lock's queue. */
   #reservation: WithTurn | undefined;
 
   constructor(key: LockedKey, ttlSeconds: number) {
@@ -147,7 +155,7 @@ class Lock {
     return this.#lost.signal;
   }
 
-  /** Returns the fence. It goes on through outages, once a node has answered. */
+  /** Acquires the lock, and returns the fencing token. Once a node has responded, it keeps retrying through outages. */
   async acquire(waitMs: number, signal: AbortSignal | undefined): Promise<number> {
     const waited = stopwatch();
     let failing: (() => number) | undefined;
@@ -177,13 +185,14 @@ class Lock {
     const [age, wasInDoubt] = [stopwatch(), this.#age !== undefined];
     let head: Written['head'] | undefined;
     try {
-      // An abort would not stop the node, and only its answer tells when there is a lock to remove.
+      // Not abortable: an abort would not stop the node, and only its response shows when there is a lock to remove.
       const conditions = {
         ifNoneMatch: '*',
         ttlSeconds: this.#ttlSeconds,
         ...this.#optionsOfRequest(undefined),
         ...this.#reservation,
-        // The first try is a call like any other. Later, those behind it in the line would wait too.
+        // The first attempt waits in the client's request queue like any call. Later attempts skip it, or they
+        // would delay the lock's other waiters too.
         [SKIPS_QUEUE]: this.#reservation !== undefined,
       } as const;
       ({ head } = await this.#key.create({ holder: this.#holder }, conditions));
@@ -198,7 +207,7 @@ class Lock {
       throw refusal('endpoint', 'A lock needs the `ETag` of the response, but a proxy has removed or replaced it.');
     this.#etag = head.etag;
     signal?.throwIfAborted();
-    // The answer may have taken so long that too little of the TTL is left for any work.
+    // The response may have taken so long that too little of the TTL is left for any work.
     if (this.#leftMs() < this.#safeMs / 2 && !(await this.#renew(signal))) return undefined;
     if (this.#leftMs() <= 0)
       throw refusal('ttlSeconds', "The lock's requests take longer than its TTL allows. Give it a longer TTL.");
@@ -230,7 +239,7 @@ class Lock {
       try {
         await pause(timerDelayMs(Math.max(RETRY_MS / 5, this.#leftMs() - (this.#safeMs * 2) / 3)), signal);
         if (this.#leftMs() <= 0) this.#loseByTime();
-        // A renewal that is under way is not aborted by the release, which needs its tag.
+        // The release does not abort an in-flight renewal, because it needs the renewal's ETag.
         else if (!(await this.#renew(this.lost))) this.#lose('Its key has expired, or somebody else has changed it.');
         else if (!signal.aborted) this.#watchTtl();
         this.#failure = undefined;
@@ -240,7 +249,10 @@ class Lock {
     }
   }
 
-  /** The lock stays valid after a refusal, and a token may be renewed meanwhile. So the renewal is tried until the lock is lost. */
+  /**
+   * The lock stays valid after a rejected renewal, and an access token may be refreshed meanwhile. So
+   * the renewal is retried until the lock is lost.
+   */
   async #afterFailedRenewal(error: unknown, signal: AbortSignal): Promise<void> {
     this.#failure = error;
     if (isTransient(error)) return;
@@ -250,7 +262,7 @@ class Lock {
     await pause(Math.min(SLOW_RETRY_MS, this.#safeMs / 8), signal).catch(() => undefined);
   }
 
-  /** Returns `false` if the key is no longer this holder's. An earlier renewal without an answer may have changed its tag. */
+  /** Returns `false` if the key no longer belongs to this holder. An earlier renewal whose response was lost may have changed the ETag. */
   async #renew(signal: AbortSignal | undefined): Promise<boolean> {
     const options = this.#optionsOfRequest(signal);
     for (;;) {
@@ -278,7 +290,10 @@ class Lock {
     this.#lost.abort(this.#failure === undefined ? error : Object.assign(error, { cause: this.#failure }));
   }
 
-  /** A process that was paused may come here before its timers. @throws LOCK_LOST */
+  /**
+   * Checks the TTL directly, because a process that was paused may get here before its timers fire.
+   * @throws LOCK_LOST
+   */
   ensureHeld(): void {
     if (this.#leftMs() <= 0) this.#loseByTime();
     this.lost.throwIfAborted();
@@ -289,16 +304,19 @@ class Lock {
     this.#released.abort();
     clearTimeout(this.#lossTimer);
     await this.#renewing;
-    // Those behind it in the line need not wait for it.
+    // Leaves the lock's queue, so that later waiters need not wait for this one.
     if (this.#reservation && !this.#renewing)
       void this.#key.untilTurn(0, { timeoutMs: CLEAN_UP_MS_MAX, ...this.#reservation }).catch(() => undefined);
     if (this.#age === undefined) return;
-    // The tag may be outdated, or another node may answer.
+    // Retries with a read first: the ETag may be stale, or another node may respond.
     const failure = (await this.#remove(this.#etag)) && (await this.#remove());
     void this.#keepRemoving(failure);
   }
 
-  /** Goes on for the time of one request after a failure, and for as long as a request without an answer may still create the lock. */
+  /**
+   * Keeps trying to remove the lock: for the duration of one request after a failure, and for as long as
+   * a request with an unknown outcome may still create the lock.
+   */
   async #keepRemoving(first: Failure | undefined): Promise<void> {
     const [since, lateMs] = [stopwatch(), this.#requestMs + TRAVEL_MS];
     const mayAppear = (): boolean => (this.#sinceDoubt?.() ?? lateMs) < lateMs;
@@ -311,7 +329,7 @@ class Lock {
     if (failure) this.#warn(`could not be released, and may stay for ${this.#ttlSeconds} s`, failure.error);
   }
 
-  /** Deletes the key if it is this holder's. Without a tag, it reads first. */
+  /** Deletes the key if it belongs to this holder. Without a known ETag, it reads the key first. */
   async #remove(known?: string): Promise<Failure | undefined> {
     const options = this.#optionsOfRequest(undefined);
     try {
@@ -323,7 +341,7 @@ class Lock {
     }
   }
 
-  /** Once for each call of `lock`, and not for the process: the next failure may be days later. */
+  /** Warns once per `lock` call, not once per process: the next failure may be days later. */
   #warn(what: string, error: unknown): void {
     if (this.#warned.has(what)) return;
     this.#warned.add(what);
@@ -339,7 +357,7 @@ function isConditionFailure(error: unknown): boolean {
   return error instanceof MeridianRequestError && error.code === 'CONDITION_FAILED';
 }
 
-/** Whether the request has run out of time in the client's own queue, which says nothing about the nodes. */
+/** Whether the request timed out in the client's own queue, which says nothing about the nodes. */
 function wasQueued(error: unknown): boolean {
   return error instanceof MeridianUnreachableError && error.isTimeout && !error.wasSent;
 }
@@ -349,7 +367,10 @@ function ignoreConditionFailure(error: unknown): undefined {
   throw error;
 }
 
-/** Whether the same request may succeed later without a fix. A full quota has the status 507, but stays until somebody makes room. */
+/**
+ * Whether the error is transient, so that the same request may succeed later. An exceeded quota has
+ * the status 507, but persists until space is freed.
+ */
 function isTransient(error: unknown): boolean {
   if (!(error instanceof MeridianRequestError)) return error instanceof MeridianUnreachableError;
   return error.retry === 'retry' || error.retry === 'later' || (error.retry === 'check' && error.status >= 500);

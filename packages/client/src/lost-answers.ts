@@ -5,8 +5,8 @@ import { kindOf } from './internal/endings.ts';
 import { outcomeOfAnswer, repeatedEffectOf } from './retries.ts';
 
 /**
- * Marks the failure of a write that may have been applied, with the idempotency key by which the caller can finish it. A proxy's 503 is such
- * a failure too, although its status invites a retry.
+ * Wraps a sender to mark failed writes whose outcome is unknown, attaching the idempotency key with which the caller can
+ * retry. A proxy's 503 is such a failure too, although its status suggests that a retry is safe.
  */
 export function withDoubtsNamed(sender: Sender): Sender {
   return {

@@ -1,3 +1,5 @@
+// Maps each client option to its runtime validator (its kind).
+
 import {
   BOOLEAN,
   BOUND,
@@ -34,12 +36,13 @@ const isPem = (given: unknown): boolean => typeof given === 'string' || ArrayBuf
 const CA_CERTIFICATES = fitting('the PEM text of a certificate, or an array of them.', (given) =>
   [given].flat().every(isPem),
 );
-/** The one place that uses it refuses it by its name, with an error of its own. */
+/** Accepts anything here. The only code that uses such an option validates it, and rejects it by name with its own error. */
 const CHECKED_IN_USE = fitting('anything.', () => true);
 
 /**
- * The kind of each option, which is the same in every call that takes it. A condition or a bound is not `optional`, because a `null` there
- * usually comes from a read that found nothing, and the write must not go ahead without it. `false` is what `isWanted && option` leaves.
+ * The kind of each option, which is the same in every call that takes it. Conditions and the bounds `min` and `max` are
+ * not `optional`, because a `null` there usually comes from a read that found nothing, and the write must not proceed
+ * without them. `false` counts as unset where it can result from `isWanted && option`.
  */
 const KINDS = {
   endpoint: optional(ENDPOINT),
@@ -84,7 +87,7 @@ const KINDS = {
   prefix: optional(BOUND),
   start: optional(BOUND),
   end: optional(BOUND),
-  // A scan of Redis begins at 0.
+  // A Redis scan starts at cursor 0.
   cursor: optional(TEXT, '', 0, false),
   reverse: optional(FLAG),
   values: optional(FLAG),
@@ -115,14 +118,17 @@ const KINDS = {
 
 export type OptionName = keyof typeof KINDS;
 
-/** @throws MeridianRequestError INVALID_PARAMETER if it is of another kind */
+/**
+ * Validates one option, and returns its plain value.
+ * @throws MeridianRequestError INVALID_PARAMETER if the value is of the wrong kind
+ */
 export function option(name: OptionName, given: unknown): unknown {
   return given === undefined ? undefined : taken<unknown>(name, given, KINDS[name]);
 }
 
 /**
- * A copy of the named options as plain values, so that what was checked is what is sent.
- * @throws MeridianRequestError INVALID_PARAMETER for one of another kind
+ * Copies the named options as plain values, so that what was validated is what is sent.
+ * @throws MeridianRequestError INVALID_PARAMETER for an option of the wrong kind
  */
 export function plainOptions(given: object, names: readonly OptionName[]): Record<string | symbol, unknown> {
   const options: Record<string, unknown> = {};

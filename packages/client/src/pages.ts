@@ -3,8 +3,8 @@ import type { Listing } from './listing.ts';
 import type { ListPage } from './types.ts';
 
 /**
- * The pages of a listing, up to its `maxItems`. If the cluster refuses one of its own cursors, as after a change of its secret, the listing
- * goes on from the last key.
+ * Yields the pages of a listing, up to its `maxItems`. If the cluster rejects a cursor that it issued,
+ * as after a change of its secret, the listing resumes from the last key.
  */
 export async function* pagesOf<Value>(
   first: Listing,
@@ -20,7 +20,7 @@ export async function* pagesOf<Value>(
       if (!isOwnCursor || !(error instanceof MeridianRequestError) || error.code !== 'INVALID_CURSOR') throw error;
       listing = lastKey === undefined ? first : resumedFrom(lastKey, listing);
       const again = await read(listing);
-      // The start of a range belongs to it.
+      // A range includes its start, so the last key is filtered out.
       page = { ...again, items: again.items.filter(({ key }) => key !== lastKey) };
     }
     lastKey = page.items.at(-1)?.key ?? lastKey;

@@ -1,27 +1,33 @@
+// A `JSON.parse` that works around a V8 bug with escaped field names.
+
 type Reviver = (name: string, value: unknown) => unknown;
 
 const BLANKS_AND_COLON = /\s*:/y;
 
 /**
- * `JSON.parse` of some versions of V8, such as that of Node 26.10, compares the source of a field's name with the names of
- * earlier objects before it decodes the escapes. After `{"a":1,"\\":1}` it reads `{"a":1,"\n":1}` as the same object.
+ * Detects the bug. In some versions of V8, such as that of Node 26.10, `JSON.parse` compares the source text of a field name with
+ * the names of earlier objects before it decodes the escapes. After `{"a":1,"\\":1}` it parses `{"a":1,"
+ * ":1}` as the same object.
  */
 function misreadsNames(): boolean {
   const [first, second] = ['\\\\', '\\n'].map((name) => Object.keys(JSON.parse(`{"probe":1,"${name}":1}`)));
   return first?.[1] === second?.[1];
 }
 
-/** `JSON.parse`, with the right field names on every platform. Use it for whatever may be written back. */
+/** `JSON.parse`, with correct field names on every platform. Use it for anything that may be written back. */
 export const parseJson: (text: string, reviver?: Reviver) => unknown = misreadsNames()
   ? parseWithPlainNames
   : (text, reviver) => JSON.parse(text, reviver);
 
-/** Hides the names that have escapes from `JSON.parse`. The reviver does not get these names. */
+/**
+ * Replaces field names that contain escapes with placeholders while `JSON.parse` runs. The reviver
+ * does not receive the real names of these fields.
+ */
 export function parseWithPlainNames(text: string, reviver?: Reviver): unknown {
-  // This also reports an error of the syntax at its true position.
+  // This also reports a syntax error at its true position.
   const parsed: unknown = JSON.parse(text, reviver);
   if (!text.includes('\\')) return parsed;
-  // Nobody can have written the mark into a name before.
+  // The marker is random, so no existing name can contain it.
   const mark = `${Math.random()}:`;
   const names = new Map<string, string>();
   let [plain, copied] = ['', 0];

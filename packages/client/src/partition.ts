@@ -1,9 +1,9 @@
 import { TextEncoder } from './platform.ts';
 
 /*
- * The partition of a key, as nodes compute it: the top 10 bits of its XXH3-64 with the seed 0. The algorithm and its constants are those of
- * the xxHash specification, github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md. The client has no dependencies, so it has the forms for
- * 4 to 240 bytes itself.
+ * Computes a key's partition as nodes do: the top 10 bits of its XXH3-64 hash with seed 0. The algorithm and its
+ * constants follow the xxHash specification, github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md. The client
+ * has no dependencies, so it implements the variants for 4 to 240 bytes itself.
  */
 
 const BYTES_MAX = 240;

@@ -1,3 +1,5 @@
+// Builds the URL paths of requests, and validates the keys and namespace names in them.
+
 import { MeridianRequestError } from './errors.ts';
 import { refusal, TEXT, tagOf, taken } from './kinds.ts';
 import { TextEncoder } from './platform.ts';
@@ -7,10 +9,10 @@ export const DEFAULT_NAMESPACE = 'default';
 export const KEY_BYTES_MAX = 1_024;
 
 declare const IS_PATH: unique symbol;
-/** A path in which each name that a program has given is exactly one segment. */
+/** A URL path in which each application-supplied name is exactly one segment. */
 export type Path = string & { readonly [IS_PATH]: true };
 
-/** The tag for a path. Only other paths can be put into it, such as a `segment`. */
+/** The template tag for a `Path`. Only other paths can be interpolated, such as a `segment`. */
 export function path(fixed: TemplateStringsArray, ...parts: readonly Path[]): Path {
   return fixed.reduce((text, next, at) => `${text}${parts[at - 1]}${next}`) as Path;
 }
@@ -54,7 +56,7 @@ export function namespacePath(namespace: string): Path {
   return path`/namespaces/${segment('namespace', namespace)}`;
 }
 
-/** The path of one key. Refuses invalid keys before they are sent, with the server's error code. */
+/** The path of one key. Rejects invalid keys before they are sent, with the server's error code. */
 export function keyPath(namespace: string, key: string): Path {
   checkKey(key);
   return (keysPath(namespace) + encodeURIComponent(key)) as Path;

@@ -1,13 +1,15 @@
+// Retries requests that were rejected with `429`, honoring `Retry-After`.
+
 import type { HttpAnswer, Sender } from './connection.ts';
 import { isOverload } from './internal/endings.ts';
 import { pauseAfterRateLimitMs } from './internal/retry-policy.ts';
 
-/** For an answer that does not say how long to wait. */
+/** The wait if the response does not specify one. */
 const WAIT_MS = 1_000;
 
 /**
- * Sends a request again that a node refused with `429`, because it did nothing. Waits as long as the answer asks for, and gives up
- * if that is longer than the request may take.
+ * Wraps a sender to retry requests that a node rejected with `429`, which is safe because the node did nothing. Waits
+ * as long as the response specifies, and gives up if that would exceed the request's timeout.
  */
 export function withPatience(sender: Sender, defaultTimeoutMs: number): Sender {
   return {
@@ -17,7 +19,7 @@ export function withPatience(sender: Sender, defaultTimeoutMs: number): Sender {
     send: async (request) => {
       const deadlineMs = performance.now() + (request.timeoutMs ?? defaultTimeoutMs);
       let response = await sender.send(request);
-      // A rate limit admits a batch only as a whole, so the calls of an automatic one wait singly.
+      // A rate limit admits a batch only as a whole, so the calls of an automatic batch are retried individually instead.
       while (response.status === 429 && (request.routedLike === undefined || isOverload(response))) {
         const waitMs = pauseAfterRateLimitMs(waitOf(response), deadlineMs - performance.now(), Math.random());
         if (waitMs === undefined) break;

@@ -1,6 +1,7 @@
-// Jest with jsdom runs a program in a context without `fetch`, `TextEncoder` and `TextDecoder`. There the client uses those of Node.
+// Jest with jsdom runs a program in a context without `fetch`, `TextEncoder` and `TextDecoder`. There
+// the client falls back to Node's own.
 
-/** Not an import, so that tools that pack this file for browsers do not look for the module. */
+/** `node:vm` is not imported, so that browser bundlers do not try to resolve it. */
 function globalsWith(name: keyof typeof globalThis): typeof globalThis {
   if (name in globalThis) return globalThis;
   return globalThis.process?.getBuiltinModule?.('node:vm').runInThisContext('globalThis') ?? globalThis;
@@ -13,7 +14,7 @@ export function platformFetch(): typeof fetch {
   const globals = globalsWith('fetch');
   if (globals === globalThis) return fetch;
   return (input, init) => {
-    // Node refuses the signals of jsdom.
+    // Node rejects jsdom's abort signals.
     const end = new globals.AbortController();
     init?.signal?.addEventListener('abort', () => end.abort());
     return globals.fetch(input, { ...init, signal: end.signal });

@@ -1,26 +1,31 @@
+// Encodes a request's method and key so that proxies neither retry nor alter it, with a fallback format for older nodes.
+
 import { problemOf } from './errors.ts';
 
-/** What the first line of a request says. */
+/** The contents of an HTTP request line. */
 export interface Target {
   readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
-  /** A key in it is encoded as a whole, with its slashes. */
+  /** A key in the path is URL-encoded as a whole, including its slashes. */
   readonly path: string;
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>> | undefined;
 }
 
-/** `isNew`: nodes before 0.8.0 refuse it. */
+/** `isNew`: nodes before 0.8.0 reject this format. */
 type Form = Target & { readonly isNew: boolean };
 
 const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)([^/]*)$/;
-/** Proxies merge slashes, resolve dots, take a backslash for a slash, and refuse control characters. */
+/**
+ * Matches keys that are unsafe in a path: proxies merge slashes, resolve dot segments, treat a
+ * backslash as a slash, and reject control characters.
+ */
 const ALTERED_IN_PATHS = /(?:^|\/)\.{0,2}(?:\/|$)|[\\\p{Cc}]/u;
 
 /**
- * The form of a request that proxies neither repeat nor change. nginx repeats a `PUT` or `DELETE` at the next node when one fails, and the
- * answer to the second copy would be false. Apache refuses `%2F` in a path. So such a write is sent as a `POST`, with its method in the
- * query, and a key has plain slashes, or is in the query too.
- *
- * Older nodes must refuse the new form with a known answer. So it avoids the paths at which they take a `POST`: `/kv/` and `/kv/batch`.
+ * The request format that proxies neither retry nor alter. nginx retries a failed `PUT` or `DELETE` on the next node, and
+ * the response to the duplicate would be wrong. Apache rejects `%2F` in a path. So such a write is sent as a `POST` with its
+ * method in the query, and a key either has unescaped slashes or moves to the query too.
+ * Older nodes must reject the new format with a recognizable response. So it avoids the paths at which
+ * they accept a `POST`: `/kv/` and `/kv/batch`.
  */
 export function proxySafeForm(request: Target): Form {
   const { method, query } = request;
@@ -35,21 +40,21 @@ export function proxySafeForm(request: Target): Form {
   return isRetriedByProxies ? { method: 'POST', path: form.path, query: { ...query, method }, isNew: true } : form;
 }
 
-/** The form that all nodes take. A key has plain slashes unless they could change it. */
+/** The format that all nodes accept. A key's slashes are unescaped, unless a proxy could then alter the key. */
 export function olderForm(request: Target): Form {
   const { method, path, query } = request;
   const hasPlainSlashes = path.includes('%2F') && !ALTERED_IN_PATHS.test(keyIn(request)?.key ?? '');
   return { method, path: hasPlainSlashes ? path.replaceAll(/%2F(?=[^/]*$)/g, '/') : path, query, isNew: false };
 }
 
-/** The key is empty for the deletion of a prefix. */
+/** Splits a key path into its base and its key. The key is empty for a prefix delete. */
 function keyIn({ method, path }: Target): { readonly keys: string; readonly key: string } | undefined {
   const [, keys, key = ''] = KEY_PATH.exec(path) ?? [];
   if (keys === undefined || method === 'POST' || (method === 'GET' && key === '')) return undefined;
   return { keys, key: decodeURIComponent(key) };
 }
 
-/** Whether a node has refused the new form as such, and so has done nothing. */
+/** Whether a node rejected the new format itself, and therefore did nothing. */
 export function refusesNewForm(response: { readonly status: number; readonly bytes: Uint8Array }): boolean {
   if (response.status !== 400) return response.status === 405;
   const { code, figures } = problemOf(response);

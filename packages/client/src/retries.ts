@@ -1,3 +1,5 @@
+// Classifies requests and their outcomes: whether a request is safe to repeat, and whether it may have been applied.
+
 import { ERRORS, isErrorCode } from '../../core/src/base/errors.ts';
 import type { HttpAnswer, HttpRequest, RepeatedEffect } from './connection.ts';
 import { MeridianRequestError, MeridianUnreachableError, problemOf } from './errors.ts';
@@ -5,7 +7,7 @@ import { isFrameworkSignal } from './runtimes.ts';
 
 /**
  * The outcome of a request that was sent to a node.
- * - `decided`: it was applied, or refused for a reason that holds at every node.
+ * - `decided`: it was applied, or rejected for a reason that applies at every node.
  * - `not-applied`: this node did nothing. Another node may be able to apply it.
  * - `unknown`: it may have been applied, or may still be.
  */
@@ -14,12 +16,12 @@ export type Outcome = 'decided' | 'not-applied' | 'unknown';
 export function repeatedEffectOf({ method, headers, repeated }: HttpRequest): RepeatedEffect {
   if (repeated) return repeated;
   if (method === 'GET') return 'none';
-  // Namespaces of mode strong apply the key once. Others refuse requests with a key, so they never apply one twice
-  // either.
+  // Strong namespaces apply a write once per idempotency key. Other namespaces reject requests with such
+  // a key, so they never apply one twice either.
   return headers?.['idempotency-key'] === undefined ? 'again' : 'same';
 }
 
-/** Whether this is a write with an id and a ticket. Any node can settle its outcome. */
+/** Whether this is a write with an id and a ticket. Any node can resolve its outcome. */
 export function isRetryable({ identify, repeated }: HttpRequest): boolean {
   return identify !== undefined && repeated === 'same';
 }
@@ -29,9 +31,9 @@ export function outcomeOfAnswer(response: HttpAnswer): Outcome {
   return outcomeOfCode(problemOf(response).code);
 }
 
-/** For a failure on the side of the server. */
+/** The outcome of a server-side failure, from its error code. */
 export function outcomeOfCode(code: string): Outcome {
-  // A proxy may send this answer after it forwarded the request, so only error codes of a node count.
+  // A proxy may send this response after forwarding the request, so only a node's error codes are trusted.
   if (!isErrorCode(code)) return 'unknown';
   const { retry } = ERRORS[code];
   if (retry === 'retry' || retry === 'later') return 'not-applied';
@@ -43,7 +45,7 @@ export function outcomeOfError(error: unknown): Outcome {
   return isUnsent ? 'not-applied' : 'unknown';
 }
 
-/** Whether a write that a call of the client has failed with this error may have been applied, or may still be. */
+/** Whether a write whose call failed with this error may have been applied, or may still be. */
 export function mayBeApplied(error: unknown): boolean {
   if (error instanceof MeridianRequestError) return error.status >= 500 && error.retry === 'check';
   return outcomeOfError(error) === 'unknown';

@@ -1,13 +1,13 @@
 import { pause } from './patience.ts';
 
-/** How long a call waits for each call ahead of it. An edge runtime may have dropped one, or one may itself wait for this call. */
+/** The maximum wait per call ahead in the queue. An edge runtime may have dropped that call, or it may itself be waiting for this call. */
 const WAIT_PER_CALL_MS_MAX = 1_000;
 
-/** Lets the calls of one client that have lost a race for a key try again one after the other, instead of racing each other again. */
+/** Serializes the retries of a client's calls that lost a race for a key, so that they do not race each other again. */
 export class RetryQueue {
   readonly #queues = new Map<string, Set<Promise<void>>>();
 
-  /** Runs `work` after the earlier calls with this name, or once it has waited too long. */
+  /** Runs `work` after the earlier calls with this name, or once the wait times out. */
   async run<Result>(name: string, signal: AbortSignal | undefined, work: () => Promise<Result>): Promise<Result> {
     const queue = this.#queues.get(name) ?? new Set();
     const [previous, waitMs] = [[...queue].at(-1), WAIT_PER_CALL_MS_MAX * queue.size];

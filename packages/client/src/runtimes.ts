@@ -1,15 +1,16 @@
-/** What a request adds to the options of `fetch`, so that its answer comes from a node and not from a cache. */
+// Detects runtimes and frameworks (browsers, Next.js, Cloudflare Workers), and works around their quirks.
+
+/** The additions to a request's `fetch` options that make its response come from a node rather than a cache. */
 export interface Uncached {
   readonly options: { readonly cache?: 'no-store' };
   readonly headers: Readonly<Record<string, string>>;
 }
 
 /**
- * Frameworks such as Next.js replace `fetch` with one that keeps answers, also those to writes, whatever their `Cache-Control` says. The
- * option `cache` turns that off. Where it is overruled or unknown, a header that differs in each request keeps an answer from being found
- * again, or shared between requests. Nodes ignore that header.
- *
- * Browsers get neither. They obey the `Cache-Control` of the nodes, and with the option Chrome sends a CORS preflight for every request.
+ * Frameworks such as Next.js replace `fetch` with a version that caches responses, even to writes, regardless of
+ * `Cache-Control`. The `cache` option disables that. Where the option is overridden or unsupported, a header that is unique per
+ * request prevents cache hits and the sharing of a response between requests. Nodes ignore that header.
+ * Browsers get neither. They obey the nodes' `Cache-Control`, and with the option Chrome sends a CORS preflight for every request.
  */
 export function uncachedRequests(): () => Uncached {
   if (isBrowser()) return () => ({ options: {}, headers: {} });
@@ -27,11 +28,11 @@ function nonce(): string {
 }
 
 export function isInNextJs(): boolean {
-  // Deno would ask for the permission to read the environment.
+  // In Deno, reading the environment would trigger a permission prompt.
   return typeof process !== 'undefined' && process.versions?.deno === undefined && Boolean(process.env?.NEXT_RUNTIME);
 }
 
-/** A number from 0 to 1 that spreads clients, and need not be unpredictable. See `nonce` for Next.js. */
+/** A pseudo-random number from 0 to 1 for spreading clients over nodes. It need not be unpredictable. See `nonce` for Next.js. */
 export function lot(): number {
   return isInNextJs() ? (performance.now() * 7_919.317) % 1 : Math.random();
 }
@@ -51,8 +52,8 @@ function acceptsCacheOption(): boolean {
 }
 
 /**
- * Whether a framework has thrown this from its `fetch`, in place of sending the request. Next.js does so to learn that a page cannot be
- * rendered in advance, and recognizes only the very object that it threw.
+ * Whether a framework threw this from its `fetch` instead of sending the request. Next.js does so to detect
+ * that a page cannot be prerendered, and recognizes only the exact object that it threw.
  */
 export function isFrameworkSignal(error: unknown): boolean {
   const { digest, code, $$typeof: kind } = (error ?? {}) as Readonly<Record<string, unknown>>;

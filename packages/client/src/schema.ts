@@ -1,3 +1,5 @@
+// Validates values against the schema that a call supplies.
+
 import { MeridianRequestError } from './errors.ts';
 import type { Schema } from './standard-schema.ts';
 import type { Entry } from './types.ts';
@@ -7,7 +9,7 @@ const REPAIR =
   'To repair it, call `update` without `schema` and return a value that fits, with the option `merge` if the key has siblings. If updates of two regions have mixed its fields, `whole: true` prevents that.';
 
 /**
- * Returns what the schema makes of a value.
+ * Validates a value, and returns the schema's output.
  * @throws MeridianRequestError SCHEMA_MISMATCH
  */
 export async function checked<Value>(
@@ -32,12 +34,12 @@ export async function checked<Value>(
   );
 }
 
-/** Checks what a read would make of a value that is about to be written. */
+/** Validates a value that is about to be written, in the form in which it would be read back. */
 export async function checkReadBack(schema: Schema<unknown>, value: unknown, key: string): Promise<void> {
   await checked(schema, value, key, true, 'the value as it would be read back, with strings for dates and bytes,');
 }
 
-/** Checks the value of an entry, and its siblings. */
+/** Validates the value of an entry, and its siblings. */
 export async function checkedEntry<Value, Found extends Entry<Value> = Entry<Value>>(
   schema: Schema<Value>,
   entry: Found,

@@ -1,23 +1,23 @@
 import { ByteReader } from '../../core/src/base/bytes.ts';
 
-/** The number of characters of the signature at the end of a token. */
+/** The length in characters of the signature at the end of a token. */
 const SIGNATURE_LENGTH = 22;
 
 /** Proxies often allow 8 KiB for a header. */
 const SENT_LENGTH_MAX = 7_500;
 
 /**
- * What a client has read and written, as tokens signed by nodes. Usually this is one token, because the token of an
- * answer covers the one of the request. Parallel requests, and requests to several nodes, get tokens that do not cover
- * each other. These are kept until a node has merged them.
+ * Tracks what a client has read and written, as tokens signed by nodes. Usually this is one token, because a
+ * response's token covers the request's token. Concurrent requests, and requests to several nodes, return tokens
+ * that do not cover each other. These are all kept until a node merges them.
  */
 export class Session {
   #tokens: readonly string[];
-  /** What each token covers, so that it is decoded once. */
+  /** A cache of what each token covers, so that it is decoded only once. */
   readonly #decoded = new Map<string, ReadonlyMap<string, number>>();
   #sentLengthMax = SENT_LENGTH_MAX;
   #ends = 0;
-  /** Whether the session has ended, and no call at the level `session` has failed for that yet. */
+  /** Whether the session has ended, and that has not yet been reported by failing a call at the level `session`. */
   isEndUntold = false;
 
   /** @param text the `text` of another session */
@@ -29,7 +29,10 @@ export class Session {
     return this.#tokens.length === 0 ? undefined : this.#tokens.join(',');
   }
 
-  /** What a request carries: the whole `text` if it fits in a header. Otherwise the answer joins the first tokens, which makes room. */
+  /**
+   * The tokens to send with a request: the whole `text` if it fits in a header. Otherwise the first
+   * tokens, which the response merges, making room for the rest.
+   */
   get toSend(): string | undefined {
     const { text } = this;
     if (text === undefined || text.length <= this.#sentLengthMax) return text;
@@ -38,8 +41,9 @@ export class Session {
   }
 
   /**
-   * @param sent what was sent with the request; the answer's token covers it
-   * @param added a short token of only that which the answer has added, if the node sends one
+   * Adds the token from a response.
+   * @param sent the tokens sent with the request, which the response's token covers
+   * @param added a short token that covers only what the response added, if the node sends one
    */
   add(token: string, sent: string | undefined, added?: string): void {
     if (sent === this.text) {
@@ -54,14 +58,14 @@ export class Session {
     for (const known of this.#decoded.keys()) if (!this.#tokens.includes(known)) this.#decoded.delete(known);
   }
 
-  /** How often the session has ended, and begun anew. */
+  /** How many times the session has ended and restarted. */
   get ends(): number {
     return this.#ends;
   }
 
   /**
-   * Ends the session after a node has refused these tokens, unless they have all been replaced or dropped since. The other tokens go too:
-   * most are signed with the same secret, and each would end the session once more.
+   * Ends the session after a node rejected these tokens, unless they have all been replaced or dropped since. The other
+   * tokens are dropped too: most are signed with the same secret, and each would end the session again.
    */
   onRefused(sent: string): void {
     if (!sent.split(',').some((token) => this.#tokens.includes(token))) return;
@@ -71,19 +75,19 @@ export class Session {
     this.isEndUntold = true;
   }
 
-  /** For a node or proxy that has found the headers too large. Returns whether the next request can carry less. */
+  /** Call when a node or proxy rejects the headers as too large. Returns whether the next request can carry fewer tokens. */
   sendLessThan(sent: string | undefined): boolean {
     if (!sent?.includes(',')) return false;
     this.#sentLengthMax = Math.floor(sent.length / 2);
     return true;
   }
 
-  /** The fewest tokens that cover all others: for each store, the one with the latest write. */
+  /** The fewest tokens that cover all others: for each store, the token with the latest write. */
   #latest(texts: readonly string[]): readonly string[] {
     const most = new Map<string, { readonly text: string; readonly sequence: number }>();
     for (const text of texts) {
       const seen = this.#decoded.get(text) ?? seenBy(text);
-      // Tokens of later releases may be unreadable.
+      // Tokens from later releases may be unreadable.
       if (!seen) return texts.slice(0, 1);
       this.#decoded.set(text, seen);
       for (const [store, sequence] of seen)
@@ -93,7 +97,7 @@ export class Session {
   }
 }
 
-/** The latest write of each store that the token covers, by the store's id. */
+/** The sequence number of the latest write that the token covers, per store id. */
 function seenBy(token: string): ReadonlyMap<string, number> | undefined {
   try {
     const reader = new ByteReader(payloadOf(token));

@@ -1,33 +1,40 @@
+// Limits the number of in-flight requests, and queues the rest.
+
 import { MeridianUnreachableError } from './errors.ts';
 
-/** The option with which a lock, or a transaction that others wait for, keeps its requests out of the queue. */
+/** The option with which a lock, or a transaction that others are waiting for, lets its requests bypass the queue. */
 export const SKIPS_QUEUE: unique symbol = Symbol('skipsQueue');
 
 export interface WithSkipsQueue {
   readonly [SKIPS_QUEUE]?: boolean | undefined;
 }
 
-/** The share of its timeout that a request may spend in the queue. If it were sent later, the outcome of a write could stay unknown. */
+/**
+ * The fraction of its timeout that a request may spend in the queue. If it were sent later, the outcome of a write could remain unknown.
+ */
 const QUEUED_SHARE = 0.9;
-/** How often a waiting request looks for slots that nobody has handed on. */
+/** How often a waiting request checks for expired slots that were never released. */
 const EXPIRY_CHECK_MS = 500;
-/** How often a waiting request looks for its slot in Cloudflare Workers. */
+/** How often a waiting request polls for its slot in Cloudflare Workers. */
 const POLL_MS = 5;
-/** Reads always get this share of the bound, on top of it if necessary. A full second bound would exceed common limits on open files. */
+/**
+ * Reads are guaranteed this fraction of the limit, exceeding the limit if necessary. A separate full
+ * limit for reads would exceed common limits on open files.
+ */
 const READ_RESERVE_SHARE = 1 / 16;
 
 const ADVICE = 'Use `batch` to send many operations in one request';
 
-/** The right to have one request in flight. */
+/** A permit for one in-flight request. */
 export interface Slot {
   /** May be called more than once. */
   release(): void;
-  /** Lets the slot lapse later, for a long answer. */
+  /** Postpones the slot's expiry, for a large response. */
   prolong(ms: number): void;
 }
 
 export interface Claim {
-  /** When the request's timeout began, on the clock of `performance.now()`. */
+  /** When the request's timeout started, on the `performance.now()` clock. */
   readonly startedMs: number;
   readonly timeoutMs: number;
   /** How much longer than its timeout the request may be in flight. */
@@ -44,22 +51,21 @@ interface Waiter {
 }
 
 interface Queue {
-  /** The slots in use, with the time at which each lapses. */
+  /** The slots in use, each with its expiry time. */
   readonly taken: Map<Slot, number>;
   readonly waiters: Set<Waiter>;
 }
 
 /**
- * Bounds the requests in flight to one node, and lets the others wait in order. Reads have their own queue and a reserve of slots, because
- * writes may hold theirs for a round trip between regions.
- *
- * Edge runtimes drop the timers and promises of a request that has ended, so a slot may never be released, and a waiter may never wake.
- * Therefore a slot lapses when its request must be over, and each waiter has a timer of its own.
+ * A semaphore that limits the in-flight requests to one node, and queues the others in order. Reads have their own
+ * queue and reserved slots, because writes may hold their slots for a round trip between regions.
+ * Edge runtimes drop the timers and promises of a finished request, so a slot may never be released, and a waiter may never
+ * wake. Therefore a slot expires when its request must have ended, and each waiter has its own timer.
  */
 export class Slots {
   readonly #endpoint: string;
   readonly #max: number;
-  /** Completes "requests in flight" in an error. */
+  /** The text that follows "requests in flight" in an error message. */
   readonly #where: string;
   readonly #reads: Queue = { taken: new Map(), waiters: new Set() };
   readonly #writes: Queue = { taken: new Map(), waiters: new Set() };
@@ -75,14 +81,14 @@ export class Slots {
     return this.#reads.waiters.size + this.#writes.waiters.size > 0;
   }
 
-  /** `undefined` if the request has to wait. */
+  /** Takes a free slot. Returns `undefined` if the request has to wait. */
   takeNow(claim: Claim): Slot | undefined {
     this.#reclaimExpired();
     const queue = this.#queueOf(claim);
     return this.#hasRoom(queue) && queue.waiters.size === 0 ? this.#take(claim) : undefined;
   }
 
-  /** @throws MeridianUnreachableError if the time is over first; the reason of the signal if it aborts */
+  /** @throws MeridianUnreachableError if the wait times out; the reason of the signal if it aborts */
   async wait(claim: Claim): Promise<Slot> {
     return (await this.#wait(claim, false)) as Slot;
   }
@@ -92,14 +98,14 @@ export class Slots {
     return this.#wait(claim, true);
   }
 
-  /** Makes the callers of `waitOrMove` choose their node again, in the order of their arrival. */
+  /** Makes the callers of `waitOrMove` choose their node again, in arrival order. */
   dismiss(): void {
     for (const { waiters } of [this.#reads, this.#writes])
       for (const waiter of waiters) if (waiter.mayMove) this.#end(waiter, undefined);
   }
 
   #queueOf({ isRead }: Claim): Queue {
-    // A bound of 1 is how programs keep their calls in order.
+    // With a limit of 1, reads and writes share a queue: programs use that limit to keep their calls in order.
     return isRead && this.#max > 1 ? this.#reads : this.#writes;
   }
 
@@ -146,9 +152,9 @@ export class Slots {
     const { taken } = this.#queueOf(claim);
     const slot: Slot = {
       release: () => {
-        // Node's `fetch` frees a connection only in the next turn of the event loop. A request that came sooner would open another.
+        // Node's `fetch` frees a connection only in the next event loop turn. An earlier request would open another connection.
         if (taken.has(slot) && this.hasWaiters) {
-          // The timer may be dropped too.
+          // Shortens the slot's expiry, because the timer below may be dropped too.
           taken.set(slot, performance.now() + EXPIRY_CHECK_MS);
           setTimeout(() => this.#releaseAndAdmit(slot, claim), 0);
         } else taken.delete(slot);
@@ -179,12 +185,12 @@ export class Slots {
   #admit(): void {
     for (let waiter = this.#next(); waiter; waiter = this.#next()) {
       if (performance.now() < queueDeadlineMs(waiter.claim)) this.#end(waiter, this.#take(waiter.claim));
-      // Its own timer fails it.
+      // The waiter has timed out, and its own timer will reject it.
       else this.#queueOf(waiter.claim).waiters.delete(waiter);
     }
   }
 
-  /** A free slot goes to the queue that holds fewer, so that neither starves. */
+  /** A free slot goes to the queue that holds fewer slots, so that neither starves. */
   #next(): Waiter | undefined {
     const queues = [this.#writes, this.#reads].filter((queue) => queue.waiters.size > 0 && this.#hasRoom(queue));
     const [first] = queues.sort((one, other) => one.taken.size - other.taken.size);
@@ -210,8 +216,8 @@ export class Slots {
 }
 
 /**
- * Before the compatibility date 2024-10-14, workerd resumes a promise in the request that has settled it, and cancels the request that was
- * waiting. So a waiter there takes its slot from its own timer.
+ * Before the compatibility date 2024-10-14, workerd resumes a promise in the request that settled it, and cancels
+ * the request that was waiting. So there a waiter polls for its slot with its own timer.
  */
 function resumesInOtherRequests(): boolean {
   return (globalThis as { navigator?: { userAgent?: string } }).navigator?.userAgent === 'Cloudflare-Workers';

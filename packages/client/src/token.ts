@@ -6,7 +6,7 @@ export { isBearerToken };
 /** The text of an API token or a JWT, or a function that returns it. */
 export type Token = string | (() => string | Promise<string>);
 
-/** Sends the token with each request. A function is called for each request, so that it can renew the token. */
+/** Wraps a sender to add the token to each request. A token function is called per request, so that it can renew the token. */
 export function withToken(sender: Sender, token: Token | undefined): Sender {
   if (token === undefined) return sender;
   const authorization = authorizationOf(token);
@@ -24,12 +24,15 @@ export function withToken(sender: Sender, token: Token | undefined): Sender {
   };
 }
 
-/** The header `Authorization`, or a function that asks the application for it. @throws TypeError */
+/**
+ * The `Authorization` header, or a function that gets it from the application.
+ * @throws TypeError
+ */
 export function authorizationOf(token: Token): string | (() => Promise<string>) {
   return typeof token === 'function' ? async () => bearer(await token()) : bearer(token);
 }
 
-/** Checks the token here, because `fetch` would quote it in its error. */
+/** Validates the token here, because `fetch` would quote an invalid token in its error. */
 function bearer(token: string): string {
   const text = typeof token === 'string' ? token.trim() : '';
   if (!isBearerToken(text)) throw new TypeError('The option `token` is not the text of one token.');

@@ -1,4 +1,7 @@
-/** The option with which `update` and `lock` name their turn on a busy key. It becomes the header `Meridian-Turn`. */
+/**
+ * The option with which `update` and `lock` identify their reservation (a place in the queue) on a hot
+ * key. Sent as the header `Meridian-Turn`.
+ */
 export const TURN: unique symbol = Symbol('turn');
 
 export interface WithTurn {

@@ -1,3 +1,5 @@
+// Warnings about effects of `update` that its caller may not expect.
+
 import { warnOnce } from './given-options.ts';
 
 const WHOLE =
@@ -14,10 +16,10 @@ const WARNINGS = {
   loserReplaced: `\`update\` has replaced the loser of a conflict, because its function gets only the first of the siblings. ${REMEDY}`,
 };
 
-/** What an update has done that its caller may not expect. */
+/** An effect of an update that its caller may not expect. */
 export type Surprise = keyof typeof WARNINGS;
 
-/** The warnings name no key, because that of a session is a secret. */
+/** The warnings do not include the key, because the key of a user session is a secret. */
 export function warnOf(surprise: Surprise): void {
   warnOnce(WARNINGS[surprise], WARNINGS[surprise]);
 }

@@ -1,3 +1,5 @@
+// Helpers for interpreting the values that reads return: text, Redis collections and sibling contexts.
+
 import { COLLECTION_MEDIA, valueForm } from '../../core/src/base/media-types.ts';
 import { TextDecoder } from './platform.ts';
 import type { ValueSeen } from './types.ts';
@@ -8,7 +10,7 @@ export function textOf({ value, encoding, contentType }: Partial<ValueSeen>): st
   return isText && typeof value === 'string' ? value : undefined;
 }
 
-/** Whether a value is a hash or a set of Redis. Both read as JSON objects. */
+/** Whether a value is a Redis hash or set. Both are read as JSON objects. */
 export function collectionKindOf({ contentType }: Partial<ValueSeen>): 'hash' | 'set' | undefined {
   if (contentType === COLLECTION_MEDIA.hash) return 'hash';
   return contentType === COLLECTION_MEDIA.set ? 'set' : undefined;
@@ -30,7 +32,7 @@ export function withText<Seen extends WithSiblings>(seen: Seen): Seen {
   return { ...rest, value: text } as Seen;
 }
 
-/** `undefined` if it is not base64 of valid UTF-8. */
+/** Decodes base64 to text. `undefined` if the input is not base64 of valid UTF-8. */
 function decoded(base64: string): string | undefined {
   try {
     const bytes = Uint8Array.from(atob(base64), (unit) => unit.charCodeAt(0));
@@ -41,7 +43,7 @@ function decoded(base64: string): string | undefined {
 }
 
 interface WithContexts {
-  /** Of a sibling itself. */
+  /** Set if the entry is itself a sibling. */
   readonly valueContext?: string | undefined;
   readonly siblings?: readonly { readonly valueContext?: string | undefined }[] | undefined;
 }

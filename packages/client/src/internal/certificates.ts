@@ -1,3 +1,5 @@
+// Validates the client's TLS certificates, and caches a TLS context per set of certificates.
+
 import type { Agent } from 'node:https';
 import type { SecureContext } from 'node:tls';
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
@@ -19,7 +21,7 @@ let lastId = 0;
 
 /** @throws TypeError on platforms without `node:tls`, and if a certificate or key cannot be used */
 export function certificatesOf({ ca, clientCertificate }: TlsOptions): Certificates {
-  // Not an import, so that tools that pack this file for browsers do not look for the module.
+  // Not imported, so that browser bundlers do not try to resolve the module.
   const tls = globalThis.process?.getBuiltinModule?.('node:tls');
   if (!tls)
     throw new TypeError(

@@ -11,17 +11,17 @@ import { WriteIds } from './write-ids.ts';
 
 const TIMEOUT_MS_DEFAULT = 10_000;
 
-/** The way from a client to its nodes, without a session. The clients that `withSession` returns share it. */
+/** A client's session-independent path to its nodes: network, retries and batching. Shared by the clients that `withSession` returns. */
 export class Channel {
   readonly sender: Sender;
   readonly timeoutMs: number;
   readonly network: Network;
-  /** `undefined` if the options rule batching out. */
+  /** `undefined` if the options disable batching. */
   readonly batcher: Batcher | undefined;
   readonly #endpoints: Sender;
   readonly #batchesAlways: boolean;
 
-  /** @throws TypeError for a wrong option */
+  /** @throws TypeError for an invalid option */
   constructor(options: ClientOptions | ClusterOptions) {
     const { endpoint, endpoints = [], timeoutMs, maxInFlight, autoBatch, ...rest }: Partial<ClusterOptions> = options;
     this.timeoutMs = timeoutMs ?? TIMEOUT_MS_DEFAULT;
@@ -35,13 +35,16 @@ export class Channel {
     );
     const patient = withPatience(withToken(withDoubtsNamed(this.#endpoints), rest.token), this.timeoutMs);
     this.sender = new WriteIds(patient, this.timeoutMs);
-    // A receipt and the text for `parse` are those of one response.
+    // Receipts and a custom `parse` need a separate response per call.
     const isSingle = autoBatch === false || maxInFlight === 1 || Boolean(rest.receipt) || rest.parse !== undefined;
     this.batcher = isSingle ? undefined : new Batcher(this.#endpoints.endpoint);
     this.#batchesAlways = autoBatch === true;
   }
 
-  /** Whoever has replaced `fetch` expects a request for each call, and edge runtimes drop the work of a request that has ended. */
+  /**
+   * Whether calls are batched. By default, not over `fetch`: code that replaces `fetch` expects one
+   * request per call, and edge runtimes drop the pending work of a finished request.
+   */
   get batches(): boolean {
     return this.#batchesAlways || this.network.isDirect;
   }

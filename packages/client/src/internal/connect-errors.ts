@@ -1,5 +1,5 @@
-// Node gives the same error codes to a failed TLS handshake and to a connection that fails after the request was sent. So the errors of
-// connection attempts are recorded where they occur. Other runtimes only emulate these hooks, and record nothing.
+// Node.js uses the same error codes for a failed TLS handshake and for a connection that fails after the request was sent. So
+// connection errors are recorded where they occur. Other runtimes only emulate these hooks, and record nothing.
 
 import type { ClientRequest } from 'node:http';
 
@@ -7,14 +7,14 @@ const connectErrors = new WeakSet<Error>();
 const CHANNEL = 'undici:client:connectError';
 let fetches = 0;
 
-/** Whether `error` certainly occurred before the connection was ready for a request. */
+/** Whether `error` definitely occurred before the connection was ready for a request. */
 export function isConnectError(error: unknown): boolean {
   return connectErrors.has(error as Error);
 }
 
 /**
- * Records the connection errors of Node's `fetch`, which passes the same objects on as the `cause` of its errors. Returns the function that
- * ends this, because a subscription would keep a test's whole context alive in Jest.
+ * Records the connection errors of Node's `fetch`, which exposes the same objects as the `cause` of its errors. Returns a
+ * function that stops the recording, because in Jest a subscription would keep a test's whole context alive.
  */
 export function recordConnectErrorsOfFetch(): (() => void) | undefined {
   const channels = isNode() ? process.getBuiltinModule?.('node:diagnostics_channel') : undefined;

@@ -11,24 +11,24 @@ export function kindOf(request: HttpRequest): CallKind {
   if (repeated === 'none') return 'read';
   if (request.identify) return repeated === 'same' ? 'retryable' : 'identified';
   if (repeated === 'again') return 'plain';
-  // A caller with `onDoubt` repeats its requests itself.
+  // A caller with `onDoubt` does its own retries.
   return request.headers?.['idempotency-key'] === undefined || request.onDoubt ? 'repeatable' : 'keyed';
 }
 
 export function endingOfResponse(response: HttpAnswer, { isLookup, isRetry }: Partial<Attempt> = {}): Ending {
   const { status, headers } = response;
   if (isLookup) {
-    // A gateway may have removed the header, but a node responds to a lookup with a success only if it has the result.
+    // A gateway may have removed the header, but a lookup succeeds only if the node has the result.
     if (headers.has('meridian-replayed') || (status < 300 && headers.has('meridian-region'))) return 'done';
   } else if (status < 400) return 'done';
-  // The key has stored the result of this retry.
+  // A ticket in the response means that the result of this retry is stored with the key.
   const hasTicket = headers.has('meridian-ticket');
   if (isRetry && hasTicket) return 'done';
   if (status < 500 && hasTicket) return 'postponed';
   return endingOfStatus(status, status < 500 && status !== 408 ? undefined : problemOf(response).code);
 }
 
-/** For an error. */
+/** Classifies an error status. */
 export function endingOfStatus(status: number, code = ''): Ending {
   if (status < 500 && status !== 408) return status === 429 ? 'postponed' : 'rejected';
   return isErrorCode(code) ? ENDINGS[outcomeOfCode(code)] : 'gateway';
@@ -44,7 +44,7 @@ export function endingOfError(error: unknown, kind: CallKind): Ending {
   return kind === 'read' && isReset ? 'broken' : 'unsent';
 }
 
-/** Whether a node has too much to do. Unlike a rate limit, that is no reason to split a batch. */
+/** Whether the node is overloaded. Unlike a rate limit, overload is no reason to split a batch. */
 export function isOverload(response: HttpAnswer): boolean {
   return response.status === 429 && problemOf(response).figures.limit === 'nodeLoad';
 }

@@ -1,14 +1,14 @@
 import { MeridianUnreachableError } from '../errors.ts';
 import { atTurnEnd } from './turn-end.ts';
 
-/** Counts the unfinished work of a client, so that `close` can wait for it. */
+/** Counts a client's in-flight work, so that `close` can wait for it. */
 export class Lifetime {
   readonly #endpoint: () => string;
-  /** That of the client whose connections this one uses. */
+  /** The lifetime of the client whose connections this client shares. */
   readonly #parent: Lifetime | undefined;
   readonly #listeners = new Set<(reason: Error) => void>();
   #running = 0;
-  /** The calls that make several requests. After `close`, requests are accepted until these have ended. */
+  /** The number of running calls that make several requests. After `close`, requests are still accepted until these calls end. */
   #longCalls = 0;
   #isClosing = false;
   #onIdle: (() => void) | undefined;
@@ -19,7 +19,10 @@ export class Lifetime {
     this.#parent = parent;
   }
 
-  /** For each request. Call `leave` when it has ended. @throws MeridianUnreachableError if the client is closed */
+  /**
+   * Registers a request. Call `leave` when it ends.
+   * @throws MeridianUnreachableError if the client is closed
+   */
   enter(isLongCall = false): void {
     if (this.#isClosing && (isLongCall || this.#longCalls === 0)) throw this.#closedError();
     this.#parent?.enter(isLongCall);
@@ -43,7 +46,10 @@ export class Lifetime {
     }
   }
 
-  /** Calls `end` when the client is closed. Returns the function that cancels this. @throws like `enter` */
+  /**
+   * Calls `end` when the client is closed. Returns a function that unregisters it.
+   * @throws like `enter`
+   */
   whenClosing(end: (reason: Error) => void): () => void {
     if (this.#isClosing) throw this.#closedError();
     const cancelAtParent = this.#parent?.whenClosing(end);
@@ -60,7 +66,7 @@ export class Lifetime {
   }
 
   async #untilIdle(): Promise<void> {
-    // A call that has just begun may not have reached its request yet.
+    // A call that has just started may not have issued its request yet.
     await new Promise<void>(atTurnEnd);
     this.#isClosing = true;
     for (const end of this.#listeners) end(this.#closedError());

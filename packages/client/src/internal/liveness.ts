@@ -1,6 +1,6 @@
 /**
- * Whether a node has gone silent: it has left a request without a response, has sent nothing else since, and another node responds.
- * Watches cannot tell that themselves for many seconds, because their node may simply have no events.
+ * Detects an unresponsive node: a request to it is overdue, it has sent nothing else since, and another node responds.
+ * Watches would need many seconds to detect this themselves, because their node may simply have no events.
  */
 export class Liveness {
   readonly #listeners = new Set<() => void>();
@@ -11,7 +11,7 @@ export class Liveness {
     return this.#listeners.size > 0;
   }
 
-  /** How often the node has been heard. */
+  /** How many times the node has responded. */
   get signs(): number {
     return this.#signs;
   }
@@ -21,7 +21,7 @@ export class Liveness {
     this.#isSuspected = false;
   }
 
-  /** @param signs as they were when the overdue request was sent */
+  /** @param signs the value of `signs` when the overdue request was sent */
   onOverdue(signs: number): void {
     if (this.#signs === signs) this.#isSuspected = true;
   }

@@ -1,9 +1,9 @@
-/** Deeper values may contain themselves. */
+/** Deeper values may be circular. */
 const DEPTH_MAX = 100;
 
 /**
- * A copy of a value that JSON holds unchanged, or `undefined` for any other, such as one with a `Date` or a rounded integer. It is several
- * times faster than writing the text and parsing it.
+ * Deep-copies a value that survives a JSON round trip unchanged. Returns `undefined` for any other value, such as
+ * one with a `Date` or a rounded integer. Several times faster than serializing and parsing.
  */
 export function plainCopy(value: unknown, depth = 0): unknown {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;

@@ -4,7 +4,7 @@
 import type { Outgoing } from './transport/transport.ts';
 
 interface ResendGuard {
-  /** They override the request's options of `fetch`. */
+  /** Overrides for the request's `fetch` options. */
   readonly options?: { readonly body?: Blob; readonly keepalive?: false };
   /** The resend cannot be prevented, so a failure to connect does not prove that the write was not sent. */
   readonly mayResend?: true;
@@ -16,10 +16,10 @@ type Request = Pick<Outgoing, 'method' | 'target' | 'body'>;
 export function resendGuardFor(request: Request, isPlatformFetch: boolean): ResendGuard {
   const { method } = request;
   if (method === 'GET') return {};
-  // An application's own `fetch` may read or sign the body, so it gets that unchanged.
+  // An application's own `fetch` may read or sign the body, so it receives the body unchanged.
   if ('Deno' in globalThis) return isPlatformFetch ? guardInDeno(request) : { mayResend: true };
   const bun = globalThis.process?.versions?.bun;
-  // Bun resends idempotent methods, and before 1.4 all. Only a new connection prevents that: a streamed body makes 1.3 hang.
+  // Bun resends idempotent methods, and before 1.4 all methods. Only a new connection prevents that: a streamed body makes 1.3 hang.
   const resends = bun !== undefined && (method === 'PUT' || method === 'DELETE' || /^1\.[0-3]\./.test(bun));
   return resends ? { options: { keepalive: false } } : {};
 }
@@ -27,7 +27,7 @@ export function resendGuardFor(request: Request, isPlatformFetch: boolean): Rese
 /** Deno cannot resend a `Blob`. It sends a stream or an empty `Blob` without `Content-Length`, which some gateways reject. */
 function guardInDeno({ body, target }: Request): ResendGuard {
   if (body?.length) return { options: { body: new Blob([body as string | Uint8Array<ArrayBuffer>]) } };
-  // Nodes ignore this body. A plain `DELETE` gets none, because some gateways reject that too.
+  // Nodes ignore this body. A plain `DELETE` is sent without a body, because some gateways reject a `DELETE` that has one.
   if (/[?&]method=DELETE(?:&|$)/.test(target))
     return { options: { body: new Blob(['{}'], { type: 'application/json' }) } };
   return { mayResend: true };

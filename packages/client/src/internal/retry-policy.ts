@@ -1,28 +1,28 @@
-// Decides when a call is sent again, where to, and when it ends. It is pure: callers pass the time, and carry out the steps.
-// The table under "Errors and retries" in docs/guide/client.md states the same rules for users.
+// The retry policy: decides when a call is retried, on which node, and when it ends. Pure logic: callers pass the time, and
+// execute the steps. The table under "Errors and retries" in docs/guide/client.md states the same rules for users.
 
 import { backoffMs } from '../../../core/src/base/backoff.ts';
 
 /**
- * What makes it safe to send a call again.
+ * What makes a call safe to retry.
  * - `read`: it changes nothing.
- * - `retryable`: a write with an id and a ticket. Any node can settle its outcome.
+ * - `retryable`: a write with an id and a ticket (a namespace's epoch and time, issued by a node). Any node can resolve its outcome.
  * - `keyed`: a write with an idempotency key.
- * - `repeatable`: any other change that is applied once, however often it is sent.
+ * - `repeatable`: any other idempotent change.
  * - `identified`: a write with an id but no ticket. Only the node that received it knows its result.
- * - `plain`: nothing does.
+ * - `plain`: not safe to retry.
  */
 export type CallKind = 'read' | 'retryable' | 'keyed' | 'repeatable' | 'identified' | 'plain';
 
 /**
- * How an attempt has ended.
- * - `done`: with a success, or with a result that no copy can change.
- * - `rejected`: for a reason that holds at every node.
- * - `postponed`: with a rejection after which a retry can still get a final result.
- * - `declined`: the node did nothing, and another one may be able to.
+ * The outcome of an attempt.
+ * - `done`: a success, or a result that no duplicate can change.
+ * - `rejected`: rejected for a reason that applies at every node.
+ * - `postponed`: rejected, but a retry can still get a final result.
+ * - `declined`: the node did nothing, and another node may be able to serve the call.
  * - `unsent`: the request reached no node.
  * - `broken`: the connection broke.
- * - `gateway`: a proxy reported an error, perhaps after it had forwarded the request.
+ * - `gateway`: a proxy reported an error, possibly after forwarding the request.
  * - `unknown`: the node does not know the outcome, or did not respond in time.
  */
 export type Ending = 'done' | 'rejected' | 'postponed' | 'declined' | 'unsent' | 'broken' | 'gateway' | 'unknown';
@@ -32,59 +32,59 @@ export interface Call {
   readonly nodeCount: number;
   readonly timeoutMs: number;
   readonly deadlineMs: number;
-  /** After this time without a response, a copy goes to the next node, if that is safe. */
+  /** The hedging delay: after this long without a response, a duplicate is sent to the next node, if that is safe. */
   readonly patienceMs: number;
   /** The option `retryUnsent`. */
   readonly retriesUnsent: boolean;
-  /** The caller takes a rejection even while another copy may be applied. */
+  /** The caller accepts a rejection even while another attempt may still be applied. */
   readonly settlesDoubts: boolean;
 }
 
 export interface Attempt {
-  /** The position in the call's list of nodes. */
+  /** The index in the call's list of nodes. */
   readonly node: number;
-  /** How often the call has been through all nodes before. */
+  /** How many full passes over the nodes preceded this attempt. */
   readonly round: number;
-  /** It asks for the result of an earlier attempt, and cannot be applied. */
+  /** The attempt only looks up the result of an earlier attempt, and cannot be applied. */
   readonly isLookup: boolean;
-  /** Another copy may be applied. */
+  /** An earlier attempt may have been applied, or may still be. */
   readonly isRetry: boolean;
-  /** Since when it has waited for a response. `undefined` in the client's queue, and once the response has begun. */
+  /** When the attempt started waiting for a response. `undefined` while it is in the client's queue, and once the response has started. */
   waitsSinceMs?: number | undefined;
   ending?: Ending | undefined;
   endedAtMs?: number | undefined;
 }
 
-/** Of the client's other writes of a key that a node has completed. */
+/** A node's progress in completing this client's other writes to the same key. */
 export interface KeyProgress {
   readonly servedAtMs: number;
-  /** When the latest of them was sent. */
+  /** When the latest completed write was sent. */
   readonly sentAtMs: number;
 }
 
 export type Step =
   | { readonly action: 'send'; readonly attempt: Attempt }
-  /** Until the next event, or until this time. */
+  /** Wait for the next event, or until `untilMs`. */
   | { readonly action: 'wait'; readonly untilMs?: number }
-  /** The response to this attempt is the call's. `isInDoubt`: it is a rejection, and another copy may be applied. */
+  /** Return the response of the attempt at index `at`. `isInDoubt`: the response is a rejection, but another attempt may be applied. */
   | { readonly action: 'return'; readonly at: number; readonly isInDoubt: boolean }
   | { readonly action: 'fail' };
 
-/** A read that takes longer is sent to another node too. */
+/** A read that takes longer than this is hedged to another node. */
 export const SLOW_MS = 1_000;
-/** The pause before a call asks all nodes again. */
+/** The backoff range before a call tries all nodes again. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [50, 1_000];
-/** A write that is first sent with less than this share of its timeout could end in doubt. */
+/** A write that is first sent with less than this fraction of its timeout left could end with an unknown outcome. */
 const LEFT_SHARE_MIN = 0.1;
-/** A key's queue has stalled if it has completed nothing for this share of the timeout. */
+/** A key's queue counts as stalled if it has completed nothing for this fraction of the timeout. */
 const STALLED_SHARE = 1 / 9;
-/** Writes that are sent within this share of the timeout may complete in any order. */
+/** Writes sent within this fraction of the timeout of each other may complete in any order. */
 const REORDERED_SHARE = 1 / 30;
-/** The second lookup is for a first one that has met another stale connection. */
+/** Allows a second lookup in case the first hits another stale connection. */
 const LOOKUPS_MAX = 2;
-/** After a rate limit, a write with less time than this could end in doubt. */
+/** After a rate limit, a write with less time left than this could end with an unknown outcome. */
 const LEFT_MS_MIN = 1_000;
-/** A key keeps the result of a write for at least this long after the write was sent. */
+/** A write's result is kept with its key for at least this long after the write was sent. */
 const RESULT_KEPT_MS_MIN = 60_000;
 const ID_REJECTIONS_MAX = 2;
 
@@ -92,12 +92,12 @@ const FIRST: Omit<Attempt, 'waitsSinceMs'> = { node: 0, round: 0, isLookup: fals
 const WAIT: Step = { action: 'wait' };
 const FAIL: Step = { action: 'fail' };
 
-/** See `Call.patienceMs`. `holdMs` is the time for which the node may hold a read back on purpose. */
+/** See `Call.patienceMs`. `holdMs` is how long the node may deliberately hold a read (long poll). */
 export function patienceMsOf(isQuickRead: boolean, timeoutMs: number, holdMs = 0): number {
   return isQuickRead ? holdMs + Math.min(SLOW_MS, timeoutMs / 3) : timeoutMs / 3;
 }
 
-/** Whether an attempt with this ending may have been applied, or may still be. */
+/** Whether an attempt with this outcome may have been applied, or may still be. */
 export function leavesDoubt(ending: Ending | undefined): boolean {
   return ending === undefined || ending === 'broken' || ending === 'gateway' || ending === 'unknown';
 }
@@ -107,9 +107,7 @@ export function sendsDuplicates({ kind, nodeCount }: Call): boolean {
   return kind === 'retryable' || (nodeCount > 1 && kind !== 'identified' && kind !== 'plain');
 }
 
-/**
- * What a call does next. Ask again after each step, and whenever an attempt changes.
- */
+/** The call's next step. Call this again after each step, and whenever an attempt changes. */
 export function nextStep(
   call: Call,
   attempts: readonly Attempt[],
@@ -142,7 +140,7 @@ export function nextStep(
   return againMs < lastRoundMs(call, last, isInDoubt) ? send(0, last.round + 1, againMs) : idle;
 }
 
-/** Asks the node whose response was lost for the result. If that node does not have it, the outcome stays unknown. */
+/** Looks up the result at the node whose response was lost. If that node does not have it, the outcome stays unknown. */
 function lookup({ kind }: Call, attempts: readonly Attempt[], last: Attempt): Step | undefined {
   const isLost = last.ending === 'broken' || last.ending === 'gateway';
   if (kind !== 'identified' || !isLost || attempts.filter(({ isLookup }) => isLookup).length >= LOOKUPS_MAX)
@@ -151,10 +149,11 @@ function lookup({ kind }: Call, attempts: readonly Attempt[], last: Attempt): St
 }
 
 /**
- * When an attempt without a response gets a copy. A node that completes other writes of the key is only busy, and a copy would compete
- * with its queue. But this attempt may have been lost, so the last third of the timeout is left for a copy.
- *
- * The exception is a queue that is still moving, and has not reached this attempt yet. Copies of all its writes would make them all late.
+ * When to send a duplicate of an attempt that has no response yet. A node that is completing other writes
+ * to the key is merely busy, and a duplicate would compete with its queue. But the attempt may have been
+ * lost, so the last third of the timeout is reserved for a duplicate.
+ * The exception is a queue that is still moving, and has not reached this attempt yet. Duplicating all
+ * its writes would make them all late.
  */
 function duplicateDueMs(
   call: Call,
@@ -171,7 +170,10 @@ function duplicateDueMs(
   return Math.max(dueMs, stalledAtMs, Math.min(progress.servedAtMs + patienceMs, deadlineMs - timeoutMs / 3));
 }
 
-/** A broken connection says little about its node. The only endpoint is often a load balancer, which has other nodes. */
+/**
+ * Whether to retry on the same node. A broken connection says little about the node's health, and a
+ * sole endpoint is often a load balancer with other nodes behind it.
+ */
 function triesSameNode({ kind, nodeCount }: Call, attempts: readonly Attempt[], last: Attempt): boolean {
   const { node, round, ending } = last;
   const before = attempts.at(-2);
@@ -180,7 +182,7 @@ function triesSameNode({ kind, nodeCount }: Call, attempts: readonly Attempt[], 
   return kind === 'keyed' && nodeCount === 1 && leavesDoubt(ending);
 }
 
-/** Until when a call that has been through all nodes may begin again. */
+/** The latest time at which a call that has tried all nodes may start another round. */
 function lastRoundMs(call: Call, { ending }: Attempt, isInDoubt: boolean): number {
   if (call.kind === 'retryable' && isInDoubt) return call.deadlineMs;
   const isAway = ending === 'unsent' || ending === 'declined' || ending === 'gateway';
@@ -188,8 +190,8 @@ function lastRoundMs(call: Call, { ending }: Attempt, isInDoubt: boolean): numbe
 }
 
 /**
- * How long a call waits after a rate limit, before it begins anew. `undefined` if it gives up.
- * @param chance from 0 to 1. It keeps clients that were rejected together from coming back together
+ * How long a rate-limited call waits before it restarts. `undefined` if it gives up.
+ * @param chance random jitter from 0 to 1, so that clients that were rejected together do not retry together
  */
 export function pauseAfterRateLimitMs(retryAfterMs: number, leftMs: number, chance: number): number | undefined {
   const pauseMs = retryAfterMs * (1 + chance / 4);
@@ -197,10 +199,10 @@ export function pauseAfterRateLimitMs(retryAfterMs: number, leftMs: number, chan
 }
 
 /**
- * What a write does after a node has rejected its id. No copy that the client knows of was applied, or the call would be in doubt. But the
- * rejected one may have been a runtime's resend, so the id first loses only its ticket. If it is rejected again, a clone of this process
- * uses it too.
- * @param rejections how often that has happened before in this call
+ * What a write does after a node rejects its id. No attempt known to the client was applied, or the call's outcome
+ * would be unknown. But the rejected request may have been a resend by the runtime, so at first only the id's ticket
+ * is dropped. If the id is rejected again, a clone of this process is using it too.
+ * @param rejections how many times the id was already rejected in this call
  */
 export function afterRejectedId(
   hasTicket: boolean,
@@ -213,8 +215,9 @@ export function afterRejectedId(
 }
 
 /**
- * What follows when an automatic batch ends without results. Its calls go on singly if that is safe, and so get their own errors.
- * `pauses`: the cause may be the batch itself, such as a gateway's rule or a rate limit, which admits a batch only as a whole.
+ * What to do when an automatic batch ends without results. Its calls are retried individually if that is safe,
+ * and so get their own errors. `pauses`: batching should pause, because the cause may be the batch itself, such
+ * as a gateway rule or a rate limit, which admits a batch only as a whole.
  */
 export function afterBatch(
   isRead: boolean,
@@ -226,7 +229,7 @@ export function afterBatch(
   return { goesAlone: !isAway && (isRead || isUnapplied) && leftMs > 0, pauses: !isAway };
 }
 
-/** What follows when one call of an automatic batch has an error as its result. */
+/** What to do when one call in an automatic batch fails. */
 export function afterBatchedCall(
   isRead: boolean,
   ending: Ending,
@@ -234,7 +237,7 @@ export function afterBatchedCall(
   leftMs: number,
 ): 'alone' | 'in-doubt' | 'return' {
   if (!isRead && leavesDoubt(ending)) return 'in-doubt';
-  // A single call renews its session, and does not share the size limit of the response.
+  // An unbatched call renews its session, and does not share the response size limit with other calls.
   const isCausedByBatching = code === 'INVALID_SESSION' || (isRead && code === 'VALUE_TOO_LARGE');
   return (ending !== 'rejected' || isCausedByBatching) && leftMs > 0 ? 'alone' : 'return';
 }

@@ -1,4 +1,7 @@
-/** The abnormal states of a node, by what the operator does about them. `docs/operations/node-states.md` has a section for each group. */
+/**
+ * A node's abnormal states, grouped by the operator action that they require.
+ * `docs/operations/node-states.md` has a section for each group.
+ */
 export const STATE_GROUPS: readonly { readonly action: string; readonly states: readonly string[] }[] = [
   { action: 'Wait', states: ['starting', 'verifying', 'catching-up', 'bootstrapping', 'stopping'] },
   {

@@ -1,12 +1,14 @@
+// Caches write tickets: the epoch and time that a node issues per namespace, with which a write can be retried safely on any node.
+
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
 import { type Ticket, ticketIn } from '../../../core/src/base/write-id.ts';
 import type { HttpAnswer } from '../connection.ts';
 
 const NAMESPACES_MAX = 1_000;
-/** If the wall clock has advanced this much further than the monotonic one, the process was probably suspended. */
+/** If the wall clock has advanced this much more than the monotonic clock, the process was probably suspended. */
 const SUSPEND_MS_MIN = 30_000;
 
-/** Returns a function that tells the time since now, suspends included. */
+/** Starts a stopwatch. The returned function gives the elapsed time, including any time that the process was suspended. */
 export function stopwatch(): () => number {
   const [monotonicMs, wallMs] = [performance.now(), Date.now()];
   return () => {
@@ -15,7 +17,10 @@ export function stopwatch(): () => number {
   };
 }
 
-/** The last ticket of each namespace. Each is a function that advances its time to the present, so it outlasts idle periods. */
+/**
+ * The latest ticket per namespace. Each is stored as a function that advances the ticket's time to the
+ * present, so that it stays valid across idle periods.
+ */
 export class Tickets extends BoundedMap<string, () => Ticket> {
   constructor() {
     super(NAMESPACES_MAX);

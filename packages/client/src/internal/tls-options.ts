@@ -1,4 +1,5 @@
-// Apart from the code that uses them, whose declarations need Node's types. Programs for browsers compile without those.
+// The client's TLS options. Declared separately from the code that uses them, whose declarations need
+// Node's types, so that browser programs compile without those types.
 
 export interface TlsOptions {
   readonly ca?: string | readonly string[] | undefined;
@@ -6,7 +7,7 @@ export interface TlsOptions {
 }
 
 export interface ClientCertificate {
-  /** The certificate, then those between it and a root. */
+  /** The certificate, followed by any intermediate certificates. */
   readonly certificate: string;
   readonly key: string;
 }

@@ -1,4 +1,6 @@
-/** A fake timer would stop the client until the test advances the clock. */
+// Defers a callback to the end of the current event loop turn, even under fake timers.
+
+/** The real `setImmediate`, if available. A fake one would block the client until the test advances the clock. */
 function realSetImmediate(): typeof setImmediate | undefined {
   const candidate = globalThis.setImmediate as typeof setImmediate | undefined;
   if (checked?.candidate !== candidate)
@@ -8,10 +10,10 @@ function realSetImmediate(): typeof setImmediate | undefined {
 
 let checked: { readonly candidate: unknown; readonly isReal: boolean } | undefined;
 
-/** Enough for the calls that one response has resumed to issue their next calls. */
+/** Enough microtasks for the callers that one response resumes to issue their next calls. */
 const MICROTASKS = 16;
 
-/** Calls `then` at the end of this turn of the event loop. Under fake timers and outside Node, it only lets some promises settle. */
+/** Calls `then` at the end of this event loop turn. Under fake timers and outside Node.js, it only waits for a few microtasks. */
 export function atTurnEnd(then: () => void): void {
   const defer = realSetImmediate();
   if (defer) defer(then);

@@ -2,7 +2,7 @@ import { TextDecoder } from '../platform.ts';
 
 let decoder: InstanceType<typeof TextDecoder> | undefined;
 
-/** The body of a response as text. It is decoded once. */
+/** The body of a response as text. Decoded once, then cached on the response. */
 export function textOf(response: { readonly bytes: Uint8Array; text?: string }): string {
   decoder ??= new TextDecoder();
   response.text ??= decoder.decode(response.bytes);

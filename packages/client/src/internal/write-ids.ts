@@ -1,4 +1,4 @@
-// Gives writes the ids by which nodes recognize their copies (docs/internals/retries.md).
+// Assigns writes the ids by which nodes detect duplicates (docs/internals/retries.md).
 
 import { acceptHeaderOf, WRITE_ID, type WriteId } from '../../../core/src/base/write-id.ts';
 import { claimOf, type HttpAnswer, type HttpRequest, type Sender } from '../connection.ts';
@@ -10,13 +10,16 @@ import { afterRejectedId, type KeyProgress } from './retry-policy.ts';
 import { stopwatch, Tickets } from './tickets.ts';
 
 const NONCES = 2 ** 28;
-/** Filled for each write. A supply of random numbers would be part of a memory snapshot. */
+/** Refilled for each write. A pre-generated pool of random numbers would be captured in a memory snapshot. */
 const RANDOM = new Uint32Array(1);
-/** Further retryable writes of a key wait in the client. A key stores 512 results, and applies only 64 writes per round trip. */
+/**
+ * The limit on concurrent retryable writes per key. Further writes wait in the client. A key stores
+ * 512 results, and applies only 64 writes per round trip.
+ */
 const LANES_MAX = 256;
 const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)[^/]+$/;
 
-/** A key that has unfinished writes. */
+/** The state of a key that has writes in progress. */
 interface KeyWrites {
   calls: number;
   lanes: number;
@@ -31,18 +34,22 @@ interface Call {
   readonly namespace: string | undefined;
   readonly key: KeyWrites;
   slot?: Slot | undefined;
-  /** Drawn when the first copy leaves the queue, so that a burst takes no more lanes than it has requests in flight. */
+  /**
+   * Generated when the first attempt leaves the queue, so that a burst uses no more lanes (per-key write
+   * slots) than it has requests in flight.
+   */
   id?: WriteId;
   ageMs?: () => number;
 }
 
-// The methods are not async, because their frames would push the caller out of the stack of an error.
+// A `Sender` that adds ids to writes. Its methods are not async, because their frames would push the
+// caller out of an error's stack trace.
 export class WriteIds implements Sender {
   readonly #sender: Sender;
   readonly #timeoutMs: number;
   readonly #tickets = new Tickets();
   readonly #keys = new Map<string, KeyWrites>();
-  /** Drawn on first use, because edge runtimes forbid randomness outside of a request. */
+  /** The random client id. Generated on first use, because edge runtimes forbid randomness outside a request. */
   #client: string | undefined;
   #sequence = 0;
 
@@ -110,7 +117,7 @@ export class WriteIds implements Sender {
       .send({ ...request, timeoutMs, identify, repeated: ticket ? 'same' : 'again', keyProgress: key.progress })
       .then((response) => {
         const isRejected = response.status === 400 && problemOf(response).figures.parameter === WRITE_ID;
-        // A success without a ticket has come through a proxy or node that ignores ids.
+        // A success without a ticket came through a proxy or node that ignores write ids.
         if (isRejected || (response.status < 300 && !response.headers.has('meridian-ticket')))
           this.#tickets.delete(namespace);
         if (!isRejected || !call.id) return response;
@@ -129,7 +136,7 @@ export class WriteIds implements Sender {
 
   #newWriteId(lane: number, ticket: WriteId['ticket']): WriteId {
     this.#client ??= randomHex(8);
-    // A memory snapshot can include the state of the random generator, so the clock takes part.
+    // A memory snapshot can include the state of the random generator, so the clock is mixed in.
     const nonce = Math.floor((crypto.getRandomValues(RANDOM)[0] as number) + performance.now() * 1_000) % NONCES;
     return { client: this.#client, lane, sequence: ++this.#sequence, nonce, ticket, isRetry: false };
   }

@@ -1,3 +1,5 @@
+// Derives the warnings and failures that the CLI and the console show for a cluster's status.
+
 import { STATE_GROUPS } from '../internal/state-groups.ts';
 import type { BackupStatus, Health, NodeStatus, RegionStatus, Standing } from '../types.ts';
 import { bytesText, countText, durationText } from './figures.ts';
@@ -16,7 +18,7 @@ interface Concern {
   /** A `failure` fails `meridian status --check` and `meridian doctor`. */
   readonly severity: 'failure' | 'warning';
   readonly text: string;
-  /** What the operator does about a node's state, such as "Wait". */
+  /** The operator action for a node's state, such as "Wait". */
   readonly action?: string | undefined;
 }
 
@@ -24,14 +26,14 @@ function concern(severity: Concern['severity'], text: string): Concern {
   return { severity, text };
 }
 
-/** The concerns as the command line and the console show them. */
+/** The concerns, formatted for the CLI and the console. */
 export function attentionLines(status: ClusterStatus, nowMs: number, style: Style): string[] {
   return concernsOf(status, nowMs).map(({ severity, text, action }) =>
     style(severity === 'failure' ? 'red' : 'yellow', action ? `${action}: ${text}` : text),
   );
 }
 
-/** What needs attention, a sentence for each. */
+/** Everything that needs attention, one sentence per concern. */
 export function concernsOf({ health, regions }: ClusterStatus, nowMs: number): Concern[] {
   return [
     ...problemConcerns({ health, regions }),
@@ -50,7 +52,7 @@ export function concernsOf({ health, regions }: ClusterStatus, nowMs: number): C
 /** Nodes whose states need the same action are listed together. */
 function problemConcerns({ health, regions }: ClusterStatus): Concern[] {
   const nodes = regions.flatMap((region) => region.nodes).map((node) => ({ ...node, problems: problemsOf(node) }));
-  // A node that is not in the layout is in no region either.
+  // Adds the queried node if it is not in the layout, and therefore in no region.
   const own = nodes.some(({ name }) => name === health.node)
     ? []
     : [{ name: health.node, state: health.state, problems: health.problems ?? [] }];
@@ -59,7 +61,7 @@ function problemConcerns({ health, regions }: ClusterStatus): Concern[] {
     .flatMap(({ name, state, problems }) => nodeConcerns(name, state, problems));
 }
 
-/** -1 for `serving`, and for a state of a later release. */
+/** The state's index in `STATE_GROUPS`: -1 for `serving`, and for a state from a later release. */
 function groupOf(state: NodeStatus['state']): number {
   return STATE_GROUPS.findIndex(({ states }) => states.includes(state ?? ''));
 }
@@ -78,7 +80,7 @@ export function warningLines(regions: readonly RegionStatus[]): string[] {
   return [...new Set(nodes.flatMap(({ store, warnings = [] }) => warnings.map((text) => `${store}: ${text}`)))];
 }
 
-/** Two regions may have lost each other while the node that was asked reaches both. */
+/** Detects network partitions between two regions, which can exist even while the queried node reaches both. */
 function networkPartitionConcerns(regions: readonly RegionStatus[]): Concern[] {
   const reachableRegions = regions.filter(({ reachable }) => reachable);
   const misses = ({ nodes }: RegionStatus, other: RegionStatus): boolean =>
@@ -93,10 +95,10 @@ function networkPartitionConcerns(regions: readonly RegionStatus[]): Concern[] {
   );
 }
 
-/** An import may fill a link for a while. The alert MeridianLinkFull waits as long. */
+/** An import may saturate a link for a while. The alert MeridianLinkFull uses the same delay. */
 const FULL_LINK_SECONDS_MAX = 15 * 60;
 
-/** Both ends report a detour, and only the sender a full link. Nodes of 0.4.0 report neither. */
+/** Both ends report a relayed link, but only the sender reports a saturated link. 0.4.0 nodes report neither. */
 function linkConcerns(regions: readonly RegionStatus[]): Concern[] {
   const regionOf = new Map(regions.flatMap(({ name, nodes }) => nodes.map((node) => [node.name, name])));
   const detours = new Map<string, string>();
@@ -143,7 +145,7 @@ function layoutConcerns(health: Health): Concern[] {
   ];
 }
 
-/** Every deleted key waits for some seconds. */
+/** Shorter waits for garbage collection are not reported: every deleted key waits for some seconds. */
 const REPORTED_WAIT_MS_MIN = 120_000;
 
 function removalConcerns({ health, regions }: ClusterStatus, nowMs: number): Concern[] {
@@ -190,14 +192,14 @@ export function accessLines({ access }: Health, style: Style): string[] {
 }
 
 /**
- * The lag to show. A lag of 0 only says that no change of this node waits. That does not make a node up to date if it cannot be reached, so
- * its lag is unknown then.
+ * The replication lag to show. A lag of 0 means only that this node has no changes pending. That does
+ * not show that an unreachable node is up to date, so its lag is unknown.
  */
 export function knownLagMs({ reachable, lagMs }: Standing): number | null {
   return !reachable && lagMs === 0 ? null : lagMs;
 }
 
-/** A node reports no key count if its store does not answer, for example because its database is down. */
+/** A node reports no key count if its store does not respond, for example because its database is down. */
 export function isWithoutStore({ reachable, keys }: Standing): boolean {
   return reachable && keys === null;
 }
@@ -206,7 +208,7 @@ export function isWell(node: NodeStatus): boolean {
   return node.reachable && problemsOf(node).length === 0;
 }
 
-/** Nodes before 0.3.0 report only that their store does not answer. */
+/** A node's problems. Nodes before 0.3.0 report only that their store does not respond. */
 export function problemsOf(node: NodeStatus): readonly string[] {
   if (node.problems?.length) return node.problems;
   return isWithoutStore(node) ? ['its store does not respond'] : [];

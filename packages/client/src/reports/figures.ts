@@ -1,3 +1,5 @@
+// Formats counts, sizes, durations and lists for display in the CLI and the console.
+
 /** Shown for `null` and `undefined`. */
 const UNKNOWN = '–';
 const counts = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
@@ -29,19 +31,19 @@ export function durationText(ms: number | null | undefined): string {
   return `${Math.floor(seconds / 86_400)} d${hours === 0 ? '' : ` ${hours} h`}`;
 }
 
-/** `2026-11-23 03:00 UTC` */
+/** For example `2026-11-23 03:00 UTC`. */
 export function momentText(iso: string): string {
   return `${iso.slice(0, 16).replace('T', ' ')} UTC`;
 }
 
-/** `50.1°N 8.7°E` */
+/** For example `50.1°N 8.7°E`. */
 export function coordinatesText(latitude: number, longitude: number): string {
   const part = (degrees: number, positive: string, negative: string) =>
     `${Math.abs(degrees).toFixed(1)}°${degrees < 0 ? negative : positive}`;
   return `${part(latitude, 'N', 'S')} ${part(longitude, 'E', 'W')}`;
 }
 
-/** `92%`. It is rounded down, so that `100%` means that no read missed. */
+/** For example `92%`. Rounded down, so that `100%` means that no read missed. */
 export function hitRateText({ reads, hits }: { readonly reads: number; readonly hits: number }): string {
   return reads === 0 ? 'no reads' : `${Math.floor((100 * hits) / reads)}%`;
 }
@@ -50,7 +52,7 @@ export function plural(count: number, one: string, many = `${one}s`): string {
   return `${countText(count)} ${count === 1 ? one : many}`;
 }
 
-/** `a, b and 3 more` */
+/** For example `a, b and 3 more`. */
 export function namesText(names: readonly string[], shownMax: number): string {
   const rest = names.length - shownMax;
   return names.slice(0, shownMax).join(', ') + (rest > 0 ? ` and ${rest} more` : '');
@@ -58,7 +60,7 @@ export function namesText(names: readonly string[], shownMax: number): string {
 
 const FIELDS_NAMED_MAX = 10;
 
-/** Names fields by their paths, as in `the fields items.tea and "a b"`. Of many, it names the first ones. */
+/** Lists fields by their paths, as in `the fields items.tea and "a b"`. A long list is truncated. */
 export function fieldsText(paths: readonly (readonly string[])[]): string {
   const nameText = (name: string): string => (/^[\p{L}\p{N}_-]+$/u.test(name) ? name : JSON.stringify(name));
   const named = paths.slice(0, FIELDS_NAMED_MAX).map((path) => path.map(nameText).join('.'));

@@ -1,4 +1,4 @@
-// The wording of a key's inspection, for the command line and the console.
+// Formats the result of a key inspection for the CLI and the console.
 
 import type { KeyInspection } from '../types.ts';
 import { durationText, plural } from './figures.ts';
@@ -16,7 +16,7 @@ export interface ClockEntry {
   readonly isAhead: boolean;
 }
 
-/** Returns the same stores in the same order for each replica, so that their clocks line up. */
+/** A replica's vector clock entries. Returns the same stores in the same order for each replica, so that their clocks line up. */
 export function clockEntries({ clock }: Copy, all: readonly Replica[]): readonly ClockEntry[] {
   const clocks = all.flatMap(({ copy }) => (copy ? [copy.clock] : []));
   const ids = [...new Set(clocks.flatMap((one) => Object.keys(one)))].sort();
@@ -32,7 +32,7 @@ export function clockEntries({ clock }: Copy, all: readonly Replica[]): readonly
   });
 }
 
-/** Why a copy has no value. */
+/** Why a replica has no value for the key. */
 export function absenceText({ clock, version }: Copy): string {
   return version || Object.keys(clock).length > 0 ? 'deleted or expired' : 'no record';
 }

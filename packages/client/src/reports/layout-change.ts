@@ -1,7 +1,9 @@
+// Formats the progress of a layout change for display.
+
 import type { Health, LayoutChange } from '../types.ts';
 import { bytesText, countText, namesText } from './figures.ts';
 
-/** What the cluster does in each phase, for people. */
+/** A human-readable description of each phase. */
 const PHASE_TEXTS: Readonly<Record<string, string>> = {
   announced: 'connecting the new nodes',
   copying: 'copying data to its new stores',
@@ -11,7 +13,7 @@ const PHASE_TEXTS: Readonly<Record<string, string>> = {
   cleaning: 'deleting what has moved',
 };
 
-/** Where the way back differs: the new stores are the former ones then. */
+/** The descriptions that differ for a cancelled change, which moves back to the former stores. */
 const CANCELLED_PHASE_TEXTS: Readonly<Record<string, string>> = {
   switched: 'the former stores take over',
   cleaning: 'deleting what was copied',
@@ -27,19 +29,22 @@ export function phaseText(change: ChangeState): string {
   return `${isPaused ? 'paused while ' : ''}${isCancelled ? 'going back: ' : ''}${text}${copied}`;
 }
 
-/** ` (1,200 of about 50,000 keys, 1.2 MiB)`. Clients write meanwhile, so there may be more in the end. */
+/** For example ` (1,200 of about 50,000 keys, 1.2 MiB)`. Clients keep writing meanwhile, so the final count may be higher. */
 function copiedText({ copied, planned }: ChangeState): string {
   if (!copied || (copied.keys === 0 && !planned?.keys)) return '';
   const total = planned ? ` of about ${countText(Math.max(planned.keys, copied.keys))}` : '';
   return ` (${countText(copied.keys)}${total} keys, ${bytesText(copied.bytes)})`;
 }
 
-/** From 0 to 1. */
+/** The fraction of the planned keys that has been copied, from 0 to 1. */
 export function copiedShare({ copied, planned }: ChangeState): number {
   return copied && planned && planned.keys > 0 ? Math.min(1, copied.keys / planned.keys) : 0;
 }
 
-/** The stores that hold up the phase; those that are down first, because somebody must start them. Empty if there are none. */
+/**
+ * Lists the stores that block the phase, or is empty if there are none. Stores that are down come
+ * first, because an operator must start them.
+ */
 export function waitingText({ waitingFor }: ChangeState): string {
   if (waitingFor.length === 0) return '';
   const down = waitingFor.filter(({ reachable }) => !reachable).map(({ store }) => `${store} (down)`);
@@ -49,13 +54,16 @@ export function waitingText({ waitingFor }: ChangeState): string {
 
 const NAMES_MAX = 4;
 
-/** `step 2 of 6: copying data to its new stores, waits for eu-1 (down)` */
+/** For example `step 2 of 6: copying data to its new stores, waits for eu-1 (down)`. */
 export function changeText(change: ChangeState & Pick<LayoutChange, 'step' | 'steps'>): string {
   const waiting = waitingText(change);
   return `step ${change.step} of ${change.steps}: ${phaseText(change)}${waiting && `, ${waiting}`}`;
 }
 
-/** The same from the health of a node. Empty if no change is under way, or the node is of a release that knows none. */
+/**
+ * Like `changeText`, from a node's health report. Empty if no change is in progress, or the node's
+ * release does not support layout changes.
+ */
 export function healthChangeText({ layout }: Partial<Health>): string {
   return layout?.phase === undefined || layout.phase === 'stable' ? '' : changeText(layout);
 }

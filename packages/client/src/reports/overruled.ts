@@ -1,7 +1,7 @@
 import type { Overruled } from '../types.ts';
 import { fieldsText } from './figures.ts';
 
-/** One sentence for each write that has lost. */
+/** One sentence for each delete or field removal that lost to a concurrent write. */
 export function overruledSentences(
   overruled: readonly Overruled[] = [],
   timeText = (time: string) => time,

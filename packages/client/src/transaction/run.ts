@@ -9,7 +9,7 @@ import { plainValueOf, Reads } from './reads.ts';
 import type { Step, TransactionRequests } from './request.ts';
 import type { Transaction, TransactionOptions } from './types.ts';
 
-/** A buffered write. It is serialized at once, so that later changes to the object that the caller passed do not affect it. */
+/** A buffered write. It is serialized immediately, so that later changes to the object that the caller passed do not affect it. */
 interface Write extends Step {
   readonly op: BatchOperation['op'];
   readonly key: string;
@@ -17,7 +17,7 @@ interface Write extends Step {
 
 export type Ending<Result> = { readonly result: Result } | { readonly error: unknown };
 
-/** One run of the function of a transaction: what it has read, and the writes that wait for the commit. */
+/** One run of a transaction's function: its reads, and the writes buffered for the commit. */
 export class Run {
   readonly reads: Reads;
   readonly writes: Write[] = [];
@@ -32,11 +32,11 @@ export class Run {
     this.reads = new Reads(requests, { ...options, forUpdate: !this.#isReadOnly }, mayReadOptimistically);
   }
 
-  /** Resolves when the function has ended, and no read is under way. */
+  /** Resolves when the function has ended, and no read is in flight. */
   async perform<Result>(work: (tx: Transaction) => Result | Promise<Result>): Promise<Ending<Result>> {
     try {
       const result = await work(this.#handle());
-      // The code that waits for the unfinished read may still want to write, so to end now could apply only part of the work, or none.
+      // The code that awaits the unfinished read may still write, so committing now could apply only part of the work, or none.
       if (this.#pendingReads > 0 && !this.#isReadOnly)
         throw refusal(
           'tx',
@@ -140,7 +140,10 @@ export class Run {
   }
 }
 
-/** Programs of earlier releases may pass options to a read, so they are not refused. `keys.map(tx.get)` passes an index, which has none. */
+/**
+ * Programs written for earlier releases may pass options to a read, so these cause only a warning.
+ * `keys.map(tx.get)` passes an index, which has no properties and causes none.
+ */
 function warnOfOptions(method: string, given: unknown): void {
   if (Object.values(given ?? {}).every((option) => option === undefined)) return;
   warnOnce(

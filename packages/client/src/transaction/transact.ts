@@ -1,3 +1,5 @@
+// Runs a transaction given as a list of operations, in a single request.
+
 import { operationText } from '../envelopes.ts';
 import { adviceFor, problemOf } from '../errors.ts';
 import { refusal } from '../given-options.ts';
@@ -23,11 +25,11 @@ export async function transact(
   const options = { ...given, idempotencyKey: given.idempotencyKey ?? (isWrite ? newIdempotencyKey() : undefined) };
   given.signal?.throwIfAborted();
   const response = await requests.send(steps, options).catch((error: unknown) => {
-    // The reason of an abort cannot carry a key, and the caller has no other way to learn one that was made here.
+    // An abort reason cannot carry the idempotency key, and the caller has no other way to learn a key that was generated here.
     const hidesKey = given.signal?.aborted && options.idempotencyKey !== given.idempotencyKey && isWrite;
     throw hidesKey ? outcomeUnknown(options.idempotencyKey as string, error) : error;
   });
-  // The code of a proxy's answer does not say that the request may have been forwarded.
+  // The error code of a proxy's response does not indicate that the request may have been forwarded.
   if (response.doubt && adviceFor(response.status, problemOf(response).code) !== 'check')
     throw outcomeUnknown(options.idempotencyKey as string, problemOf(response));
   return requests.applied(steps, response, options);

@@ -1,3 +1,5 @@
+// The public types of transactions.
+
 import type { IncrementOptions, MergeOptions, PutOptions, RequestOptions } from '../options.ts';
 import type { BatchOperation, BatchResult } from '../types.ts';
 
@@ -9,13 +11,13 @@ export interface OperationConditions {
   readonly ifNoneMatch?: '*';
 }
 
-/** An operation of a batch, or a `check`, which only has a condition. */
+/** A batch operation, or a `check`, which only has a condition. */
 export type TransactionOperation = OperationConditions &
   (BatchOperation | { readonly op: 'check'; readonly key: string; readonly context?: string });
 
 /** A `get` or `delete` of a key without a value has the status 404, and does not fail the transaction. */
 export interface TransactionResult extends BatchResult {
-  /** Without quotes. Only if the key has a value after the operation. */
+  /** The ETag, without quotes. Present only if the key has a value after the operation. */
   readonly etag?: string;
 }
 
@@ -36,7 +38,7 @@ export interface TransactOptions extends Omit<RequestOptions, 'consistency'> {
    * that writes generates a new key.
    */
   readonly idempotencyKey?: string | undefined;
-  /** For a transaction that only reads: prepares its keys for a write transaction that follows with the same `idempotencyKey`. */
+  /** For a read-only transaction: prepares its keys for a subsequent write transaction with the same `idempotencyKey`. */
   readonly forUpdate?: boolean | undefined;
 }
 
@@ -44,7 +46,7 @@ export interface TransactOptions extends Omit<RequestOptions, 'consistency'> {
 export interface TransactionOptions extends Omit<TransactOptions, 'forUpdate'> {
   /** Declares that the function only reads. The transaction then delays no writer, and reads locally in a namespace with `localReads`. */
   readonly readOnly?: boolean | undefined;
-  /** For how long the function is retried after a conflict, and a commit after a lost answer. The default is 30 s. */
+  /** How long the function is retried after a conflict, and a commit after a lost response. The default is 30 s. */
   readonly retryForMs?: number | undefined;
 }
 

@@ -2,17 +2,17 @@ import { backoffMs } from '../../../core/src/base/backoff.ts';
 import type { HttpAnswer } from '../connection.ts';
 import type { Freshness } from './delays.ts';
 
-/** By the time that a watch is this stale, all nodes have noticed a split, and a short break is over. */
+/** By the time a watch is this stale, all nodes have detected a network partition, and a brief interruption would be over. */
 const STALE_MS = 4_000;
-/** The pause between two searches doubles from the first time to the second. While a region is down, no node is better. */
+/** The backoff between searches doubles from the minimum to the maximum, because while a region is down, no node is better. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [2_000, 30_000];
 
-/** Whether the watch lacks writes because its node cannot reach some replicas. */
+/** Whether the watch is missing writes because its node cannot reach some replicas. */
 export function isLeftBehind({ reach = 1, stalenessMs }: Freshness): boolean {
   return reach < 1 && (stalenessMs === null || stalenessMs >= STALE_MS);
 }
 
-/** Looks for a node that reaches more replicas than the present one, which goes on sending events meanwhile. */
+/** Searches for a node that reaches more replicas than a watch's current node, which keeps sending events meanwhile. */
 export class BetterNode {
   readonly #connect: (reachAbove: number, signal: AbortSignal) => Promise<HttpAnswer>;
   readonly #onFound: () => void;

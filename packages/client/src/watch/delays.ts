@@ -1,24 +1,30 @@
 import type { SentEvent } from './sent-events.ts';
 
-/** The clocks of two machines run at the same speed to within this factor. */
+/** The assumed bound on clock drift: the clocks of two machines run at the same rate to within this factor. */
 const DRIFT = 1.001;
 /** If the wall clock gains more than this on the monotonic one between two events, the machine may have slept. */
 const JUMP_MS_MAX = 100;
 
-/** What `ready` and `progress` say about the node. Nodes of release 0.4.0 send only `stalenessMs`. */
+/** The node's freshness, as reported by `ready` and `progress` events. 0.4.0 nodes send only `stalenessMs`. */
 export interface Freshness {
   readonly stalenessMs: number | null;
   readonly elapsedMs?: number;
   readonly reach?: number;
 }
 
-/** Adds to `stalenessMs` how long an event was on its way, behind a backlog, a slow reader or a sleep. Each connection needs one of its own. */
+/**
+ * Adds to an event's `stalenessMs` the time that it spent in transit, delayed by a backlog, a slow
+ * reader or a sleeping machine. Each connection needs its own instance.
+ */
 export class Delays {
-  /** When the last event was sent at the latest, by this machine's clock. */
+  /** An upper bound on when the last event was sent, by this machine's clock. */
   #sentAtMs = performance.now();
   #elapsedMs = 0;
   #wallAheadMs = Date.now() - performance.now();
-  /** The wall clock may only have been set ahead. All later events would then seem late, so a new connection is needed. */
+  /**
+   * Set after a wall clock jump. The clock may merely have been set forward, and all later events would
+   * then seem late, so a new connection is needed.
+   */
   mayHaveSlept = false;
 
   corrected(event: SentEvent): readonly [SentEvent, Freshness | undefined] {

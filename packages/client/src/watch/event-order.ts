@@ -4,34 +4,37 @@ import type { SentEvent } from './sent-events.ts';
 import type { DeleteEvent, KeyEvent, WatchEvent } from './types.ts';
 import { includes, type Versioned } from './versions.ts';
 
-/** The versions of so many deleted keys are remembered. */
+/** The number of deleted keys whose versions are remembered. */
 const DELETED_MAX = 100_000;
-/** After a reset, the longest wait for a node that may only lack the keys that it has not named. */
+/** After a reset, the longest wait for a node that may have omitted keys only because it lags. */
 const DOUBT_MS_MAX = 30_000;
 
 interface LastEvent extends Versioned {
-  /** A hash of the event. The same version shows something else once a part of it has expired. */
+  /** A hash of the event. The same version can have different content once part of it has expired. */
   readonly digest: number;
   readonly seenAtMs: number;
 }
 
 /**
- * Makes the events of a watch from those that the nodes send. After a move, these may repeat changes or bring older ones, which are
- * dropped. After a reset, it adds a `delete` for each key that is gone.
+ * Turns the raw events from the nodes into a watch's events. After a move to other stores, raw events may repeat changes or
+ * deliver older ones, which are dropped. After a reset, it adds a `delete` for each key that is gone.
  */
 export class EventOrder<Value = unknown> {
   readonly #parse: (text: string) => unknown;
   readonly #nowMs: () => number;
   #live = new Map<string, LastEvent>();
   #deleted = new Map<string, LastEvent>();
-  /** From a reset until `ready`: the keys that were live before it, and that it has not named yet, with the time of their last event. */
+  /**
+   * Set from a reset until `ready`: the keys that were live before the reset and have not been resent
+   * yet, with the time of their last event.
+   */
   #notYetResent: Map<string, number> | undefined;
-  /** Whether the keys that are unnamed were those of a namespace that is gone. */
+  /** Whether the keys in `#notYetResent` belonged to a namespace that no longer exists. */
   #isNewNamespace = false;
-  /** When the node said `ready`, if the consumer has not been told yet. */
+  /** When the node sent `ready`, if that event is still being withheld from the consumer. */
   #heldSinceMs: number | undefined;
   #cursor: string | undefined;
-  /** Whether the consumer may hold keys that this object has not seen, because it has begun at a cursor. */
+  /** Whether the watch started at a cursor, so that the consumer may hold keys that this object has not seen. */
   readonly #isResumed: boolean;
   #isReady = false;
 
@@ -61,14 +64,17 @@ export class EventOrder<Value = unknown> {
     } as WatchEvent<Value>;
     if (event.key !== undefined)
       return this.#recordIfNew(event, digestOf(data)) ? [event.type === 'put' ? withText(event) : event] : [];
-    // Each connection says when it has caught up. For the consumer, that is only progress.
+    // Each connection sends `ready` when it has caught up. For the consumer, a repeated `ready` is only progress.
     if (event.type === 'ready' && this.#isReady) return [{ ...event, type: 'progress' }];
     this.#isReady ||= type === 'ready';
     // Later releases may send other events.
     return ['reset', 'ready', 'moved', 'progress'].includes(type) ? [...gone, event] : [];
   }
 
-  /** A node that lags would make keys look deleted. So its `ready` counts only once it has had them, or all that was written before them. */
+  /**
+   * A lagging node would make keys appear deleted. So its `ready` is withheld until it has sent those
+   * keys, or has all writes up to the time they were last seen.
+   */
   #withReadyHeld(sent: SentEvent): SentEvent {
     const isDue = sent.type === 'ready' || (sent.type === 'progress' && this.#heldSinceMs !== undefined);
     if (!isDue || !this.#notYetResent || this.#isNewNamespace) return sent;
@@ -101,7 +107,7 @@ export class EventOrder<Value = unknown> {
     const now = { context, version, digest, seenAtMs: this.#nowMs() };
     const [live, deleted] = [this.#live.get(key), this.#deleted.get(key)];
     const last = live ?? deleted;
-    // An expiry has the version of its value.
+    // An expiry event has the same version as the expired value.
     if (last && includes(last, now) && (deleted || last.digest === digest || !includes(now, last))) return false;
     const wasUnnamed = this.#notYetResent?.delete(key) ?? false;
     this.#deleted.delete(key);
@@ -112,7 +118,7 @@ export class EventOrder<Value = unknown> {
     this.#live.delete(key);
     this.#deleted.set(key, now);
     if (this.#deleted.size > 2 * DELETED_MAX) this.#deleted = new Map([...this.#deleted].slice(-DELETED_MAX));
-    // The state has the keys that were deleted lately, which mean nothing to a consumer that never had them.
+    // The initial state includes recently deleted keys, which are irrelevant to a consumer that never had them.
     return live !== undefined || wasUnnamed || (!deleted && (this.#isResumed || !this.#notYetResent));
   }
 }

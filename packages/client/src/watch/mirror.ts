@@ -7,16 +7,19 @@ import type { KeyEvent, MirrorOptions, PutEvent, WatchEvent, Watched } from './t
 import type { Versioned } from './versions.ts';
 
 const PROGRESS_MS = 1_000;
-/** The longest that a write of the mirror's own client waits for the mirror to show it. */
+/** The longest that a write by the mirror's own client waits to become visible in the mirror. */
 const SHOWN_WITHIN_MS = 1_000;
-/** Writes do not wait for a mirror that has been silent for longer. An edge runtime may have dropped it with the request that opened it. */
+/**
+ * Writes do not wait for a mirror that has received nothing for longer than this. An edge runtime may
+ * have dropped it along with the request that opened it.
+ */
 const SILENT_MS_MAX = 3 * PROGRESS_MS;
-/** A node names its time in whole seconds, so this machine's clock counts unless it is further off than this. */
+/** A node reports its time in whole seconds, so the local clock is used unless it differs by more than this. */
 const CLOCK_ERROR_MS = 3_000;
 
-/** A copy of some keys in this process, which a watch keeps up to date. Its values are frozen. */
+/** An in-process copy of some keys, kept up to date by a watch. Its values are frozen. */
 export interface Mirror<Value = unknown> extends Iterable<readonly [key: string, value: Value]> {
-  /** The value of a key, by its whole name. Of concurrent values, the winner. */
+  /** The value of a key, given in full with its prefix. Among concurrent values, the winner. */
   get(key: string): Value | undefined;
   has(key: string): boolean;
   /** The value with its siblings, its context and its expiry. */
@@ -24,17 +27,20 @@ export interface Mirror<Value = unknown> extends Iterable<readonly [key: string,
   readonly size: number;
   /** In no particular order. */
   entries(): IterableIterator<readonly [key: string, value: Value]>;
-  /** Calls `listener` after each change. Returns what ends that. */
+  /** Calls `listener` after each change. Returns a function that unsubscribes it. */
   onChange(listener: (event: KeyEvent<Value>) => void): () => void;
-  /** The mirror has every write that any region had acknowledged this long ago. It grows while the mirror is cut off, and is `Infinity` if unknown. */
+  /**
+   * The mirror has every write that any region had acknowledged this long ago. The value grows while the
+   * mirror is disconnected, and is `Infinity` if unknown.
+   */
   readonly stalenessMs: number;
-  /** Ends the watch, which otherwise keeps the process alive. The mirror goes on answering with what it has. */
+  /** Stops the watch, which otherwise keeps the process alive. The mirror keeps serving its last contents. */
   close(): void;
 }
 
 interface Held<Value> {
   readonly entry: PutEvent<Value>;
-  /** When the first of its values expires. */
+  /** When the first of the entry's values expires. */
   readonly changesAtMs: number;
 }
 
@@ -68,7 +74,10 @@ export class Mirrors {
     return copy as Mirror<Value>;
   }
 
-  /** Resolves with whether all mirrors of the key show the write within a second, or with `undefined` if it has none. */
+  /**
+   * Resolves with whether the write becomes visible in all mirrors of the key within a second, or with
+   * `undefined` if the key has no mirror.
+   */
   async untilShown(namespace: string, key: string, { context }: Partial<Versioned>): Promise<boolean | undefined> {
     const copies = [...this.#open].filter((copy) => copy.follows(namespace, key));
     if (copies.length === 0 || !context) return undefined;
@@ -84,13 +93,16 @@ class WatchedCopy<Value> implements Mirror<Value> {
   readonly #closing = new AbortController();
   readonly #held = new Map<string, Held<Value>>();
   readonly #listeners = new Set<(event: KeyEvent<Value>) => void>();
-  /** Called after each event, for the writes that wait to be shown. */
+  /** Callbacks run after each event, for the writes that are waiting to become visible. */
   readonly #checks = new Set<() => void>();
   #connection: Connected | undefined;
   #isReady = false;
   #clockAheadMs = 0;
   #lastEventAtMs = 0;
-  /** By both clocks: one can be set back, and the other stands still while the machine sleeps. */
+  /**
+   * When the mirror was last known to be fresh, by both clocks: the wall clock can be set back, and the
+   * monotonic clock stops while the machine sleeps.
+   */
   #freshAt = { wallMs: Number.NEGATIVE_INFINITY, monotonicMs: Number.NEGATIVE_INFINITY };
 
   constructor(requests: Requests, watched: Watched, options: MirrorOptions) {
@@ -151,7 +163,7 @@ class WatchedCopy<Value> implements Mirror<Value> {
     this.#closing.abort();
   }
 
-  /** Ends when the mirror is closed, if it is refused before it is ready, or if an event cannot be read. */
+  /** Runs the watch. Ends when the mirror is closed, if the watch is rejected before it is ready, or if an event cannot be parsed. */
   async follow(onReady: () => void): Promise<void> {
     const { namespace, onError, signal: given } = this.#options;
     const signal = given ? AbortSignal.any([given, this.#closing.signal]) : this.#closing.signal;
@@ -175,7 +187,7 @@ class WatchedCopy<Value> implements Mirror<Value> {
         if (this.#isReady) onReady();
       }
     } catch (error) {
-      // Nobody waits for a mirror that was ready.
+      // Once the mirror is ready, no caller awaits this promise, so the error is reported here.
       if (this.#isReady && !signal.aborted) this.#report(error as Error);
       throw error;
     }
@@ -199,7 +211,7 @@ class WatchedCopy<Value> implements Mirror<Value> {
     const before = this.#held.get(event.key)?.entry;
     if (event.type === 'delete') this.#held.delete(event.key);
     else this.#held.set(event.key, { entry: frozen(event), changesAtMs: Math.min(...valuesIn(event).map(expiryMsOf)) });
-    // A reset brings all keys again.
+    // Skips unchanged keys, since a reset resends all keys.
     if (event.type === 'delete' ? !before : before?.context === event.context && isSameValue(before, event)) return;
     for (const listener of this.#listeners) {
       try {
@@ -227,10 +239,10 @@ class WatchedCopy<Value> implements Mirror<Value> {
         this.#checks.delete(check);
         resolve(isShown);
         try {
-          // The client has turned to another node, and the mirror's may be cut off from it.
+          // Reconnects if the client has switched to another node, which the mirror's node may be unable to reach.
           if (!isShown && this.#connection?.endpoint !== this.#requests.connection.endpoint) this.#connection?.drop();
         } catch {
-          // Cloudflare Workers let no request abort the connection of another.
+          // In Cloudflare Workers, one request cannot abort another request's connection.
         }
       };
       const check = (): void => void (this.#order.has(key, write) && end(true));
@@ -276,7 +288,7 @@ function withoutExpired<Value>(
   );
 }
 
-/** All readers get the same objects, so none may change them. */
+/** Deep-freezes a value. All readers share the same objects, so none may modify them. */
 function frozen<Given>(given: Given): Given {
   if (typeof given === 'object' && given !== null && !ArrayBuffer.isView(given))
     Object.values(Object.freeze(given)).forEach(frozen);

@@ -5,13 +5,13 @@ export interface SentEvent {
   readonly id: string | undefined;
 }
 
-/** Reads server-sent events from text that arrives in pieces. Lines end with LF or CR LF. */
+/** Parses server-sent events from text that arrives in chunks. Lines end with LF or CR LF. */
 export class SentEvents {
-  /** The beginning of a line. A long one arrives in many pieces, which are joined only once. */
+  /** The incomplete current line. A long line arrives in many chunks, which are joined only once. */
   #pieces: string[] = [];
   #fields = new Map<string, string>();
 
-  /** Returns the events that end in this piece. */
+  /** Returns the events that this chunk completes. */
   take(piece: string): readonly SentEvent[] {
     const events: SentEvent[] = [];
     const lines = piece.split('\n');

@@ -1,3 +1,5 @@
+// The event stream of a watch: connects, detects dead connections, and reconnects from the last cursor.
+
 import { backoffMs } from '../../../core/src/base/backoff.ts';
 import { ensureSuccess } from '../answers.ts';
 import type { HttpAnswer } from '../connection.ts';
@@ -15,29 +17,29 @@ import type { Watched, WatchOptions } from './types.ts';
 
 /** How often nodes send `progress` by default. */
 const PROGRESS_MS = 5_000;
-/** A node that has missed three of them counts as gone, but not within less than this. */
+/** A node counts as dead after three missed `progress` events, but never after less than this time. */
 const SILENCE_MS_MIN = 5_000;
-/** The pause before the next connection doubles from the first time to the second. A random part of it keeps clients apart. */
+/** The reconnect backoff doubles from the minimum to the maximum. Random jitter spreads clients out. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [100, 5_000];
 
 export interface StreamOptions extends WatchOptions {
   readonly signal: AbortSignal;
-  /** Once it has been ready, go on even after a refusal that would need a fix, such as a revoked token. */
+  /** Once the watch has been ready, keep reconnecting even after a non-transient rejection, such as a revoked token. */
   readonly neverGivesUp?: boolean;
   readonly onConnected?: (connection: Connected) => void;
 }
 
 export interface Connected {
   readonly endpoint: string;
-  /** By the node's clock, in whole seconds. */
+  /** The node's time, in whole seconds. */
   readonly timeMs: number;
-  /** Ends this connection, so that the next one goes to the node that the client prefers now. */
+  /** Ends this connection, so that the next one goes to the client's currently preferred node. */
   readonly drop: () => void;
 }
 
 /**
- * The events that the nodes send, over one connection after the other. Each goes on from the last cursor of the one before.
- * @throws what the first connection fails with, later refusals that a retry cannot help, and the reason of `signal`
+ * Yields the events that the nodes send, across successive connections. Each connection resumes from the previous one's last cursor.
+ * @throws the error of the first connection, later rejections that a retry cannot fix, and the reason of `signal`
  */
 export async function* sentEvents(
   requests: Requests,
@@ -71,7 +73,7 @@ export async function* sentEvents(
           const [event, freshness] = delays.corrected(sent);
           if (delays.mayHaveSlept) dropping.abort();
           if (event.type === 'ready') [failures, isReady, wasReady, wasRejected] = [0, true, true, false];
-          // Another node would go on from before the reset.
+          // The better node's stream would resume from before the reset.
           if (event.type === 'reset') discard(better.end());
           yield event;
           signal.throwIfAborted();
@@ -84,7 +86,7 @@ export async function* sentEvents(
         signal.throwIfAborted();
         if (better.isFound) continue;
         better.end();
-        // After a refusal in the stream, the next connection decides. It may have a new token.
+        // A rejection within the stream is final only if the next connection fails too, since that may have a new token.
         const isFinal = !isPassing(error) && (!isConnected || wasRejected);
         if (!hasBegun || (isFinal && !(options.neverGivesUp && wasReady))) throw error;
         wasRejected ||= !isPassing(error);
@@ -121,7 +123,10 @@ async function connect(
   throw foreign(requests.connection.endpoint, response.status);
 }
 
-/** Reads only as fast as the events are taken, so a slow reader fills no memory. Silence counts only while it waits. */
+/**
+ * Reads only as fast as the events are consumed (backpressure), so a slow reader does not fill the
+ * memory. The idle timeout runs only while waiting for data.
+ */
 async function* eventsIn(
   { stream, liveness }: HttpAnswer,
   endpoint: string,

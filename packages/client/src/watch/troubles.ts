@@ -3,10 +3,13 @@ import { warnOnce } from '../given-options.ts';
 import { isLeftBehind } from './better-node.ts';
 import type { Freshness } from './delays.ts';
 
-/** Failures that have gone on for this long are logged, even if each of them could pass. A restart takes less. */
+/** Failures that persist for this long are logged, even if each is transient. A restart takes less time. */
 const LASTING_MS = 30_000;
 
-/** Tells of what keeps a watch from being up to date: `onError` of everything, or else the log of all that does not pass soon. */
+/**
+ * Reports problems that keep a watch from being up to date. `onError` receives all of them. Without
+ * it, only persistent problems are logged.
+ */
 export class Troubles {
   readonly #onError: ((error: Error) => void) | undefined;
   #failingSinceMs: number | undefined;
@@ -21,7 +24,7 @@ export class Troubles {
     this.#report(error, !isPassing(error) || performance.now() - this.#failingSinceMs >= LASTING_MS);
   }
 
-  /** The watch has caught up with its node. */
+  /** Call when the watch has caught up with its node. */
   onFreshness(freshness: Freshness, endpoint: string): void {
     this.#failingSinceMs = undefined;
     const { reach = 1 } = freshness;
@@ -39,7 +42,10 @@ export class Troubles {
   }
 }
 
-/** Whether the same request may succeed later. A node with a new disk may not know yet that the upgrade is finished. */
+/**
+ * Whether the error is transient, so that the same request may succeed later. This includes all 5xx
+ * errors: a node with a new disk may not know yet that the upgrade is finished.
+ */
 export function isPassing(error: unknown): boolean {
   if (error instanceof MeridianRequestError)
     return error.retry === 'retry' || error.retry === 'later' || error.status >= 500;

@@ -1,23 +1,25 @@
+// The public types of watches, mirrors and locks.
+
 import type { Entry } from '../types.ts';
 
-/** The keys to watch: those that begin with `prefix`, or one `key`. */
+/** The keys to watch: those that start with `prefix`, or a single `key`. */
 export type Watched =
   { readonly prefix: string; readonly key?: undefined } | { readonly key: string; readonly prefix?: undefined };
 
 interface Following {
-  /** Replaces the namespace of the client. */
+  /** Overrides the client's namespace. */
   readonly namespace?: string | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Called with each failure after which the client connects again, and once if its node is cut off from the majority. */
+  /** Called with each failure after which the client reconnects, and once if its node is cut off from the majority. */
   readonly onError?: ((error: Error) => void) | undefined;
 }
 
 export interface WatchOptions extends Following {
-  /** The `cursor` of an earlier event, to go on from there. `'now'` skips the state. */
+  /** The `cursor` of an earlier event, to resume from there. `'now'` skips the initial state. */
   readonly cursor?: string | undefined;
-  /** `false` leaves the values out. */
+  /** `false` omits the values. */
   readonly values?: boolean | undefined;
-  /** Asks for an event `progress` this often, at most once a second. Its cursor keeps a stored one fresh while no key changes. */
+  /** Requests a `progress` event at this interval, at most once per second. Its cursor keeps a stored cursor fresh while no key changes. */
   readonly progressMs?: number | undefined;
 }
 
@@ -25,15 +27,15 @@ export type MirrorOptions = Following;
 
 interface AtCursor {
   /**
-   * Store it once the event is dealt with, and pass it to a later `watch` at any node. It is `undefined` from a `reset` until `ready`,
-   * because a watcher that stops then has to begin again.
+   * Store it once the event is processed, and pass it to a later `watch` on any node. It is `undefined` from a
+   * `reset` until `ready`, because a watcher that stops in between has to start over.
    */
   readonly cursor: string | undefined;
 }
 
 export interface PutEvent<Value = unknown> extends Entry<Value>, AtCursor {
   readonly type: 'put';
-  /** Only in namespaces of mode strong. */
+  /** Only in strong namespaces. */
   readonly version?: number;
 }
 
@@ -41,9 +43,9 @@ export interface DeleteEvent extends AtCursor {
   readonly type: 'delete';
   readonly key: string;
   readonly value?: undefined;
-  /** Whether the value has reached the end of its TTL. `false` also if that is not known. */
+  /** Whether the value's TTL has expired. Also `false` if that is unknown. */
   readonly expired: boolean;
-  /** Both are missing if the key was found to be gone after a reset. */
+  /** `context` and `version` are both absent if the key was found to be gone after a reset. */
   readonly context?: string;
   readonly version?: number;
 }
@@ -57,38 +59,44 @@ interface AboutStream extends AtCursor {
 
 export type WatchEvent<Value = unknown> =
   | KeyEvent<Value>
-  /** The whole state follows. Before `ready`, each key that this watch has put, and that is gone, gets a `delete`. */
+  /**
+   * The full state follows. Before `ready`, a `delete` is emitted for each key that this watch has
+   * emitted a `put` for and that no longer exists.
+   */
   | (AboutStream & { readonly type: 'reset'; readonly reason: string })
   /** The watch has caught up. It has every write that any region had acknowledged `stalenessMs` ago; `null` if that is unknown. */
   | (AboutStream & {
       readonly type: 'ready' | 'progress';
       readonly stalenessMs: number | null;
-      /** The share of the namespace's replicas that the node reaches, if that is less than 1. */
+      /** The fraction of the namespace's replicas that the node can reach, if less than 1. */
       readonly reach?: number;
     })
-  /** Other stores are read from now on. */
+  /** The watch reads from different stores after this event. */
   | (AboutStream & { readonly type: 'moved' });
 
-/** The events of a watch, for `for await`. It connects when the first event is asked for, and ends with the loop. */
+/** The events of a watch, for `for await`. The watch connects when the first event is requested, and ends with the loop. */
 export interface Watch<Value = unknown> extends AsyncIterableIterator<WatchEvent<Value>> {
   /** Ends the loop without an error. */
   close(): void;
 }
 
 export interface LockOptions {
-  /** It must be of mode strong. By default, that of the client. */
+  /** Must be a strong namespace. Defaults to the client's namespace. */
   readonly namespace?: string | undefined;
-  /** How long the lock outlasts a holder that has died. It is renewed while the work goes on. Default: 15. */
+  /** How long the lock outlives a dead holder. The lock is renewed while the work runs. Default: 15. */
   readonly ttlSeconds?: number | undefined;
-  /** How long to wait for the lock. With 0, it is tried once. By default there is no limit. */
+  /** How long to wait for the lock. With 0, there is a single attempt. By default there is no limit. */
   readonly waitMs?: number | undefined;
-  /** Ends the wait. Once the lock is held, it aborts the `signal` of the work. */
+  /** Aborts the wait. Once the lock is held, it aborts the `signal` passed to the work. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface HeldLock {
-  /** Higher for each holder of this lock. Send it with what the lock protects, so that the receiver can refuse an earlier holder. */
+  /**
+   * The fencing token, which increases with each holder of this lock. Send it with requests to the
+   * protected resource, so that the resource can reject an earlier holder.
+   */
   readonly fence: number;
-  /** Aborts if the lock cannot be renewed in time, before anybody else can get it. The work must stop then. */
+  /** Aborts if the lock cannot be renewed in time, before anybody else can acquire it. The work must then stop. */
   readonly signal: AbortSignal;
 }

@@ -1,13 +1,15 @@
+// Compares the versions of watch events and writes.
+
 import { ByteReader } from '../../../core/src/base/bytes.ts';
 import { payloadOf } from '../session.ts';
 
-/** What says how new an event or a write is. Only strong namespaces have a `version`. */
+/** The fields that identify the version of an event or a write. Only strong namespaces have a `version`. */
 export interface Versioned {
   readonly context: string;
   readonly version?: number | undefined;
 }
 
-/** Whether `one` has all writes of the key that `other` has. */
+/** Whether `one` includes all writes to the key that `other` includes. */
 export function includes(one: Versioned, other: Versioned): boolean {
   if (one.version !== undefined) return Number(one.version) >= Math.max(0, ...writesIn(other.context).values());
   if (one.context === other.context) return true;
@@ -15,7 +17,7 @@ export function includes(one: Versioned, other: Versioned): boolean {
   return [...writesIn(other.context)].every(([store, sequence]) => sequence <= (own.get(store) ?? 0));
 }
 
-/** A context begins with the latest write of each store, and may name one more write after that. */
+/** Decodes a context into a version vector. A context starts with the latest write of each store, optionally followed by one more write. */
 function writesIn(context: string): ReadonlyMap<string, number> {
   const reader = new ByteReader(payloadOf(context));
   const writes = new Map<string, number>();

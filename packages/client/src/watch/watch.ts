@@ -1,3 +1,5 @@
+// Implements `MeridianClient.watch` as an async iterator, and parses the arguments of `watch` and `mirror`.
+
 import { WATCH } from '../accepted-options.ts';
 import { optionsOf, refusal, warnOnce } from '../given-options.ts';
 import { isRecord } from '../kinds.ts';
@@ -8,7 +10,7 @@ import type { Watch, WatchEvent, Watched, WatchOptions } from './types.ts';
 
 type Given = WatchOptions & { readonly prefix?: string | undefined; readonly key?: string | undefined };
 
-/** Reads the arguments of `watch` or `mirror`. A text is a prefix, and each option counts in either argument. */
+/** Parses the arguments of `watch` or `mirror`. A string is a prefix, and any option is accepted in either argument. */
 export function watchedIn(
   method: string,
   [target, given, third]: readonly unknown[],
@@ -60,7 +62,7 @@ export function watch<Value>(requests: Requests, watched: Watched, options: Watc
   const generator = events();
   const watching: Watch<Value> = {
     next: () => generator.next(),
-    // A generator would end only after its next event.
+    // Aborts first, because a generator alone would end only after its next event.
     return: () => {
       closing.abort();
       return generator.return(undefined);

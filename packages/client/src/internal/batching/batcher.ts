@@ -12,19 +12,22 @@ import { BatchingSupport } from './batching-support.ts';
 import { type BatchedResponse, splitBatchResponse } from './results.ts';
 
 const CALLS_MAX = 100;
-/** Far below the body limits of proxies, the lowest of which is commonly 1 MB. A character takes up to three bytes. */
+/** Far below the body size limits of proxies, the lowest of which is commonly 1 MB. A character takes up to three bytes. */
 const BATCH_LENGTH_MAX = 128 * 1024;
-/** More full batches wait in the client, or a burst would overload its node. One that is slow stops counting. */
+/**
+ * The limit on full batches in flight. Further batches wait in the client, or a burst would overload
+ * the node. A slow batch stops counting toward the limit.
+ */
 const FULL_BATCHES_MAX = 16;
 
 type BatchRequest = HttpRequest & { readonly path: Path; readonly body: Json };
 
-/** What the calls of one batch have in common. */
+/** The properties that all calls in a batch must share. */
 interface BatchProperties {
   readonly namespace: string;
   readonly timeoutMs: number;
   readonly authorization: string | undefined;
-  /** The endpoint that holds the key, if that is not the preferred one. */
+  /** The endpoint that holds the key, unless it is the preferred endpoint. */
   readonly holder: string | undefined;
   /** Sends a batch within the session of its calls. */
   readonly send: (request: BatchRequest, timeoutMs: number) => Promise<HttpAnswer>;
@@ -33,11 +36,11 @@ interface BatchProperties {
 export interface Candidate extends BatchProperties {
   readonly isRead: boolean;
   readonly keyPath: Path;
-  /** Only called if the call gets into a batch. */
+  /** Only called if the call joins a batch. */
   readonly operation: () => Json;
 }
 
-/** The call has had no effect. Its caller sends it, so that traces see the caller's context. */
+/** The call has had no effect and must be sent individually. Its caller sends it, so that traces have the caller's context. */
 interface SendIndividually {
   readonly leftMs: number;
 }
@@ -54,7 +57,7 @@ export class Batcher {
   readonly #fullBatches: Slots;
   #waiting: WaitingCall[] = [];
   #hasWrites = false;
-  /** Set while flushed calls have yet to resume, and to send their requests. */
+  /** Set until the flushed calls have resumed and sent their requests. */
   #isFlushing = false;
 
   constructor(endpoint: string) {
@@ -73,8 +76,8 @@ export class Batcher {
   }
 
   /**
-   * For a request that is not batched. Sends the waiting calls first, unless all are reads.
-   * @returns whether the caller has to wait for a microtask, in which those calls resume
+   * Call before a request that is not batched. Sends the waiting calls first, unless they and the request are all reads.
+   * @returns whether the caller must wait for one microtask, during which those calls resume
    */
   flushBefore(isRead: boolean): boolean {
     if (this.#waiting.length === 0 || (isRead && !this.#hasWrites)) return this.#isFlushing;
@@ -90,7 +93,7 @@ export class Batcher {
     const contested = hasWrites && waiting.length > 1 ? contestedKeysOf(waiting) : undefined;
     const groups: WaitingCall[][] = [];
     for (const one of waiting) {
-      // Calls on a contested key go singly, in their order. In a batch, each would wait for the disk sync of the one before.
+      // Calls on a contended key are sent individually, in order. In a batch, each would wait for the previous call's disk sync.
       if (contested?.has(one.call.keyPath)) one.resolve({ leftMs: one.call.timeoutMs });
       else {
         const group = groups.findLast(([first]) => fitTogether((first as WaitingCall).call, one.call));
@@ -151,7 +154,7 @@ export class Batcher {
   }
 }
 
-/** A node rejects a whole batch for one invalid call, which says nothing against later batches. */
+/** Whether the batch was rejected for one invalid call. That fails the whole batch, but is no reason to avoid later batches. */
 function rejectsACall(response: HttpAnswer): boolean {
   const { code, detail } = problemOf(response);
   return code === 'INVALID_BODY' && !detail.includes('automatic');
@@ -180,7 +183,10 @@ function contestedKeysOf(waiting: readonly WaitingCall[]): ReadonlySet<string> {
   return contested;
 }
 
-/** Nodes before 0.10.0 reject the member `automatic`. No gateway can drop it unnoticed, as it could a header. */
+/**
+ * Builds the batch request. Nodes before 0.10.0 reject the `automatic` field. Unlike a header, a body
+ * field cannot be silently dropped by a gateway.
+ */
 function requestOf({ namespace, isRead, keyPath, authorization }: Candidate, texts: readonly Json[]): BatchRequest {
   return {
     method: 'POST',
@@ -200,13 +206,13 @@ function callOutcomeOf(response: BatchedResponse, isRead: boolean, leftMs: numbe
   return step === 'in-doubt' ? Object.assign(response, { doubt: {} }) : response;
 }
 
-/** A success without results has come from another server, and must not pass for the success of each call. */
+/** A successful response without results came from a non-Meridian server, and must not be mistaken for the success of each call. */
 function failureOf(whole: HttpAnswer | { readonly error: unknown }): CallOutcome {
   if (!('status' in whole) || whole.status >= 300) return whole;
   return { status: whole.status, headers: { get: () => null, has: () => false }, bytes: whole.bytes };
 }
 
-/** Each call gets an error of its own, whose stack shows its caller. */
+/** Copies an error, so that each call gets its own, with a stack trace that shows its caller. */
 export function copyOf(error: unknown): unknown {
   if (!(error instanceof MeridianUnreachableError)) return error;
   const { endpoint, reason, isTimeout, wasSent, cause, message } = error;

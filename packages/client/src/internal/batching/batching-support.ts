@@ -3,21 +3,21 @@ import type { HttpAnswer } from '../../connection.ts';
 import { SLOW_MS } from '../retry-policy.ts';
 
 const NAMESPACES_MAX = 1_000;
-/** After a gateway or an older node has rejected a batch, the calls of its namespace go singly for this long. */
+/** After a gateway or an older node rejects a batch, the namespace's calls are sent individually for this long. */
 const PAUSE_MS = 10_000;
-/** So many calls go singly before the first response of a namespace. More would wait for a connection anyway. */
+/** This many calls are sent individually before a namespace's first response. Any more would wait for a connection anyway. */
 const FIRST_CALLS_MAX = 300;
 
 interface FirstBurst {
   calls: number;
-  /** Resolves with how long the calls have waited. */
+  /** Resolves with how long the calls waited. */
   waiting?: Promise<number>;
   end?: () => void;
 }
 
-/** In which namespaces the nodes take automatic batches. */
+/** Tracks the namespaces in which the nodes accept automatic batches. */
 export class BatchingSupport {
-  /** From when on calls are batched, by `performance.now()`. */
+  /** Per namespace, the `performance.now()` time from which calls are batched. */
   readonly #fromMs = new BoundedMap<string, number>(NAMESPACES_MAX);
   readonly #unknown = new BoundedMap<string, FirstBurst>(NAMESPACES_MAX);
 
@@ -30,7 +30,10 @@ export class BatchingSupport {
     return this.#fromMs.has(namespace);
   }
 
-  /** For a call in a namespace that is not known. The rest of a first burst waits briefly, so that it can be batched. */
+  /**
+   * Call for each call in a namespace whose batching support is not yet known. The remainder of a first
+   * burst waits briefly, so that it can be batched.
+   */
   waitFor(namespace: string): Promise<number> | undefined {
     const unknown = this.#unknown.get(namespace) ?? { calls: 0 };
     if (unknown.calls++ === 0) this.#unknown.set(namespace, unknown);
@@ -48,7 +51,7 @@ export class BatchingSupport {
     return unknown.waiting;
   }
 
-  /** For each response to a single call. */
+  /** Call for each response to an unbatched call. */
   onResponse(namespace: string, { headers }: HttpAnswer): void {
     const fromMs = this.#fromMs.get(namespace);
     if (headers.has('meridian-batching')) {
@@ -57,7 +60,7 @@ export class BatchingSupport {
       this.#fromMs.set(namespace, Number.POSITIVE_INFINITY);
   }
 
-  /** For each call that was passed to `waitFor`, however it has ended. */
+  /** Call when a call that was passed to `waitFor` ends, whatever its outcome. */
   onEnded(namespace: string): void {
     this.#unknown.get(namespace)?.end?.();
     this.#unknown.delete(namespace);

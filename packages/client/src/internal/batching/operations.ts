@@ -1,3 +1,5 @@
+// Decides whether a request can join an automatic batch, and converts it to a batch operation.
+
 import type { HttpRequest } from '../../connection.ts';
 import { GUESS, type WithGuess } from '../../guess.ts';
 import { type Json, jsonJoined, jsonObject, jsonString } from '../../json-text.ts';
@@ -5,7 +7,7 @@ import type { RequestOptions } from '../../options.ts';
 import { SKIPS_QUEUE, type WithSkipsQueue } from '../../slots.ts';
 import { TURN, type WithTurn } from '../../turn.ts';
 
-/** The call behind a request, if it is of a kind that can be batched. */
+/** The client call that a request represents, if it is of a kind that can be batched. */
 export interface Operation {
   readonly op: 'get' | 'put' | 'delete' | 'increment';
   readonly key: string;
@@ -13,7 +15,7 @@ export interface Operation {
 
 /** A larger value gains little from a batch, and would delay the other calls. */
 const BODY_LENGTH_MAX = 8 * 1024;
-/** An operation of a batch can say the same. Any other header or parameter keeps a call out. */
+/** The headers that a batch operation can express too. Any other header or query parameter excludes a call from batching. */
 const HEADERS: ReadonlySet<string> = new Set(['accept', 'content-type', 'meridian-context']);
 
 export function fitsInBatch(
@@ -27,7 +29,7 @@ export function fitsInBatch(
   return true;
 }
 
-/** The body of a single request has the same members as its operation. */
+/** The batch operation for a request. The body of an unbatched request has the same fields as its operation. */
 export function operationOf({ op, key }: Operation, { headers, body }: HttpRequest): Json {
   const context = headers?.['meridian-context'];
   const head = jsonObject({

@@ -15,11 +15,14 @@ interface Result {
 
 interface Batch {
   readonly region: string | null;
-  /** The results with all digits of their numbers. */
+  /** The results with numbers at full precision. */
   readonly exact: () => readonly Result[];
 }
 
-/** The responses that the calls of an automatic batch would have got on their own. `undefined` if it is not a response to such a batch. */
+/**
+ * Splits the response to an automatic batch into the responses that its calls would have received
+ * individually. `undefined` if it is not a response to such a batch.
+ */
 export function splitBatchResponse(whole: HttpAnswer, count: number): readonly BatchedResponse[] | undefined {
   const region = whole.headers.get('meridian-region');
   const text = textOf(whole);
@@ -43,7 +46,7 @@ function resultsIn(text: string): readonly Result[] | undefined {
 export class BatchedResponse implements HttpAnswer {
   readonly status: number;
   readonly json: unknown;
-  /** Of an error. */
+  /** The error code, if the call failed. */
   readonly code: string | undefined;
   readonly #batch: Batch;
   readonly #at: number;

@@ -1,3 +1,5 @@
+// Sends requests directly through undici's low-level `dispatch` API, bypassing `fetch`.
+
 import type { HttpAnswer } from '../../connection.ts';
 import { failureOf } from '../../fetch-failures.ts';
 import { readsZstd } from './fetch-transport.ts';
@@ -7,17 +9,17 @@ import type { Dispatcher } from './undici.ts';
 type Fields = Record<string, string | readonly string[] | undefined>;
 
 const DECODERS = { zstd: 'zstdDecompress', gzip: 'gunzip', br: 'brotliDecompress', deflate: 'inflate' } as const;
-/** A longer body is decompressed in another thread. */
+/** A larger body is decompressed off the main thread. */
 const SYNC_BYTES_MAX = 64 * 1024;
 
 let codings: string | undefined;
 
-/** Sends a request that is no stream through undici's `dispatch`. `prefix` is the path of the endpoint. */
+/** Sends a non-streaming request through undici's `dispatch`. `prefix` is the endpoint's path. */
 export function dispatch(dispatcher: Dispatcher, origin: string, prefix: string, request: Outgoing): Exchange {
   const { method, target, headers, body = null } = request;
   codings ??= readsZstd() ? 'zstd, gzip' : 'gzip';
   headers['accept-encoding'] = codings;
-  // As `fetch` does. Some firewalls reject a request without it.
+  // The same header that `fetch` sends. Some firewalls reject a request without it.
   headers['user-agent'] = 'node';
   const handler = new Handler(request.onHead);
   dispatcher.dispatch({ origin, path: prefix + target, method, headers, body, idempotent: false }, handler);
@@ -41,7 +43,7 @@ class ResponseHeaders {
   }
 }
 
-/** Has the handler interfaces of undici 6 and of later versions, which each use one of them. */
+/** Implements the handler interfaces of both undici 6 and later versions. Each version uses one of them. */
 class Handler implements Exchange {
   readonly response: Promise<HttpAnswer>;
   readonly #onHead: Outgoing['onHead'];

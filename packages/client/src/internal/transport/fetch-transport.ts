@@ -5,14 +5,14 @@ import { recordConnectErrorsOfFetch } from '../connect-errors.ts';
 import { resendGuardFor } from '../resends.ts';
 import { type Exchange, NoResponse, type Outgoing, type Transport } from './transport.ts';
 
-/** The transport for every runtime. */
+/** The transport based on `fetch`, which works in every runtime. */
 export class FetchTransport implements Transport {
   readonly #endpoint: string;
   readonly #fetch: typeof fetch;
   readonly #isGlobal: boolean;
   readonly #uncached = uncachedRequests();
 
-  /** @param isGlobal whether `fetchFunction` is or calls the global `fetch`, and is not an application's option */
+  /** @param isGlobal whether `fetchFunction` is or calls the global `fetch`, as opposed to a function supplied by the application */
   constructor(endpoint: string, fetchFunction: typeof fetch, isGlobal: boolean) {
     this.#endpoint = endpoint;
     // Browsers reject a call of `fetch` as a method of another object.
@@ -56,7 +56,10 @@ export class FetchTransport implements Transport {
 
 const ACCEPT_ZSTD = { 'accept-encoding': 'zstd, gzip' };
 
-/** Node's `fetch` reads zstd from undici 7.11 on, but does not always ask for it. Browsers ask for what they can read. */
+/**
+ * Whether to request zstd explicitly. Node's `fetch` decodes zstd since undici 7.11, but does not
+ * always request it. Browsers request whatever they can decode.
+ */
 export function readsZstd(): boolean {
   const { undici = '', zstd } = globalThis.process?.versions ?? {};
   const [major = 0, minor = 0] = undici.split('.').map(Number);

@@ -1,3 +1,5 @@
+// Chooses a client's network implementation from its options and the runtime: Node's connection pools, or plain `fetch`.
+
 import { fetchOverTls } from '../../fetch-over-tls.ts';
 import type { ClientOptions } from '../../options.ts';
 import { platformFetch } from '../../platform.ts';
@@ -22,7 +24,7 @@ export function fetchNetwork(fetchFunction: typeof fetch, isGlobal = fetchFuncti
   };
 }
 
-/** Looked up for each request, because frameworks and mocks replace it after the client was created. */
+/** Resolves the global `fetch` per request, because frameworks and mocks replace it after the client is created. */
 const globalFetch: typeof fetch = (input, init) => platformFetch()(input, init);
 
 function choiceOf({ fetch: given, ca, clientCertificate }: Options): FetchChoice {

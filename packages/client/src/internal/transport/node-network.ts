@@ -1,4 +1,5 @@
-// The build for browsers and edge runtimes has `no-node-network.ts` in place of this file.
+// The network for Node.js, with shared undici connection pools. The build for browsers and edge
+// runtimes replaces this file with `no-node-network.ts`.
 
 import { BoundedMap } from '../../../../core/src/base/bounded-map.ts';
 import type { HttpAnswer } from '../../connection.ts';
@@ -17,20 +18,20 @@ import {
   isFetchUntouched,
 } from './undici.ts';
 
-/** How a client would send its requests in any other runtime. */
+/** The `fetch` that a client would use in any other runtime. */
 export interface FetchChoice {
   readonly fetch: typeof fetch;
   /** Whether `fetch` is or calls the global function. */
   readonly isGlobal: boolean;
-  /** Whether it is the application's option, which gets all requests. */
+  /** Whether `fetch` was supplied by the application, in which case it receives all requests. */
   readonly isOption: boolean;
   readonly certificates?: Certificates | undefined;
 }
 
-/** A pool that is dropped here stays with its clients. */
+/** The shared pools. An evicted pool remains in use by its existing clients. */
 const pools = new BoundedMap<string, Pool>(1_000);
 
-/** `undefined` outside Node. */
+/** Returns `undefined` outside Node.js. */
 export function nodeNetwork(choice: FetchChoice): Network | undefined {
   return hasUndici() ? new NodeNetwork(choice) : undefined;
 }
@@ -58,7 +59,7 @@ class NodeNetwork implements Network {
   }
 }
 
-/** Chooses for each request between undici's `dispatch` and `fetch`, because frameworks and mocks replace `fetch` at any time. */
+/** Chooses between undici's `dispatch` and `fetch` per request, because frameworks and mocks can replace `fetch` at any time. */
 class NodeTransport implements Transport {
   readonly #origin: string;
   readonly #prefix: string;
@@ -115,8 +116,9 @@ class NodeTransport implements Transport {
   }
 
   /**
-   * Offers the pool to the global `fetch`, for its HTTP version and its bound on idle time. The option is not enumerable, so it cannot override the
-   * dispatcher of a wrapper that copies the options. Next.js copies them, and has no dispatcher.
+   * Passes the pool to the global `fetch` as its dispatcher, so that the pool's HTTP version and idle timeout
+   * apply. The option is not enumerable, so it cannot override the dispatcher of a wrapper that copies the
+   * options. Next.js is the exception: it copies them, and has no dispatcher.
    */
   #withPool(send: typeof fetch): typeof fetch {
     const pool = this.#pool;

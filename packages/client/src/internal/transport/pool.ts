@@ -3,30 +3,33 @@ import { IDLE_MS_MAX } from './transport.ts';
 import { type Agent, type Dispatcher, dispatchTo, hasFakeTimers, newAgent } from './undici.ts';
 
 /**
- * HTTP/1.1 only. A proxy retires an HTTP/2 connection with requests in flight, and undici does not say which of them it has processed.
- * The client times its requests itself.
+ * HTTP/1.1 only: a proxy may close an HTTP/2 connection with requests in flight, and undici does not report
+ * which of them were processed. Timeouts are disabled because the client enforces its own.
  */
 const SETTINGS = { allowH2: false, keepAliveMaxTimeout: IDLE_MS_MAX, headersTimeout: 0, bodyTimeout: 0 };
 /** After this time without a request, the process may have been frozen, as serverless functions are. */
 const PAUSE_MS_MIN = 1_000;
 
-/** The connections to one origin with one set of certificates. The clients of a process share it. Idle connections keep no process alive. */
+/**
+ * The connection pool for one origin and one set of certificates, shared by all clients in the
+ * process. Idle connections do not keep the process alive.
+ */
 export class Pool implements Dispatcher {
-  /** The clients that have used it, and have not been closed. */
+  /** The number of clients that have used the pool and are not closed. */
   users = 0;
   readonly #secureContext: object | undefined;
   #agent: Agent | undefined;
   #mark = 0;
-  /** By the wall clock, which also counts a suspend. */
+  /** Wall-clock time, which also advances while the process is suspended. */
   #usedAtMs = 0;
-  /** The requests that wait for the end of a pause. */
+  /** Requests that are held briefly after an idle period. */
   #held: (() => void)[] | undefined;
 
   constructor(secureContext: object | undefined) {
     this.#secureContext = secureContext;
   }
 
-  /** `false` if undici's `Agent` is not available. */
+  /** Opens the pool. Returns `false` if undici's `Agent` is not available. */
   open(): boolean {
     if (this.#agent) return true;
     this.#agent = newAgent(SETTINGS, this.#secureContext);
@@ -34,7 +37,7 @@ export class Pool implements Dispatcher {
     return this.#agent !== undefined;
   }
 
-  /** Only after `open`. */
+  /** Call only after `open`. */
   dispatch(options: object, handler: object): boolean {
     const single = hasFakeTimers() && newAgent(SETTINGS, this.#secureContext);
     if (single) {
@@ -53,7 +56,10 @@ export class Pool implements Dispatcher {
     return true;
   }
 
-  /** A thawed process has yet to run its idle timers, and to notice which connections the other side has closed. */
+  /**
+   * Holds requests until the event loop has run: a thawed process must first run its idle timers, and
+   * detect which connections the peer has closed.
+   */
   #holdForEventLoopTurn(): void {
     if (this.#held) return;
     const held: (() => void)[] = [];
@@ -65,7 +71,7 @@ export class Pool implements Dispatcher {
     atTurnEnd(() => atTurnEnd(release));
   }
 
-  /** Changes with each response, and whenever the connections are replaced. */
+  /** A counter that changes with each response, and whenever the connections are replaced. */
   get mark(): number {
     return this.#mark;
   }
@@ -74,7 +80,10 @@ export class Pool implements Dispatcher {
     this.#mark += 1;
   }
 
-  /** A connection has broken or gone silent. If none has worked since `mark`, the others have probably met the same fate. */
+  /**
+   * Call when a connection breaks or stops responding. If no connection has worked since `mark`, the
+   * others are probably dead too, and are replaced.
+   */
   onLost(mark: number): void {
     if (mark === this.#mark) this.#renew();
   }
@@ -88,7 +97,7 @@ export class Pool implements Dispatcher {
     old.close().catch(() => undefined);
   }
 
-  /** `open` starts anew. */
+  /** Closes the connections. The pool can be reopened with `open`. */
   async close(): Promise<void> {
     const old = this.#agent;
     this.#agent = undefined;

@@ -1,4 +1,4 @@
-// How one request travels to one endpoint. docs/internals/client.md says which transport is used when.
+// The interfaces for sending one request to one endpoint. docs/internals/client.md explains which transport is used when.
 
 import type { HttpAnswer } from '../../connection.ts';
 import type { FetchFailure } from '../../fetch-failures.ts';
@@ -6,25 +6,25 @@ import type { Target } from '../../proxy-safe-form.ts';
 
 export interface Outgoing {
   readonly method: Target['method'];
-  /** The path and the query, encoded. They follow the path of the endpoint. */
+  /** The URL-encoded path and query, appended to the endpoint's path. */
   readonly target: string;
-  /** With names in lower case. The transport may add to them. */
+  /** Header names are in lower case. The transport may add headers. */
   readonly headers: Record<string, string>;
   readonly body: string | Uint8Array | undefined;
-  /** The body of a response with the status 200 is not read, but returned as `stream`. */
+  /** If set, the body of a 200 response is not buffered, but returned as `stream`. */
   readonly isStream: boolean;
-  /** Called when the response begins, with the length that it announces, or 0. */
+  /** Called when the response headers arrive, with the announced content length, or 0. */
   readonly onHead: (bytes: number) => void;
 }
 
 export interface Exchange {
-  /** Has any status, and a decompressed body. Rejects with a `NoResponse`. */
+  /** Resolves for any status, with a decompressed body. Rejects with a `NoResponse`. */
   readonly response: Promise<HttpAnswer>;
-  /** Makes `response` reject. A request that has not been sent yet never is. */
+  /** Makes `response` reject. A request that has not been sent yet will not be sent. */
   abort(): void;
 }
 
-/** It never sends a request twice, and follows no redirect. */
+/** A transport never sends a request twice, and does not follow redirects. */
 export interface Transport {
   send(request: Outgoing): Exchange;
 }
@@ -33,7 +33,7 @@ export interface Transport {
 export interface Network {
   /** @param endpoint a URL without a trailing slash */
   transportTo(endpoint: string): Transport;
-  /** Whether requests bypass `fetch` at the moment. */
+  /** Whether requests currently bypass `fetch`. */
   readonly isDirect: boolean;
   /** Closes the connections that no other client uses. */
   close(): Promise<void>;
@@ -41,7 +41,7 @@ export interface Network {
 
 export class NoResponse extends Error {
   readonly failure: FetchFailure;
-  /** What the runtime has thrown. */
+  /** The original error thrown by the runtime. */
   readonly thrown: unknown;
 
   constructor(failure: FetchFailure, thrown: unknown) {
@@ -51,5 +51,5 @@ export class NoResponse extends Error {
   }
 }
 
-/** NAT gateways and load balancers forget idle connections, the first of them after a minute. */
+/** The idle timeout of connections. NAT gateways and load balancers drop idle connections, some after only a minute. */
 export const IDLE_MS_MAX = 30_000;

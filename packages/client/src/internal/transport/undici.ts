@@ -1,5 +1,5 @@
-// Node's `fetch` is built on undici, which Node does not export. But the global dispatcher is an instance of its `Agent`, whose `dispatch`
-// costs a fifth of a `fetch`. Whatever is not recognized here is left to `fetch`.
+// Access to undici, the HTTP client behind Node's `fetch`. Node does not export it, but the global dispatcher is an instance of
+// its `Agent`, whose `dispatch` costs a fifth as much as a `fetch`. Any setup that is not recognized here falls back to `fetch`.
 
 import { isNode } from '../connect-errors.ts';
 
@@ -8,11 +8,14 @@ export interface Dispatcher {
 }
 
 export interface Agent extends Dispatcher {
-  /** Lets the running requests finish. */
+  /** Lets in-flight requests finish. */
   close(): Promise<unknown>;
 }
 
-/** undici before 8 has the first, whose handlers have `onConnect`. Those of the second have `onRequestStart`. */
+/**
+ * The symbols of the global dispatchers. undici before 8 has the first, whose handlers have
+ * `onConnect`. Handlers of the second have `onRequestStart`.
+ */
 const [OLDER_DISPATCHER, NEWER_DISPATCHER] = [1, 2].map((version) =>
   Symbol.for(`undici.globalDispatcher.${version}`),
 ) as [symbol, symbol];
@@ -27,23 +30,28 @@ export function hasUndici(): boolean {
   return isNode() && typeof process.getBuiltinModule === 'function';
 }
 
-/** Jest runs a program in a sandbox with other globals than those of undici. */
+/** Jest runs a program in a sandbox whose globals differ from undici's. */
 function outermostGlobals(): unknown {
   return process.getBuiltinModule('node:vm').runInThisContext('globalThis');
 }
 
 /**
- * A connection keeps the async context of the request that opened it. In Jest, that of a test holds the whole sandbox, which is reported
- * as a leak. So requests start there in the context of this module. Elsewhere they keep their caller's, which tracing needs.
+ * A connection retains the async context of the request that opened it. In Jest, a test's context holds
+ * the whole sandbox, which is reported as a leak. So in Jest, requests start in this module's context.
+ * Elsewhere they keep the caller's context, which tracing needs.
  */
 const MODULE_CONTEXT =
   hasUndici() && outermostGlobals() !== globalThis
     ? new (process.getBuiltinModule('node:async_hooks').AsyncResource)('meridian')
     : undefined;
 
-/** undici waits for timers before it reuses a connection, and shares them with the application, except in Jest. */
+/**
+ * Detects fake timers. undici waits for a timer before it reuses a connection, and shares its timers
+ * with the application, except in Jest.
+ */
 export function hasFakeTimers(): boolean {
-  // The fakes of Vitest and Sinon have a `clock`. Frameworks and tracers wrap the function too, but their wrappers work.
+  // The fake timers of Vitest and Sinon have a `clock` property. Frameworks and tracers wrap the
+  // function too, but their wrappers still fire.
   return !MODULE_CONTEXT && 'clock' in (globalThis.setImmediate ?? {});
 }
 
@@ -72,7 +80,7 @@ export function isFetchUntouched(): boolean {
   return checkedFetch.isNodes;
 }
 
-/** Whether `fetch` connects directly, without a proxy, a mock, an interceptor or any option of the application. */
+/** Whether `fetch` connects directly, without a proxy, a mock, an interceptor or any option set by the application. */
 export function isDispatcherUntouched(): boolean {
   const { [OLDER_DISPATCHER]: older, [NEWER_DISPATCHER]: newer } = globals();
   if (!checkedDispatchers || checkedDispatchers.older !== older || checkedDispatchers.newer !== newer) {
@@ -97,8 +105,8 @@ function isDefaultAgent(agent: Dispatcher | undefined): boolean {
 }
 
 /**
- * `undefined` if the global dispatcher is of another class. Idle connections keep the options alive, so these are created among Node's own
- * globals, or Jest would report a leak.
+ * Creates an undici `Agent`. Returns `undefined` if the global dispatcher is of another class. Idle connections keep the
+ * options alive, so the options are created with Node's own globals, or Jest would report a leak.
  */
 export function newAgent(settings: object, secureContext: object | undefined): Agent | undefined {
   const { JSON: json, [OLDER_DISPATCHER]: older, [NEWER_DISPATCHER]: newer } = globals();
@@ -109,7 +117,10 @@ export function newAgent(settings: object, secureContext: object | undefined): A
   return new Class(options);
 }
 
-/** An application's `fetch` may be of another major version of undici. Its handlers only fit the global dispatcher of that version. */
+/**
+ * An application's `fetch` may use another major version of undici, whose handlers are compatible only
+ * with that version's global dispatcher.
+ */
 export function dispatcherForOtherVersion(handler: object): Dispatcher | undefined {
   const { [OLDER_DISPATCHER]: older, [NEWER_DISPATCHER]: newer } = globals();
   const major = Number.parseInt(process.versions.undici ?? '', 10);
