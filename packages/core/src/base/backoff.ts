@@ -1,9 +1,9 @@
-/** Exponential backoff: the pause after so many failures in a row, counted from 0. It doubles from `minMs` to `maxMs`. */
+/** Exponential backoff: the pause after the given number of consecutive failures, counted from 0. It doubles from `minMs` to `maxMs`. */
 export function backoffMs(failures: number, minMs: number, maxMs: number): number {
   return Math.min(maxMs, minMs * 2 ** failures);
 }
 
-/** The same with jitter: half of the pause is random, so that those who failed together do not all try again at once. */
+/** Exponential backoff with jitter: half of the pause is random, so that callers that failed together do not all retry simultaneously. */
 export function jitteredBackoffMs(
   failures: number,
   minMs: number,

@@ -1,4 +1,4 @@
-/** A map of at most `sizeMax` entries. A new key beyond that takes the place of the one that was added first. */
+/** A map of at most `sizeMax` entries. Beyond that, a new key evicts the key that was added first (FIFO). */
 export class BoundedMap<Key, Value> extends Map<Key, Value> {
   readonly #sizeMax: number;
 

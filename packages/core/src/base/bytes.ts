@@ -1,6 +1,8 @@
+// Binary encoding primitives: a writer and a reader for varints, short strings and blobs, and byte string comparison.
+
 import { unitAt } from './key-map.ts';
 
-/** Thrown when bytes cannot be decoded. Its message has none of the bytes, because they may be secret. */
+/** Thrown when bytes cannot be decoded. The message includes none of the bytes, because they may be secret. */
 export class MalformedBytes extends Error {
   override readonly name = 'MalformedBytes';
 }
@@ -10,17 +12,17 @@ export function sameBytes(left: Uint8Array, right: Uint8Array): boolean {
   return firstDifference(left, right) === left.length;
 }
 
-/** Orders byte strings by length, and those of one length by their first byte that differs. */
+/** Orders byte strings by length, and strings of equal length by their first differing byte. */
 export function compareBytes(left: Uint8Array, right: Uint8Array): number {
   if (left.length !== right.length) return left.length - right.length;
   const at = firstDifference(left, right);
   return (left[at] ?? 0) - (right[at] ?? 0);
 }
 
-/** From this length on, comparing four bytes at a time pays for the views that it needs. */
+/** From this length on, comparing four bytes at a time outweighs the cost of creating the views. */
 const COMPARED_BY_WORDS_FROM = 256;
 
-/** The offset of the first byte that differs in two byte strings of one length, or that length if they are equal. */
+/** The offset of the first differing byte in two byte strings of equal length, or that length if they are equal. */
 function firstDifference(left: Uint8Array, right: Uint8Array): number {
   const { length } = left;
   let at = 0;
@@ -44,15 +46,15 @@ const SMALL_BYTES_MAX = 1024;
 const WRITER_BYTES_KEPT = 64 * 1024;
 
 /**
- * Encodes values into a buffer that grows as needed. `take` returns what was written and starts the next encoding, so one writer
- * can be reused. Anything that `ByteReader` could not read is refused with a `RangeError`, so that no unreadable bytes reach a
- * disk.
+ * Encodes values into a buffer that grows as needed. `take` returns what was written and starts the
+ * next encoding, so one writer can be reused. Anything that `ByteReader` could not read is rejected
+ * with a `RangeError`, so that no unreadable bytes reach a disk.
  */
 export class ByteWriter {
   #bytes: Uint8Array;
-  /** The buffer of `#bytes`, which is kept because asking a view for its buffer is slow. */
+  /** The buffer of `#bytes`, cached because reading a view's `buffer` is slow. */
   #buffer: ArrayBufferLike | undefined;
-  /** The offset at which the current encoding begins. The bytes before it were handed out by `take`, and must never change. */
+  /** The offset at which the current encoding starts. The bytes before it were returned by `take`, and must never change. */
   #start = 0;
   #end = 0;
 
@@ -60,7 +62,10 @@ export class ByteWriter {
     this.#bytes = new Uint8Array(expectedBytes);
   }
 
-  /** Drops what was written since the last `take`, and throws. @throws RangeError */
+  /**
+   * Discards what was written since the last `take`, and throws.
+   * @throws RangeError
+   */
   reject(reason: string): never {
     this.#end = this.#start;
     throw new RangeError(reason);
@@ -83,7 +88,10 @@ export class ByteWriter {
     this.#bytes[this.#end++] = value;
   }
 
-  /** Writes a whole number from 0 to 2^53 - 1 with seven bits in each byte, the lowest first. @throws RangeError for others */
+  /**
+   * Writes an integer from 0 to 2^53 - 1 with seven bits per byte, the lowest first.
+   * @throws RangeError for any other number
+   */
   varint(value: number): void {
     if (!Number.isSafeInteger(value) || value < 0) this.reject('a number is not whole or out of range');
     if (this.#end + VARINT_BYTES_MAX > this.#bytes.length) this.#grow(VARINT_BYTES_MAX);
@@ -95,7 +103,10 @@ export class ByteWriter {
     this.#bytes[this.#end++] = value;
   }
 
-  /** Writes up to 255 characters of printable ASCII. @throws RangeError for other text */
+  /**
+   * Writes up to 255 characters of printable ASCII.
+   * @throws RangeError for other text
+   */
   shortText(text: string): void {
     const { length } = text;
     if (length > SHORT_TEXT_LENGTH_MAX) this.reject('a text is too long');
@@ -116,7 +127,7 @@ export class ByteWriter {
     this.raw(bytes);
   }
 
-  /** Writes bytes without their length. */
+  /** Writes bytes without a length prefix. */
   raw(bytes: Uint8Array): void {
     // Leave room for the fields after a large value, so that writing them does not make the buffer grow again.
     if (this.#end + bytes.length > this.#bytes.length) this.#grow(bytes.length + SMALL_BYTES_MAX);
@@ -169,7 +180,7 @@ export class ByteReader {
     return value;
   }
 
-  /** Returns the next byte, and stays before it. */
+  /** Returns the next byte without consuming it. */
   peek(): number {
     const value = this.uint8();
     this.#at -= 1;
@@ -193,10 +204,7 @@ export class ByteReader {
     throw new MalformedBytes('a number is out of range or not in its shortest form');
   }
 
-  /**
-   * Reads the number of items that follow. Each takes at least one byte, so a count above the number of bytes left is
-   * refused.
-   */
+  /** Reads the number of items that follow. Each takes at least one byte, so a count above the number of remaining bytes is rejected. */
   count(): number {
     const count = this.varint();
     if (count > this.#bytes.length - this.#at)
@@ -213,7 +221,7 @@ export class ByteReader {
     return text;
   }
 
-  /** Checks and skips a text without building a string. Returns its length. */
+  /** Validates and skips a text without building a string. Returns its length. */
   skipText(): number {
     const length = this.uint8();
     const end = this.#at + length;
@@ -227,7 +235,7 @@ export class ByteReader {
     return length;
   }
 
-  /** Checks and skips a text, and returns a hash of it. That is 0 only for an empty text. */
+  /** Validates and skips a text, and returns its hash, which is 0 only for an empty text. */
   hashText(): number {
     const length = this.uint8();
     const end = this.#at + length;
@@ -243,7 +251,7 @@ export class ByteReader {
     return length === 0 ? 0 : hash || 1;
   }
 
-  /** Skips a text without any check. If it is cut off, the next call throws. */
+  /** Skips a text without any validation. If the text is truncated, the next call throws. */
   skipTextUnchecked(): void {
     this.#at += 1 + (this.#bytes[this.#at] ?? 0);
   }
@@ -272,7 +280,7 @@ export class ByteReader {
     return this.#bytes.subarray(at, this.#at);
   }
 
-  /** Continues to read from offset `at`. */
+  /** Continues reading from offset `at`. */
   rewind(at: number): void {
     this.#at = at;
   }
@@ -290,12 +298,13 @@ function isPrintable(code: number): boolean {
 }
 
 /**
- * A cache of strings that were read before, so that equal bytes return the same string without building it again. It pays because every
- * record has store ids and content types, and there are few different ones. A new string evicts the one with the same hash slot.
+ * A cache of previously read strings, so that equal bytes return the same string without rebuilding it.
+ * It is worthwhile because every record has store ids and content types, of which there are few
+ * distinct values. A new string evicts the string in the same hash slot.
  */
 const INTERNED = Array.from({ length: 512 }, () => ({ codes: [] as number[], text: '' }));
 
-/** How many bytes of a text are hashed to find its slot. They are the last ones, because similar ids begin alike. */
+/** How many bytes of a text are hashed to find its slot. The last bytes are used, because similar ids share a prefix. */
 const HASHED_BYTES = 8;
 
 function internText(bytes: Uint8Array, from: number, length: number): string {

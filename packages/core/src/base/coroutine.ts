@@ -8,11 +8,11 @@ export function runToCompletion<Result>(steps: Coroutine<Result>): Result {
   return step.value;
 }
 
-/** A loop pauses after this many items, or after `STEP_LENGTH` characters of text in all. Items and characters share one budget. */
+/** A loop pauses after this many items, or after `STEP_LENGTH` characters of text in total. Items and characters share one budget. */
 const STEP_ITEMS = 64;
 export const STEP_LENGTH = 64 * 1024;
 
-/** Tells a loop over texts when to pause. */
+/** Tracks the work budget of a loop over strings, to decide when it should pause. */
 export class Pace {
   #length = 0;
 

@@ -1,12 +1,10 @@
 /**
- * Entity tags (RFC 9110, 8.8.3). Each identifies one version of a value. The JSON envelope has the version's tag, and the raw
- * value has the same tag with a suffix, so that caches do not confuse the two forms.
- *
- * Proxies that compress an answer change its tag. Some make it weak (`W/"v3.1"`: nginx, HAProxy, Cloudflare), others append the
+ * Entity tags (RFC 9110, 8.8.3). Each identifies one version of a value. The JSON envelope has the version's tag, and
+ * the raw value has the same tag with a suffix, so that caches do not confuse the two forms.
+ * Proxies that compress a response change its tag. Some make it weak (`W/"v3.1"`: nginx, HAProxy, Cloudflare), others append the
  * coding (`"v3.1-gzip"`: Apache, Caddy, lighttpd; `"v3.1--gzip"`: Jetty). Few of them change it back in requests.
- *
- * RFC 9110 requires a strong comparison for `If-Match`, because different contents may share a weak tag. Meridian never makes
- * weak tags, and no two versions share one. So a client that sends a weak tag has seen exactly that version.
+ * RFC 9110 requires a strong comparison for `If-Match`, because different contents may share a weak tag. Meridian never generates
+ * weak tags, and no two versions share a tag. So a client that sends a weak tag has seen exactly that version.
  */
 
 const TAGS = /"([^"]*)"/g;
@@ -32,18 +30,21 @@ export function tagsIn(header: string): string[] {
   return Array.from(header.matchAll(TAGS), ([, tag = '']) => tag);
 }
 
-/** Whether `If-None-Match` names this ETag. The tag must match in both the version and the form of the value (JSON envelope or raw). */
+/**
+ * Whether an `If-None-Match` header matches this ETag. The tag must match in both the version and the
+ * form of the value (JSON envelope or raw).
+ */
 export function namesTag(header: string, tag: string): boolean {
   if (header.trim() === '*') return true;
   return tagsIn(header).some((named) => isTag(named, tag) || isTag(named.replace(CODING, ''), tag));
 }
 
-/** Whether an `If-Match` header names this version, by the tag of either its JSON envelope or its raw value. */
+/** Whether an `If-Match` header matches this version, by the tag of either its JSON envelope or its raw value. */
 export function namesVersion(header: string, versionTag: string): boolean {
   return namesTag(header, versionTag) || tagsIn(header).some((named) => isTag(versionTagOf(named), versionTag));
 }
 
-/** Up to release 0.4.0, the tag of a record lacked the writes before its last `~` (`writesInTag`). */
+/** Also matches the tag format of releases up to 0.4.0, which lacked the writes before the last `~` (`writesInTag`). */
 function isTag(named: string, tag: string): boolean {
   return named === tag || named === tag.slice(tag.lastIndexOf('~') + 1);
 }

@@ -1,6 +1,12 @@
+// The API's error codes, each with its HTTP status and retry advice, and the error class that carries them.
+
 /**
- * What a client should do. `retry`: send the request again. `later`: do so after the pause in `Retry-After`. `fix`: change the
- * request. `check`: find out first whether the write, or an earlier try, has taken effect. `never`: do not try again.
+ * What a client should do after an error.
+ * - `retry`: send the request again.
+ * - `later`: retry after the delay in `Retry-After`.
+ * - `fix`: change the request.
+ * - `check`: first find out whether the write, or an earlier attempt, has taken effect.
+ * - `never`: do not retry.
  */
 export type RetryAdvice = 'retry' | 'later' | 'fix' | 'check' | 'never';
 
@@ -64,7 +70,10 @@ export const ERRORS = {
 export type ErrorCode = keyof typeof ERRORS;
 export type Figures = Readonly<Record<string, string | number | boolean | readonly string[]>>;
 
-/** An error from the table. Clients see `detail` and `figures`, so they must not contain secrets, paths or stack traces. */
+/**
+ * An error from the `ERRORS` table. Clients see `detail` and `figures` (the structured details), so
+ * these must not contain secrets, paths or stack traces.
+ */
 export class MeridianError extends Error {
   override readonly name = 'MeridianError';
   readonly code: ErrorCode;

@@ -1,11 +1,11 @@
-// Redis's patterns, with `*`, `?`, `[a-c]`, `[^a]` and `\`. They compare bytes, so patterns and names are binary text.
+// Redis glob patterns, with `*`, `?`, `[a-c]`, `[^a]` and `\`. Matching is bytewise, so patterns and names are binary strings.
 
 import { type Coroutine, Pace, STEP_LENGTH } from './coroutine.ts';
 
 const ANY_TEXT = Symbol('any text');
-/** The bytes from one to another, with both. */
+/** An inclusive range of bytes. */
 type Range = readonly [from: number, to: number];
-/** One character, a choice of them, or `*`. */
+/** A literal character, a character class, or `*`. */
 type Part = string | { readonly ranges: readonly Range[]; readonly isNegated: boolean } | typeof ANY_TEXT;
 
 const ANY_ONE: Part = { ranges: [], isNegated: true };
@@ -21,7 +21,7 @@ export function partsOf(pattern: string): readonly Part[] {
   });
 }
 
-/** The text that all matching names begin with. */
+/** The literal prefix that all matching names share. */
 export function startOf(parts: readonly Part[]): string {
   const plainCount = parts.findIndex((part) => typeof part !== 'string');
   return ((plainCount < 0 ? parts : parts.slice(0, plainCount)) as string[]).join('');
@@ -35,18 +35,18 @@ function rangesOf(choices: string): readonly Range[] {
 }
 
 /**
- * Follows all ways through a pattern at once, with one bit for each (the shift-and method of Baeza-Yates and Gonnet, 1992). So it reads
- * each byte of a name once. To go back after a mismatch would take the length of the name times that of the pattern.
- *
- * Bit `n` of the state says that the bytes so far can end after `n` characters of the pattern.
+ * Matches names against a pattern by tracking all possible positions in it simultaneously, with one bit each
+ * (the shift-and method of Baeza-Yates and Gonnet, 1992). So each byte of a name is read once. Backtracking
+ * would take time proportional to the name's length times the pattern's.
+ * Bit `n` of the state is set if the bytes so far match the first `n` characters of the pattern.
  */
 export class Matcher {
-  /** How many characters the pattern has, without its stars. */
+  /** The number of characters in the pattern, excluding its stars. */
   readonly #length: number;
   readonly #words: number;
-  /** For each byte, the bits that it leads to from the bit before. */
+  /** For each byte, the mask of the bits that it can advance to from the preceding bit. */
   readonly #follows: Int32Array;
-  /** The bits at which a `*` takes any byte. */
+  /** The bits at which a `*` consumes any byte. */
   readonly #stays: Int32Array;
   readonly #state: Int32Array;
 

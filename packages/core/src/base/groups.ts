@@ -1,4 +1,4 @@
-/** Splits items into groups, in order. A group ends with the item that reaches a limit, so that item may take it beyond `bytesMax`. */
+/** Splits items into groups, in order. A group ends with the item that reaches a limit, so the group may exceed `bytesMax`. */
 export function* groupsOf<Item>(
   items: Iterable<Item>,
   countMax: number,

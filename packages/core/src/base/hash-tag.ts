@@ -1,10 +1,10 @@
-/** Which keys of a namespace share a partition, and so their replicas: none by design, those with the same hash tag, or all. */
+/** Which keys of a namespace are guaranteed to share a partition, and thus their replicas: none, those with the same hash tag, or all. */
 export const PARTITION_BY = ['key', 'tag', 'namespace'] as const;
 export type PartitionBy = (typeof PARTITION_BY)[number];
 
 /**
- * The part of a key that decides its partition. A *hash tag* is the text between the first "{" and the next "}", as in Redis Cluster. A key
- * without one, or with an empty one, counts as a whole.
+ * The part of a key that determines its partition. A *hash tag* is the text between the first "{" and the next
+ * "}", as in Redis Cluster. A key with no hash tag, or an empty one, is hashed whole.
  */
 export function hashedPartOf(key: string, partitionBy: PartitionBy): string {
   if (partitionBy !== 'tag') return partitionBy === 'key' ? key : '';

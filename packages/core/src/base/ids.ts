@@ -15,7 +15,7 @@ export type NodeName = Branded<string, 'NodeName'>;
 export type StoreName = Branded<string, 'StoreName'>;
 /** Identifies one durable copy of the data, as `<store name>.<random>`. A store gets a new id when it is created or loses its disk. */
 export type StoreId = Branded<string, 'StoreId'>;
-/** The number of a write in its store. Persistent, never reused, and starts at 1. */
+/** The sequence number of a write in its store. Persistent, never reused, and starts at 1. */
 export type Sequence = Branded<number, 'Sequence'>;
 /** Identifies a namespace from its creation to its drop, as `<name>.<generation>`. A later namespace of the same name has another id. */
 export type NamespaceId = Branded<string, 'NamespaceId'>;
@@ -24,7 +24,7 @@ export type RecordKey = Branded<string, 'RecordKey'>;
 
 export const NO_SEQUENCE = 0 as Sequence;
 
-/** The form of names of clusters, regions, nodes, stores, tokens and roles. They appear in ids, file names and URLs. */
+/** The format of the names of clusters, regions, nodes, stores, tokens and roles. They appear in ids, file names and URLs. */
 export const NAME_PATTERN = '^[a-z0-9][a-z0-9-]{0,62}$';
 
 const SEPARATOR = '\0';
@@ -57,8 +57,8 @@ export function endOfNamespace(namespace: NamespaceId): RecordKey {
 }
 
 /**
- * Builds a store id. The id contains the store's name, because session tokens list store ids, and any node must be able to tell which store
- * such an id belongs to, even if that disk is gone and no layout lists it.
+ * Builds a store id. The id contains the store's name, because session tokens list store ids, and any node must be
+ * able to map such an id to its store, even if that disk is gone and no layout lists it.
  */
 export function storeIdFor(name: StoreName, random: string): StoreId {
   return `${name}.${random}` as StoreId;
@@ -82,8 +82,8 @@ const HIGH_UNIT = /[\ud800-\uffff]/;
 export function compareKeys(left: string, right: string): number {
   // Equal keys are common when ranges are merged, and V8 tests equality fast, a machine word at a time.
   if (left === right) return 0;
-  // UTF-8 and UTF-16 order differ only if both strings have a code unit of 0xD800 or above. For Latin-1 strings, V8 answers this
-  // test without scanning them.
+  // UTF-8 and UTF-16 order differ only if both strings have a code unit of 0xD800 or above. For Latin-1
+  // strings, V8 evaluates this test without scanning them.
   if (!HIGH_UNIT.test(left)) return left < right ? -1 : 1;
   const shared = Math.min(left.length, right.length);
   for (let at = 0; at < shared; at++) {

@@ -2,8 +2,8 @@
 const { charCodeAt } = String.prototype;
 
 /**
- * The same as `text.charCodeAt(at)`, for loops over keys. Once a function has seen strings in several of V8's internal forms, it looks
- * that method up anew for each character.
+ * The same as `text.charCodeAt(at)`, but faster in loops over keys: once a function has seen strings in several
+ * of V8's internal representations, V8 looks that method up again for each character.
  */
 export function unitAt(text: string, at: number): number {
   return charCodeAt.call(text, at);
@@ -11,7 +11,9 @@ export function unitAt(text: string, at: number): number {
 
 let seedOfNewTables = 0;
 
-/** Keeps clients from choosing keys with the same hash, in all tables that are made from now on. No result depends on the seed. */
+/**
+ * Seeds all tables created after this call, so that clients cannot choose colliding keys (hash flooding). No result depends on the seed.
+ */
 export function seedKeyHash(random: number): void {
   seedOfNewTables = random | 0;
 }
@@ -22,8 +24,8 @@ export function keyHashSeed(): number {
 }
 
 /**
- * A hash of 30 bits, for tables in memory. The shift makes the effect of each character depend on the seed. Without it, keys that collide
- * under one seed would collide under all.
+ * A 30-bit hash for in-memory tables. The shift makes the effect of each character depend on the seed.
+ * Without it, keys that collide under one seed would collide under all.
  */
 export function hashOfKey(key: string, seed: number): number {
   let hash = seed;
@@ -54,7 +56,7 @@ export class KeyMap<Value> {
     return this.size === 0 ? undefined : this.#find(key, hashOfKey(key, this.#seed))?.value;
   }
 
-  /** Returns the value that the key had before. */
+  /** Returns the key's previous value. */
   set(key: string, value: Value): Value | undefined {
     const hash = hashOfKey(key, this.#seed);
     const entry = this.#find(key, hash);

@@ -1,3 +1,5 @@
+// Media type constants, and the rules for how a value of each type is carried in a JSON response.
+
 export const JSON_MEDIA = 'application/json';
 export const BYTES_MEDIA = 'application/octet-stream';
 

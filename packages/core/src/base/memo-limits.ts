@@ -1,12 +1,15 @@
-/** From which sizes on the core remembers what it has computed. They change how long a result takes, and never the result. */
+/** The size thresholds from which the core memoizes its results. They affect only performance, never the result. */
 export interface MemoLimits {
-  /** Most objects are read more often than they are changed, so all but the smallest are remembered as they were written out. */
+  /** Most objects are read more often than they are changed, so the serialized form of all but the smallest is cached. */
   readonly objectsFromBytes: number;
-  /** Parsing a collection takes a hundred times as long as comparing its bytes, so large ones are indexed and remembered. */
+  /** Parsing a collection takes a hundred times as long as comparing its bytes, so large collections are indexed and cached. */
   readonly collectionsFromBytes: number;
-  /** Each key of a transaction's attempt stores the names of all its keys, so coding them each time would take quadratic time. */
+  /**
+   * Each key of a transaction attempt stores the names of all the attempt's keys, so encoding or
+   * decoding them each time would take quadratic time.
+   */
   readonly attemptsFromKeys: number;
-  /** The share of its memory that each `Memo` uses. */
+  /** The fraction of its memory budget that each `Memo` uses. */
   readonly memoryShare: number;
 }
 
@@ -17,10 +20,10 @@ export const MEMO_LIMITS: MemoLimits = {
   memoryShare: 1,
 };
 
-/** The limits in force. Like the memos, they belong to the process and not to a node. */
+/** The current limits. Like the memos, they are per process, not per node. */
 export let memoLimits: MemoLimits = { ...MEMO_LIMITS };
 
-/** For the simulator, whose values are small. Each `Memo` forgets what it holds. */
+/** For the simulator, whose values are small. Changing the limits clears each `Memo`. */
 export function setMemoLimits(limits: MemoLimits): void {
   memoLimits = { ...limits };
 }

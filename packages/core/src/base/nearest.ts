@@ -1,4 +1,4 @@
-/** Returns the entry of `known` that is most similar to `word`, with at most `distanceMax` different letters. */
+/** Returns the entry of `known` that is most similar to `word`, within an edit distance of `distanceMax`. */
 export function nearest(
   word: string,
   known: Iterable<string>,
@@ -13,13 +13,16 @@ export function nearest(
   return best;
 }
 
-/** Returns `, did you mean 'x'?`, or an empty text. */
+/** Returns `, did you mean 'x'?`, or an empty string. */
 export function hint(word: string, known: Iterable<string>): string {
   const meant = nearest(word, known);
   return meant === undefined ? '' : `, did you mean '${meant}'?`;
 }
 
-/** How many letters must be added, removed or changed to get from one word to the other (Wagner and Fischer, 1974). */
+/**
+ * The Levenshtein distance: how many letters must be added, removed or changed to turn one word into
+ * the other (Wagner and Fischer, 1974).
+ */
 function editDistance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, at) => at);
   for (let i = 1; i <= from.length; i++) {

@@ -1,11 +1,11 @@
 export interface BatchRules<Batch> {
   readonly create: () => Batch;
-  /** Arranges for `send` to be called, such as at the end of this turn of the event loop. */
+  /** Schedules a call of `send`, for example at the end of this event loop turn. */
   readonly schedule: (send: () => void) => void;
   readonly send: (batch: Batch) => void;
 }
 
-/** Collects small things into one batch, which is sent a moment after the first of them was added. */
+/** Collects small items into one batch, which is sent shortly after the first item was added. */
 export class PendingBatch<Batch> {
   readonly #rules: BatchRules<Batch>;
   #batch: Batch | undefined;
@@ -14,7 +14,7 @@ export class PendingBatch<Batch> {
     this.#rules = rules;
   }
 
-  /** The batch to add to. If there is none, this begins one. */
+  /** Returns the batch to add to, starting a new batch if there is none. */
   open(): Batch {
     if (this.#batch !== undefined) return this.#batch;
     this.#batch = this.#rules.create();

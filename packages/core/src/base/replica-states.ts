@@ -10,7 +10,7 @@ export interface ComparedCopy {
   readonly valueCount: number;
 }
 
-/** Adds its state to each replica. One without a copy has not responded. */
+/** Adds a `state` to each replica. A replica without a copy has not responded. */
 export function withStates<Replica extends { readonly copy: ComparedCopy | null }>(
   replicas: readonly Replica[],
 ): (Replica & { readonly state: ReplicaState })[] {
@@ -23,7 +23,7 @@ export function withStates<Replica extends { readonly copy: ComparedCopy | null 
 
 function stateOf(copy: ComparedCopy, all: readonly ComparedCopy[]): ReplicaState {
   const lacked = all.filter((other) => !includes(copy, other));
-  // Each replica removes the record of a deleted or expired key at a time of its own.
+  // Each replica garbage-collects the record of a deleted or expired key at a different time.
   const isRemoved =
     !copy.version && Object.keys(copy.clock).length === 0 && all.every(({ valueCount }) => valueCount === 0);
   if (lacked.length === 0 || isRemoved) return 'current';

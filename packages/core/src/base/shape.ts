@@ -1,6 +1,9 @@
 import { MalformedBytes } from './bytes.ts';
 
-/** A validator for a message or one of its fields. `name` describes the shape: a test hashes all names, to notice changes of the wire. */
+/**
+ * A validator for a message or one of its fields. `name` describes the shape: a test hashes all names
+ * to detect changes to the wire format.
+ */
 export interface Shape<Value> {
   readonly name: string;
   readonly check: (value: unknown) => value is Value;
@@ -12,7 +15,7 @@ function shape<Value>(name: string, check: (value: unknown) => boolean): Shape<V
   return { name, check: check as (value: unknown) => value is Value };
 }
 
-/** A whole number from 0 to 2^53 - 1. */
+/** An integer from 0 to 2^53 - 1. */
 export const whole = shape<number>('whole', (value) => Number.isSafeInteger(value) && (value as number) >= 0);
 export const flag = shape<boolean>('flag', (value) => typeof value === 'boolean');
 export const bytes = shape<Uint8Array>('bytes', (value) => value instanceof Uint8Array);
@@ -56,8 +59,8 @@ export interface TupleShape<Value, Indexes = unknown> extends Shape<Value> {
 }
 
 /**
- * An array with fixed fields, such as `tuple({ key: text(64) }, { isLive: flag })`. The names are not sent. Each field is an object of its
- * own, because the compiler does not know the order of an object's members.
+ * An array with fixed fields, such as `tuple({ key: text(64) }, { isLive: flag })`. The names are not sent. Each field
+ * is a separate object, because the compiler does not track the order of an object's members.
  */
 export function tuple<const Fields extends readonly Field[]>(
   ...named: Fields
@@ -74,7 +77,7 @@ export function tuple<const Fields extends readonly Field[]>(
   return { name, check, length: fields.length, field };
 }
 
-/** A tuple that may have further fields at its end, as many of `more` as it needs. */
+/** A tuple with optional trailing fields, which must match the first shapes of `more` in order. */
 export function extended<Value>(of: TupleShape<Value>, ...more: readonly Shape<unknown>[]): Shape<Value> {
   return shape([of, ...more].map(({ name }) => name).join(' + '), (value) => {
     if (of.check(value)) return true;

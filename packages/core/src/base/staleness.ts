@@ -6,7 +6,7 @@ const MS_OF: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h:
  */
 export const STALENESS = 'a time with its unit, such as 1500ms, 5s, 2m or 1h';
 
-/** Parses a duration such as `5s` into whole milliseconds. Returns `undefined` if the text is not one. */
+/** Parses a duration such as `5s` into whole milliseconds. Returns `undefined` if the text is not a valid duration. */
 export function stalenessOf(text: string): number | undefined {
   const [, count, unit = ''] = /^(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h)$/.exec(text) ?? [];
   return count === undefined ? undefined : Math.round(Number(count) * (MS_OF[unit] as number));

@@ -1,5 +1,5 @@
-// Conversions between bytes and strings. They use functions that the web platform defines and the language does not, so the core has to
-// declare them. All are pure. A *binary* string has one character for each byte.
+// Conversions between bytes and strings. They use functions that the web platform defines and the language does not,
+// so the core has to declare them. All are pure. A *binary* string has one character per byte.
 
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 declare const TextDecoder: new (
@@ -15,7 +15,7 @@ const strictDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /** Up to this length, a loop converts ASCII faster than a call into the runtime. */
 const SHORT_LENGTH_MAX = 48;
-/** How many bytes become a string in one call. Each is an argument, and the stack limits their number. */
+/** How many bytes are converted to a string per call. Each byte is an argument, and the stack limits the number of arguments. */
 const PIECE_BYTES = 8192;
 
 export function utf8BytesOf(text: string): Uint8Array {

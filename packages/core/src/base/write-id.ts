@@ -1,43 +1,43 @@
-// How the client identifies a write over HTTP, so that nodes can recognize its copies. docs/internals/retries.md has the protocol.
-//
-// The id is a parameter of the `Accept` header. A header of its own would be blocked by a gateway's fixed CORS list, and a query
-// parameter would be rejected by older nodes, and would cost browsers a preflight per write.
+// The id that the client attaches to a write over HTTP, so that nodes can detect duplicates.
+// docs/internals/retries.md describes the protocol.
+// The id is a parameter of the `Accept` header. A separate header would be blocked by a gateway's fixed CORS list, and a
+// query parameter would be rejected by older nodes, and would cost browsers a preflight per write.
 
 export interface WriteId {
   /** Random, and the same for all writes of a client. */
   readonly client: string;
-  /** Concurrent writes of a client to one key use different lanes. A lane is reused once its call has ended. */
+  /** The write slot. A client's concurrent writes to one key use different lanes. A lane is reused once its call has ended. */
   readonly lane: number;
-  /** Rises with each write of the client. */
+  /** Increases with each write of the client. */
   readonly sequence: number;
-  /** Tells apart the writes of two processes that were started from one memory snapshot. */
+  /** Distinguishes the writes of two processes that were started from the same memory snapshot. */
   readonly nonce: number;
-  /** Its time is that of the first copy. Only a write with a ticket is retried. */
+  /** The ticket's time is that of the first attempt. Only a write with a ticket is retried. */
   readonly ticket: Ticket | undefined;
-  /** Whether the client has sent another copy, whose outcome it does not know. */
+  /** Whether the client has sent an earlier attempt whose outcome is unknown. */
   readonly isRetry: boolean;
-  /** A hash of the request that carried the id. The node computes it, and only keeps it in memory. */
+  /** A hash of the request that carried the id. The node computes it, and keeps it only in memory. */
   readonly fingerprint?: number | undefined;
 }
 
-/** A node's statement that writes to a namespace can be retried at any node. */
+/** Issued by a node to indicate that writes to a namespace can be retried on any node. */
 export interface Ticket {
-  /** The cluster's time. */
+  /** The cluster clock's time. */
   readonly timeMs: number;
-  /** Changes when the namespace's keys may have forgotten writes, as in a restore. */
+  /** Changes when the namespace's keys may have lost their record of past writes, as in a restore. */
   readonly epoch: string;
 }
 
-/** The `parameter` of the error `INVALID_PARAMETER` for an id that cannot be used. That copy of the write had no effect. */
+/** The `parameter` of the error `INVALID_PARAMETER` for an id that cannot be used. That attempt had no effect. */
 export const WRITE_ID = 'write-id';
 
-/** Before the path of a write, this asks for the write's result. No node of any release applies such a request. */
+/** Prefixed to the path of a write, this requests the write's result. No node of any release applies such a request. */
 export const RESULT_OF = '/result-of';
 
-/** A range with a parameter matches only types with that parameter (RFC 9110, 12.5.1), so gateways need the plain range too. */
+/** A media range with a parameter matches only types with that parameter (RFC 9110, 12.5.1), so gateways need the plain range too. */
 const ACCEPT_START = `application/json, application/json;${WRITE_ID}=`;
 
-/** The `Accept` header of a read that asks for a ticket. A proxy that removes ids removes this too, so its clients never retry. */
+/** The `Accept` header of a read that requests a ticket. A proxy that strips write ids strips this too, so its clients never retry. */
 export const ACCEPT_TICKET = `${ACCEPT_START}0`;
 
 const ID = /write-id=(\w{8,32})\.(\d{1,9})\.(\d{1,15})\.(\d{1,9})(?:\.(\d{1,14})\.(\w{1,32})(\.r)?)?(?![\w.])/;
@@ -47,7 +47,7 @@ export function acceptHeaderOf({ client, lane, sequence, nonce, ticket, isRetry 
   return `${ACCEPT_START}${client}.${lane}.${sequence}.${nonce}${retryable}`;
 }
 
-/** Ids are scoped to the `principal`, so that no client can get the result of another. */
+/** Parses the write id in an `Accept` header. Ids are scoped to the `principal`, so that no client can get another client's result. */
 export function writeIdIn(accept: string, principal: string, fingerprint?: number): WriteId | undefined {
   const parts = ID.exec(accept);
   if (!parts) return undefined;

@@ -1,38 +1,40 @@
-// Decides whether two stores belong to one cluster. Their nodes have the same cluster name in their files, or they could not connect.
+// Decides whether two stores belong to the same cluster. Their nodes have the same cluster name in
+// their cluster files, or they could not connect.
 
 import type { StoreId } from '../base/ids.ts';
 
 export const FORMER_NAMES_MAX = 32;
 
-/** What a store remembers of its cluster. */
+/** The cluster identity that a store persists. */
 export interface ClusterIdentity {
-  /** Agreed by consensus, and never changed. `null` in a new cluster, before `upgrade finish`, and in snapshots from those times. */
+  /** Agreed by consensus, and never changed. `null` in a new cluster, before `upgrade finish`, and in snapshots taken at those times. */
   readonly id: string | null;
-  /** It differs from the cluster file's until the other stores have confirmed a rename. */
+  /** Differs from the name in the cluster file until the other stores have confirmed a rename. */
   readonly name: string;
   readonly formerNames: readonly string[];
 }
 
 export interface StoreOrigin extends ClusterIdentity {
-  /** The store has never been part of a cluster, so it fits any. */
+  /** The store has never been part of a cluster, so it is compatible with any. */
   readonly isBlank: boolean;
-  /** Its own id, and those of the stores from which it has replicated. */
+  /** The store's own id, and the ids of the stores from which it has replicated. */
   readonly storeIds: readonly StoreId[];
 }
 
-/** The result is the same for both orders of the stores. */
+/** Symmetric: the order of the two stores does not matter. */
 export function isSameCluster(one: StoreOrigin, other: StoreOrigin, nameInFile: string): boolean {
   if (one.isBlank || other.isBlank) return true;
   const missedRename = (late: StoreOrigin, renamed: StoreOrigin): boolean =>
     late.name !== nameInFile && renamed.formerNames.includes(late.name);
   const namesFit = one.name === other.name || missedRename(one, other) || missedRename(other, one);
-  // A cluster that was cloned from snapshots has the id of its original, so the names count too.
+  // A cluster that was cloned from snapshots has the id of its original, so the names must match too.
   if (one.id !== null && other.id !== null) return one.id === other.id && namesFit;
-  // Releases before 0.9.0 keep no former names. After a rename by one of them, only the common history shows that the stores fit.
+  // Releases before 0.9.0 keep no former names. After a rename under such a release, only the shared
+  // replication history shows that the stores belong together.
   return namesFit || one.storeIds.some((id) => other.storeIds.includes(id));
 }
 
-/** What a store remembers after it has met another of the same cluster. */
+/** The identity that a store adopts after contact with another store of the same cluster. */
 export function adopted(own: StoreOrigin, other: StoreOrigin, nameInFile: string): ClusterIdentity {
   if (other.isBlank) return own;
   if (own.isBlank) return other;

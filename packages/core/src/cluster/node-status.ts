@@ -1,61 +1,67 @@
-// Decides what a node may do. docs/operations/node-states.md has the same table for operators.
-// The server's `node/store/health/live-facts.ts` supplies the facts.
+// Decides when a node may read, write, replicate, vote or be ready. docs/operations/node-states.md has the same
+// table for operators. The server's `node/store/health/live-facts.ts` supplies the facts.
 
-/** What a node knows about itself. Reading a fact must change nothing. */
+/** What a node knows about itself. Reading a fact must have no side effects. */
 export interface NodeFacts {
-  /** It has not loaded its state yet, or still waits for the first handshakes of its peers. */
+  /** The node has not loaded its state yet, or is still waiting for the first handshakes with its peers. */
   readonly isStarting: boolean;
-  /** It is about to stop, or is stopping, and load balancers are to send it no more requests. */
+  /** The node is about to stop, or is stopping, and load balancers should send it no more requests. */
   readonly isDraining: boolean;
-  /** It has had a handshake with a peer since its start. */
+  /** The node has completed a handshake with a peer since it started. */
   readonly hasMetPeer: boolean;
-  /** Its store belongs to another cluster than those of its peers, or remembers another name and no peer has confirmed a rename. */
+  /**
+   * The node's store belongs to a different cluster than its peers' stores, or has another cluster name
+   * recorded and no peer has confirmed a rename.
+   */
   readonly isOfOtherCluster: boolean;
-  /** The layout does not have this node any more. */
+  /** The node has been removed from the layout. */
   readonly hasLeft: boolean;
-  /** An operator has accepted the loss of the disk on which it runs. */
+  /** The node is fenced: an operator has accepted the loss of the disk on which it runs. */
   readonly isFenced: boolean;
-  /** Its cluster file places keys in a way that the cluster has not agreed on. */
+  /** The node's cluster file places keys in a way that the cluster has not agreed on. */
   readonly isFileDisputed: boolean;
-  /** Its peers do not know it, or it is new and reaches none of the older stores. */
+  /** The node is unknown to its peers, or it is new and reaches none of the older stores. */
   readonly isStranger: boolean;
   /**
-   * Its store has never had the data, no connected peer has them, and a peer refuses its connections. Or it started on an empty database,
-   * and another node of its store uses a different one.
+   * The node's store has never had the data, no connected peer has it, and a peer rejects the node's connections. Or the
+   * node started on an empty database, and another node of its store uses a different database.
    */
   readonly isRejectedWhileEmpty: boolean;
-  /** Its store is empty, and its cluster file makes it wait for a peer with data, or for a majority. */
+  /** The node's store is empty, and its cluster file makes it wait for a peer with data, or for a majority. */
   readonly isEmptyAndAlone: boolean;
-  /** So many peers refuse its connections that the fault is probably its own. */
+  /** So many peers reject the node's connections that the fault is probably its own. */
   readonly isRejected: boolean;
   readonly isCutOff: boolean;
   readonly isCatchingUp: boolean;
-  /** Its store is known to have lost no write of its current id. After a start, its peers must confirm that, or it must take a new id. */
+  /**
+   * The store is known to have lost no write made under its current id. After a start, its peers must
+   * confirm that, or it must take a new id.
+   */
   readonly isVerified: boolean;
-  /** No peer has answered, so the first write will give the store a new id instead of waiting for them. */
+  /** No peer has responded, so the first write will give the store a new id instead of waiting for the peers. */
   readonly isNewIdOnDemand: boolean;
-  /** Its store was verified, and is now saving the new id of a refill. */
+  /** The store was verified, and is saving the new id for a refill (a repeated bootstrap). */
   readonly isRefillStarting: boolean;
-  /** Its store has received what the other replicas hold. */
+  /** The store has received the data that the other replicas hold. */
   readonly isBootstrapped: boolean;
-  /** The bootstrap of a new cluster would be over by now. */
+  /** The bootstrap has taken longer than it would in a new cluster. */
   readonly isBootstrapLate: boolean;
-  /** Its store began empty in a cluster that has data, and has not finished copying it. */
+  /** The store started empty in a cluster that has data, and has not finished copying that data. */
   readonly isCopyingData: boolean;
-  /** Only the database of a shared store can be `unreachable`. A `stalled` store answers reads, but takes seconds to commit. */
+  /** Only the database of a shared store can be `unreachable`. A `stalled` store serves reads, but takes seconds to commit. */
   readonly store: 'answering' | 'unreachable' | 'stalled';
-  /** How the last write to its store ended. */
+  /** The outcome of the last write to the store. */
   readonly lastWrite: 'stored' | 'no-room' | 'failed';
-  /** Others can do the work of its store: another node of the same database, or else a majority of the stores. */
+  /** Others can take over the store's work: another node of the same database, or else a majority of the stores. */
   readonly hasStandIn: boolean;
   readonly hasCorruptFiles: boolean;
-  /** Damaged files held keys that have no other replica. */
+  /** Corrupt files held keys that have no other replica. */
   readonly hasLostKeys: boolean;
-  /** A peer has live values that this store claims to have merged, but has no record of. */
+  /** A peer has live values that this store has no record of, although its claims (replication watermarks) show them as merged. */
   readonly isIncomplete: boolean;
-  /** Another store is serving, has its data, and stays ready for them. Among incomplete stores, the first by name does. */
+  /** Another store is serving, has its data, and stays ready to serve it. Among incomplete stores, the first by name stays ready. */
   readonly hasReadyPeerStore: boolean;
-  /** Acknowledged writes may be lost with a majority of their replicas, and no operator has accepted that. */
+  /** Acknowledged writes may have been lost along with a majority of their replicas, and no operator has accepted the loss. */
   readonly hasOpenLoss: boolean;
 }
 
@@ -65,13 +71,16 @@ interface Rule {
   readonly when: (facts: NodeFacts) => boolean;
   readonly forbids: readonly Activity[];
   readonly isReady: boolean | ((facts: NodeFacts) => boolean);
-  /** Operators are told only one state of each subject, because the others mostly follow from it. */
+  /** Only one state per subject is reported to operators, because the others mostly follow from it. */
   readonly subject: 'node' | 'store' | 'keys' | 'rows' | 'cluster';
-  /** Names of files or stores can take the place of `{}`. */
+  /** `{}` is a placeholder for names of files or stores. */
   readonly reason: string;
 }
 
-/** Several states can hold at once. A node may do what none of them forbids, and is ready if all of them allow it. */
+/**
+ * The rule for each abnormal state. Several states can apply at the same time. A node may do what none
+ * of them forbids, and is ready if all of them allow it.
+ */
 const RULES = {
   'other-cluster': {
     when: (facts) => facts.isOfOtherCluster,
@@ -81,7 +90,7 @@ const RULES = {
     reason:
       'it has the store of another cluster{}; restart it with its own store or an empty one; only if you have renamed the cluster, start a second node with data, or run: meridian layout start-alone',
   },
-  // It need not be kept from voting, because it is a replica of no key.
+  // Voting need not be forbidden, because the node is not a replica of any key.
   left: {
     when: (facts) => facts.hasLeft,
     forbids: ['read', 'write'],
@@ -97,7 +106,7 @@ const RULES = {
     reason:
       'it has a disk that was declared lost; keep that disk, and restart with its replacement or a new one; if the cluster has no other store, you can go back to it: meridian layout accept-loss',
   },
-  // It must vote, because that is how nodes agree on a changed file. Only nodes with the same file ask it.
+  // The node must vote, because that is how nodes agree on a changed cluster file. Only nodes with the same file request its vote.
   disputed: {
     when: (facts) => facts.isFileDisputed,
     forbids: ['read', 'write'],
@@ -134,7 +143,7 @@ const RULES = {
     subject: 'node',
     reason: 'it is not ready, because it is stopping',
   },
-  // The states of the store forbid nothing. The store itself refuses what it cannot do, and a full one still takes deletes.
+  // The store states forbid nothing. The store itself rejects what it cannot do, and a full store still accepts deletes.
   damaged: {
     when: (facts) => facts.hasCorruptFiles,
     forbids: [],
@@ -152,7 +161,7 @@ const RULES = {
   stalled: {
     when: (facts) => facts.store === 'stalled',
     forbids: [],
-    // A slow answer is better than none.
+    // Stays ready without a stand-in: a slow response is better than none.
     isReady: (facts) => !facts.hasStandIn,
     subject: 'store',
     reason: 'its disk or database takes seconds for each commit',
@@ -171,7 +180,7 @@ const RULES = {
     subject: 'store',
     reason: 'its store rejects writes, and its log says why',
   },
-  // These two concern only some keys. The node neither answers for those nor votes on them.
+  // The next two states affect only some keys. The node neither serves those keys nor votes on them.
   'keys-lost': {
     when: (facts) => facts.hasLostKeys,
     forbids: [],
@@ -181,7 +190,7 @@ const RULES = {
       'damaged files{} held keys that no other store has, so it rejects requests for them; restore their namespaces, or give them up by restarting it with a file named accept-loss in its store directory',
   },
   'majority-lost': {
-    // A node that is shut out never learns that the loss has been accepted.
+    // A fenced node never learns that the loss has been accepted.
     when: (facts) => facts.hasOpenLoss && !facts.isFenced,
     forbids: [],
     isReady: true,
@@ -189,7 +198,7 @@ const RULES = {
     reason:
       'acknowledged writes may be lost with most or all of their replicas{}, and requests for those strong keys are rejected; to continue: meridian layout accept-loss',
   },
-  // It goes on voting, or one store with a wrong finding could take the majority away.
+  // The node keeps voting, or a false positive at one store could remove the majority.
   incomplete: {
     when: (facts) => facts.isIncomplete,
     forbids: [],
@@ -227,7 +236,7 @@ const RULES = {
     subject: 'node',
     reason: 'its store is bootstrapping, and does not count towards quorums until that is complete',
   },
-  // The disk may be an older copy. It would then have forgotten promises, and would use the sequences of lost writes again.
+  // The disk may be an older copy. The store would then have lost Paxos promises, and would reuse the sequence numbers of lost writes.
   verifying: {
     when: (facts) => !facts.isVerified,
     forbids: ['write', 'replicate', 'vote'],
@@ -244,7 +253,7 @@ const RULES = {
   },
 } satisfies Record<string, Rule>;
 
-/** Any state but `serving`, in which nothing is the matter. */
+/** Any state except `serving`, the healthy state. */
 export type AbnormalState = keyof typeof RULES;
 export type NodeState = AbnormalState | 'serving';
 
@@ -260,8 +269,8 @@ const NO_REPLICATION = forbidding('replicate');
 const NO_VOTES = forbidding('vote');
 
 /**
- * Turns facts into a status. Each member reads just the facts that it needs, when it is asked. So a node calls this once, with facts that
- * follow its parts: the status is then never out of date, and a request allocates nothing for it.
+ * Derives a status from facts. Each getter reads only the facts that it needs, on access. So a node calls this once, with live
+ * facts that track its components: the status is then never stale, and a request allocates nothing for it.
  */
 export function statusOf(facts: NodeFacts): NodeStatus {
   return new NodeStatus(facts);
@@ -276,104 +285,111 @@ class NodeStatus {
     this.#facts = facts;
   }
 
-  /** Whether the node may answer clients about keys and channels. If not, it is outside the cluster, and refuses their writes too. */
+  /** Whether the node may serve client requests for keys and channels. If not, it is outside the cluster, and rejects client writes too. */
   get mayRead(): boolean {
     return this.#noRuleApplies(NO_READS);
   }
 
-  /** Whether its store may take a client's write now. While the node may read, such a write waits instead of being refused. */
+  /** Whether the store may accept a client's write now. If not, but the node may read, the write waits instead of being rejected. */
   get mayWrite(): boolean {
     return this.#noRuleApplies(NO_WRITES);
   }
 
-  /** Whether its store may tell others of its changes. Peers that got a sequence a second time would believe that they had the lost write. */
+  /**
+   * Whether the store may send its changes to others. Peers that received a reused sequence number would
+   * assume that they had the lost write.
+   */
   get mayReplicate(): boolean {
     return this.#noRuleApplies(NO_REPLICATION);
   }
 
   /**
-   * Whether others may rely on its store to be complete: for a vote in Paxos, a read lease, a watcher, or the removal of a dead key.
-   * The store must be bootstrapped and verified, and not shut out.
-   *
-   * Even then the node gives no vote in these cases, which depend on the proposal:
-   * - It does not hold the key, or the key is one of `majority-lost` or `keys-lost`.
+   * Whether others may rely on the store to be complete: for a Paxos vote, a read lease, a watcher, or the garbage
+   * collection of a deleted or expired key. The store must be bootstrapped and verified, and not fenced.
+   * Even then the node does not vote in these cases, which depend on the proposal:
+   * - It does not hold the key, or the key is affected by `majority-lost` or `keys-lost`.
    * - Its disk fails to read the key or to store the vote.
-   * - The proposer is shut out, has not greeted it, follows an incompatible layout, or knows another id for one of the replicas.
-   * - The proposer's store is retired and does not know that yet, or the proposer counts a retired store. Keys of the catalog are exempt.
+   * - The proposer is fenced, has not sent its hello, follows an incompatible layout, or has a different id for one of the replicas.
+   * - The proposer's store is retired and does not know that yet, or the proposer counts a retired store. Catalog keys are exempt.
    * - The value defines a namespace that the running layout change would leave without replicas.
-   * - Another node asks after this one has begun to shut its parts down, which is the last step of `stopping`.
-   *
-   * A proposal meets these checks on its way from `node/dispatch/peer-messages.ts` through `peer-calls.ts` and `DurableAcceptor` to the store.
+   * - Another node's request arrives after this node has started shutting down its components, which is the last step of `stopping`.
+   * A proposal passes these checks on its way from `node/dispatch/peer-messages.ts` through
+   * `peer-calls.ts` and `DurableAcceptor` to the store.
    */
   get mayVote(): boolean {
     return this.#noRuleApplies(NO_VOTES);
   }
 
   /**
-   * Whether its store counts in a quorum read. A new id that it has taken alone does not show that its disk is up to date.
-   * A key's only replica need only be bootstrapped, and so does the node's own store in a listing.
+   * Whether the store counts toward a quorum read. A new id that it took without contacting a peer does
+   * not show that its disk is up to date.
+   * A key's only replica need only be bootstrapped, as does the node's own store in a listing.
    */
   get isCounted(): boolean {
     return this.mayVote && this.#facts.hasMetPeer;
   }
 
-  /** Whether its store can be asked at all. Only a database can fail to answer, so an embedded store always can. */
+  /** Whether the store can be queried at all. Only an external database can fail to respond, so an embedded store is always reachable. */
   get isStoreReachable(): boolean {
     return this.#facts.store !== 'unreachable';
   }
 
-  /** Whether its store has its data, and can be reached. The node plans with that whom to ask. It does not make an answer count. */
+  /**
+   * Whether the store has its data, and is reachable. The node uses this to choose which stores to
+   * query. It does not make a response count toward a quorum.
+   */
   get isStoreReadable(): boolean {
     return this.#facts.isBootstrapped && this.isStoreReachable;
   }
 
-  /** Whether other nodes should send it work for its store. */
+  /** Whether other nodes should send this node work for its store. */
   get isStoreOffered(): boolean {
     const { store } = this.#facts;
     return store !== 'unreachable' && !(store === 'stalled' && this.#facts.hasStandIn);
   }
 
-  /** Whether its store answers reads, but takes seconds for a commit. */
+  /** Whether the store serves reads, but takes seconds to commit. */
   get isStoreStalled(): boolean {
     return this.#facts.store === 'stalled';
   }
 
-  /** Whether its store takes writes without delay. */
+  /** Whether the store accepts writes without delay. */
   get isStoreWorking(): boolean {
     return this.#facts.store === 'answering' && this.isStoreWritable;
   }
 
   /**
-   * Whether the node should choose its own store for work that another can do, such as deciding a key or holding a lease. Unlike
-   * `isStoreWorking`, this stays true while a database does not answer, until a write to it fails.
+   * Whether the node should choose its own store for work that another store can do, such as running consensus for a key or
+   * holding a lease. Unlike `isStoreWorking`, this stays true while a database is not responding, until a write to it fails.
    */
   get isStoreFit(): boolean {
     return this.#facts.store !== 'stalled' && this.isStoreWritable;
   }
 
-  /** Whether its store is expected to take a write, however slowly. After a failure it is not, until a write succeeds. */
+  /** Whether the store is expected to accept a write, however slowly. False after a failed write, until a write succeeds. */
   get isStoreWritable(): boolean {
     return this.#facts.lastWrite === 'stored';
   }
 
-  /** Whether its store needs room before it takes writes again. */
+  /** Whether the store needs free space before it accepts writes again. */
   get isStoreFull(): boolean {
     return this.#facts.lastWrite === 'no-room';
   }
 
-  /** Whether damaged files make it refuse requests, in a way that other replicas cannot repair. */
+  /** Whether corrupt files make the node reject requests, in a way that other replicas cannot repair. */
   get isCorrupt(): boolean {
     return this.#facts.hasCorruptFiles || this.#facts.hasLostKeys;
   }
 
-  /** Whether load balancers should send it requests. */
+  /** Whether load balancers should send the node requests. */
   get isReady(): boolean {
     return STATE_RULES.every((rule) => !rule.when(this.#facts) || this.#isReadyIn(rule));
   }
 
   /**
-   * Whether the next machine may be replaced. That machine may have the only copy of what an incomplete store lacks. A store that is
-   * bootstrapped again in place keeps its data, so it does not delay that. Kubernetes also routes by this, so one store always passes.
+   * Whether the next machine may be replaced. That machine may have the only copy of what an incomplete
+   * store lacks. A store that is bootstrapped again in place keeps its data, so it does not delay the
+   * replacement. Kubernetes also routes by this, so one store always passes.
    */
   get isReadyWithData(): boolean {
     const facts = this.#facts;
@@ -381,7 +397,7 @@ class NodeStatus {
     return this.isReady && !facts.isCopyingData && !awaitsRefill;
   }
 
-  /** The states to tell operators of. Those in which the node is not ready come first. */
+  /** The states to report to operators. States in which the node is not ready come first. */
   get troubles(): readonly AbnormalState[] {
     return STATE_RULES.filter(({ when }) => when(this.#facts))
       .sort((one, other) => Number(this.#isReadyIn(one)) - Number(this.#isReadyIn(other)))
@@ -410,7 +426,7 @@ class NodeStatus {
   }
 }
 
-/** A state in words, as a phrase to follow the name of the node. `names` are those of the files or stores that it concerns. */
+/** Describes a state, as a phrase to follow the node's name. `names` lists the affected files or stores. */
 export function reasonFor(state: AbnormalState, names = ''): string {
   return RULES[state].reason.replace('{}', () => names && ` (${names})`);
 }

@@ -2,13 +2,10 @@ import { type Sequence, type StoreId, storeNameOf } from '../base/ids.ts';
 import { NULL_FIELDS_SINCE, RETRYABLE_WRITES_SINCE } from './protocol.ts';
 
 /**
- * The version of the backup format. A backup consists of immutable objects, called segments, each with rows of one store. A segment's name
- * says which rows it has, so a list of the names is enough to know what can be restored:
- *
+ * The version of the backup format. A backup consists of immutable objects, called segments, each with rows of one store. A
+ * segment's name describes its rows, so listing the names is enough to know what can be restored:
  * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time>-<end | part | keys | cut.<id>>`
- *
- * A pack is a tar file of consecutive segments of the kinds `end` and `cut`. It stands in the list like one long segment:
- *
+ * A pack is a tar file of consecutive segments of the kinds `end` and `cut`. It is listed like one long segment:
  * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time of the last>-<time of the first>-<number of segments>.tar`
  */
 export const BACKUP_FORMAT = 5;
@@ -20,20 +17,20 @@ export function backupFormatWith(isOn: (since: number) => boolean): number {
 }
 
 /**
- * Formats differ only in what their rows may have: changes in place from 2 on, causal metadata from 3 on, fields that a merge has set
- * to `null` from 4 on, and the results of clients' writes from 5 on.
- * Each segment has its own format, so a backup that was begun before an upgrade goes on after it.
+ * Formats differ only in what their rows may contain: partial updates since 2, causal metadata since 3,
+ * fields that a merge has set to `null` since 4, and the results of client writes since 5.
+ * Each segment has its own format, so a backup that was started before an upgrade continues after it.
  */
 export const FIRST_BACKUP_FORMAT = 1;
 
-/** The name of the object that identifies a folder or bucket as a place for backups. */
+/** The name of the object that identifies a directory or bucket as a backup target. */
 export const BACKUP_MARKER = 'meridian-backup.json';
 
 export interface SegmentName {
   readonly store: StoreId;
   /**
-   * Identifies the copy that this segment belongs to, by the time when the copy began. A copy is a full backup of the store,
-   * followed by incremental segments.
+   * Identifies the backup chain that this segment belongs to, by the chain's start time. A chain is a
+   * full backup of the store, followed by incremental segments.
    */
   readonly copy: number;
   /**
@@ -44,7 +41,7 @@ export interface SegmentName {
   /** The segment has the rows with sequences above `after`, up to `upTo`. */
   readonly after: Sequence;
   readonly upTo: Sequence;
-  /** The cluster's time when the rows were read. */
+  /** The cluster time when the rows were read. */
   readonly atMs: number;
   /** Whether the backup had caught up with the store at the end of this segment, so that the store's state at `atMs` can be restored. */
   readonly isEnd: boolean;
@@ -54,9 +51,12 @@ export interface SegmentName {
    * then has all rows up to that segment's `upTo`.
    */
   readonly isByKey?: true;
-  /** Set if this end belongs to a cut: the ends with the same id, of several stores, together show no transaction in part. */
+  /**
+   * Set if this end segment belongs to a cut, a consistent snapshot across stores: together, the end
+   * segments with the same id contain no partial transaction.
+   */
   readonly cut?: string;
-  /** Set if this is a pack. `fromMs` is the time of its first segment, and `atMs` that of its last. */
+  /** Set if this is a pack. `fromMs` is the time of its first segment, and `atMs` the time of its last. */
   readonly pack?: { readonly fromMs: number; readonly segments: number };
 }
 
@@ -68,7 +68,7 @@ export function segmentsOf(store: StoreId): string {
   return `stores/${store}/`;
 }
 
-/** The folder that has the objects of one copy, with a slash at its end. */
+/** The directory that holds the objects of one backup chain, with a trailing slash. */
 export function folderOf({ store, copy, epoch }: Pick<SegmentName, 'store' | 'copy' | 'epoch'>): string {
   return `${segmentsOf(store)}${copy}.${epoch}/`;
 }
@@ -80,10 +80,10 @@ export function segmentName(segment: SegmentName): string {
   return `${folderOf(segment)}${sequenceText(after)}-${sequenceText(upTo)}-${atMs}-${kind}`;
 }
 
-/** The time of the first segment of a pack, or that of a single segment. */
+/** The time of a pack's first segment, or the time of a single segment. */
 export const firstMsOf = ({ pack, atMs }: SegmentName): number => pack?.fromMs ?? atMs;
 
-/** Whether all that `inner` has lies within the sequences and times of `outer`, which is of the same copy. */
+/** Whether the sequence and time ranges of `outer` contain those of `inner`. Both must belong to the same backup chain. */
 export function covers(outer: SegmentName, inner: SegmentName): boolean {
   const hasSequences = outer.after <= inner.after && inner.upTo <= outer.upTo;
   return hasSequences && firstMsOf(outer) <= firstMsOf(inner) && inner.atMs <= outer.atMs;
@@ -114,8 +114,8 @@ export function parseSegmentName(name: string): SegmentName | undefined {
 }
 
 /**
- * The backup segments that are not needed to restore any moment since `fromMs`. Delete them in the order returned, which is last first, so
- * that an interrupted deletion leaves no gap in the remaining segments of a backup.
+ * The backup segments that are not needed to restore any point in time since `fromMs`. Delete them in the order returned, which
+ * is last first, so that an interrupted deletion leaves no gap in the remaining segments of a backup.
  */
 export function obsoleteSegments<Segment extends SegmentName>(
   segments: readonly Segment[],
@@ -137,7 +137,7 @@ export function obsoleteSegments<Segment extends SegmentName>(
 }
 
 /**
- * A store is held for a cut for at most this long, so the segments of one cut end within this time. The next write that an expired hold
- * would have blocked removes it.
+ * The maximum time for which a store is put on hold for a cut, so the segments of one cut end within this
+ * time. An expired hold is removed by the next write that it would have blocked.
  */
 export const HOLD_MS_MAX = 4_000;

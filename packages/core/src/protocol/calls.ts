@@ -69,7 +69,7 @@ export const DESCRIBE = 29;
 /** Reads one key from a replica, once its store has the writes of the session token. Result: `readResult`. */
 const read = tuple({ kind: only(READ) }, { key: recordKey }, { session: nullable(vector) });
 export const READ_FIELD = read.field;
-/** Has a replica merge rows durably. Result: `mergeResult`. */
+/** Asks a replica to merge rows durably. Result: `mergeResult`. */
 const merge = tuple({ kind: only(MERGE) }, { rows });
 export const MERGE_FIELD = merge.field;
 /** Forwards a write of an eventual key to a replica. Result: `editedWriteResult`. */
@@ -79,12 +79,12 @@ const write = tuple(
   // `null` deletes.
   { body: nullable(bytes) },
   { contentType: text(255) },
-  // `null` is for ever.
+  // `null` means no expiry.
   { ttlMs: nullable(whole) },
   { context: nullable(context) },
   { session: vector },
   { level: text(16) },
-  // 1: only if the key has no value.
+  // 1 means: write only if the key has no value.
   { conditions: whole },
 );
 export const WRITE_FIELD = write.field;
@@ -105,13 +105,13 @@ const status = tuple({ kind: only(STATUS) });
 const fetch = tuple({ kind: only(FETCH) }, { keys: list(recordKey, 10_000) });
 export const FETCH_FIELD = fetch.field;
 
-/** How many registers one call may ask about. */
+/** The maximum number of registers in one call. */
 export const REGISTERS_MAX = 1024;
 /** Carries a batch of Paxos messages to an acceptor. Result: `registerResult`. */
 const register = tuple(
   { kind: only(REGISTER) },
   { keys: list(recordKey, REGISTERS_MAX) },
-  // One for each key, encoded by register-question-codec.ts.
+  // One Paxos message per key, encoded by register-question-codec.ts.
   { questions: bytes },
 );
 export const REGISTER_FIELD = register.field;
@@ -148,7 +148,7 @@ const tombstones = tuple(
   { kind: only(TOMBSTONES) },
   // All replicas of the keys.
   { members: list(tuple({ storeName }, { storeId }), 4096) },
-  // The store must remember it from then on.
+  // The floor that the store must persist from then on.
   { floor },
   // Each key, with the ballot of its tombstone.
   { tombstones: list(tuple({ key: recordKey }, { round: whole }, { proposer: text<ProposerId>(260) }), 10_000) },
@@ -158,8 +158,8 @@ const tombstones = tuple(
 const removed = tuple({ kind: only(REMOVED) }, { namespaces: list(text<NamespaceId>(200), 100_000) });
 
 /**
- * Has a node back up its store, encrypted for the public key. If both fields are `null`, the node only reports on its last backups.
- * Result: `backupResult`.
+ * Asks a node to back up its store, encrypted with the public key. If both fields are `null`, the node
+ * only reports on its last backups. Result: `backupResult`.
  */
 const backup = tuple({ kind: only(BACKUP) }, { target: nullable(text(2048)) }, { publicKey: nullable(text(4096)) });
 
@@ -178,15 +178,15 @@ const scanBack = tuple(
 const lease = tuple(
   { kind: only(LEASE) },
   { reader: storeId },
-  // An id of this run of the reader's process.
+  // Identifies the current run of the reader's process.
   { run: text(64) },
-  // A fingerprint of its view of the stores and the layout.
+  // A fingerprint of the reader's view of the stores and the layout.
   { view: text(64) },
-  // An empty list gives up the leases.
+  // An empty list releases the leases.
   { namespaces: list(text<NamespaceId>(200), 100_000) },
 );
 
-/** The leases that a reader wants from one store. The first three fields are those of a LEASE call. */
+/** The leases that a reader requests from one store. The first three fields are the same as in a LEASE call. */
 const leaseList = tuple(
   { reader: storeId },
   { run: text(64) },
@@ -199,19 +199,22 @@ const leaseList = tuple(
     ),
   },
 );
-/** Stands for a LEASE call for each group of a list, which is sent only until it has been answered. Result: `renewLeasesResult`. */
+/**
+ * Equivalent to one LEASE call per group of a lease list. The list itself is sent only until the
+ * replica has responded to it. Result: `renewLeasesResult`.
+ */
 const renewLeases = tuple(
   { kind: only(RENEW_LEASES) },
   { listId: text(32) },
-  // The last answer that the reader has for this list.
+  // The id of the last response that the reader has received for this list.
   { answerId: nullable(text(32)) },
   { list: nullable(leaseList) },
 );
 
-/** Asks a replica to let a reader's read lease expire. The replica answers, with its own store id, only once the lease has expired. */
+/** Asks a replica to let a reader's read lease expire. The replica responds, with its own store id, only once the lease has expired. */
 const endLease = tuple({ kind: only(END_LEASE) }, { reader: storeId }, { namespace: text<NamespaceId>(200) });
 
-/** How many reads or writes one call may carry. */
+/** The maximum number of reads or writes in one call. */
 export const BATCHED_CALLS_MAX = 256;
 /** Several READ calls without session tokens. Result: `readManyResult`. */
 const readMany = tuple({ kind: only(READ_MANY) }, { keys: list(recordKey, BATCHED_CALLS_MAX) });
@@ -221,7 +224,7 @@ const writeMany = tuple(
   { writes: list(tuple({ call: write }, { extraFields }), BATCHED_CALLS_MAX) },
 );
 
-/** The most keys and prefixes that one WATCH call names. */
+/** The maximum number of keys and prefixes in one WATCH call. */
 export const WATCH_SCOPES_MAX = 64;
 /** A watcher's `SourceOffset`. */
 const watchOffset = tuple(
@@ -235,10 +238,10 @@ const watchOffset = tuple(
 const watch = tuple(
   { kind: only(WATCH) },
   { namespace: text<NamespaceId>(200) },
-  // The id that the store must have.
+  // The expected id of the store.
   { storeId },
   { scopes: list(tuple({ text: text(1024) }, { isPrefix: flag }), WATCH_SCOPES_MAX) },
-  // `null` asks for the present offset.
+  // `null` requests the current offset.
   { from: nullable(watchOffset) },
   // How long to wait for a change.
   { waitMs: whole },
@@ -250,7 +253,7 @@ const stepValue = tuple(
   { ttlMs: nullable(whole) },
   { expiresAtMs: nullable(whole) },
 );
-/** What a step of a transaction writes: a value, an edit, or with neither a delete. */
+/** What a transaction step writes: a value, an edit, or a delete if both are `null`. */
 const stepChange = tuple({ value: nullable(stepValue) }, { edit: nullable(detailedEdit) });
 export type StepChange = ValueOf<typeof stepChange>;
 const transactionStep = tuple(
@@ -272,17 +275,17 @@ const transact = tuple(
   { idempotencyRecord: nullable(sentIdempotencyRecord) },
   { isForUpdate: flag },
   { isOnlyRepeat: flag },
-  // The keys on which the caller has met contention.
+  // The keys on which the caller has seen contention.
   { hotKeys: list(text(1024), 100) },
 );
 export const TRANSACT_FIELD = transact.field;
 /**
- * Asks a replica for a register's value with its transaction markers. Unless the read must be linearizable, the replica answers what it
- * knows to be chosen. Result: `inspectResult`.
+ * Asks a replica for a register's value with its transaction markers. Unless the read must be linearizable,
+ * the replica returns the value that it knows to be chosen. Result: `inspectResult`.
  */
 const inspect = tuple({ kind: only(INSPECT) }, { key: recordKey }, { isLinearizable: flag });
 export const INSPECT_FIELD = inspect.field;
-/** Has a replica propose a register without the markers that can go. */
+/** Asks a replica to propose a register's value again, without the markers that can be removed. */
 const resolveMarkers = tuple(
   { kind: only(RESOLVE) },
   { key: recordKey },
@@ -292,7 +295,7 @@ const resolveMarkers = tuple(
 );
 export const RESOLVE_FIELD = resolveMarkers.field;
 export type CutStep = 'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'release' | 'abandon' | 'stored';
-/** A step of a cut, which ends the backups of all stores together. Result: `cutResult`. */
+/** One step of a cut, which ends the backups of all stores at a consistent snapshot. Result: `cutResult`. */
 const cut = tuple({ kind: only(CUT) }, { step: text<CutStep>(16) }, { target: text(2048) }, { id: text(32) });
 export const CUT_FIELD = cut.field;
 /** Asks a node how many subscriptions it has. Result: `subscribersResult`. */
@@ -300,22 +303,22 @@ const subscribers = tuple(
   { kind: only(SUBSCRIBERS) },
   { namespace: text<NamespaceId>(200) },
   { subscriptionKind: text<'channel' | 'shard' | 'pattern'>(16) },
-  // `null` asks for all.
+  // `null` requests all names.
   { names: nullable(list(text(1024), 10_000)) },
   { prefix: text(1024) },
 );
 
 const STEP_KEYS_MAX = 10_000;
-/** Reads keys at their decider, as they were at one moment. Result: `readStepResult`. */
+/** Reads a consistent snapshot of keys at their decider, the replica that runs atomic operations on them. Result: `readStepResult`. */
 const readStep = tuple(
   { kind: only(READ_STEP) },
   { keys: list(recordKey, STEP_KEYS_MAX) },
-  // The name of a turn to take on the keys first. Without keys, the call ends that turn.
+  // The name of a reservation to acquire on the keys first. A call without keys releases that reservation.
   { turn: nullable(text(64)) },
 );
 /**
- * Writes and reads keys in one transaction of their decider. For a key that is only read, the change in the WRITE call is a placeholder.
- * Result: `writeStepResult`.
+ * Writes and reads keys in one transaction at their decider. For a key that is only read, the change
+ * in the WRITE call is a placeholder. Result: `writeStepResult`.
  */
 const writeStep = tuple(
   { kind: only(WRITE_STEP) },
@@ -368,7 +371,7 @@ export const readResult = tuple(
   { isCounted: flag },
   { stalenessMs: nullable(whole) },
 );
-/** Counts the rows that changed something, and those of them that now have conflicts. */
+/** `changed` counts the rows that changed something, and `conflicts` the changed rows that have conflicts after the merge. */
 export const mergeResult = tuple({ storeId }, { changed: whole }, { conflicts: whole });
 export const writeResult = tuple(
   { storeId },
@@ -383,7 +386,7 @@ export const writeResult = tuple(
   { replicasAsked: whole },
   { replicasAnswered: whole },
   { rounds: whole },
-  // The writes that the client learns of if its write is refused. They are added to its session token.
+  // The writes that a rejection of this write reveals to the client. They are added to its session token.
   { seen: vector },
 );
 export const scanResult = tuple(
@@ -397,24 +400,27 @@ export const scanResult = tuple(
 );
 /** The replies are in the order of the questions, and encoded by register-reply-codec.ts. */
 export const registerResult = tuple({ storeId }, { replies: bytes });
-/** Appended to the result of a REGISTER call: which stores hold read leases on the register of a reply. */
+/** Appended to the result of a REGISTER call: per reply, the stores that hold read leases on its register. */
 const namedReaders = list(tuple({ replyIndex: whole }, { readers: list(storeId, 4096) }), REGISTERS_MAX);
 export const registerResultWithReaders = extended(registerResult, namedReaders) as Shape<
   readonly [...RegisterResult, ValueOf<typeof namedReaders>?]
 >;
 export type RegisterResultWithReaders = ValueOf<typeof registerResultWithReaders>;
-/** The result of a REGISTER call that names known values. */
+/** The result of a REGISTER call that lists values which the caller already has. */
 export const shortRegisterResult = tuple(
   { storeId },
   { replies: bytes },
   { namedReaders },
-  // The indexes of the replies that leave such a value out.
+  // The indexes of the replies that omit such a value.
   { leftOut: list(whole, REGISTERS_MAX) },
 );
 export type ShortRegisterResult = ValueOf<typeof shortRegisterResult>;
-/** The result of a LEASE call: for each namespace the number of the lease, or null if none is granted. */
+/** The result of a LEASE call: the lease number per namespace, or `null` if no lease is granted. */
 export const leaseResult = list(nullable(text(64)), 100_000);
-/** `null` repeats the answer that the call has named. A store that does not know the list grants nothing, and gives its answer no id. */
+/**
+ * `null` means unchanged from the response whose id the call carried. A store that does not know the
+ * list grants nothing, and its response has no id.
+ */
 export const renewLeasesResult = nullable(tuple({ answerId: nullable(text(32)) }, { numbers: leaseResult }));
 export const endLeaseResult = storeId;
 export const changeResult = tuple(
@@ -444,15 +450,15 @@ export const fetchResult = rows;
 export const latestResult = tuple({ storeId }, { version: whole }, { transactionName });
 export const absentResult = tuple(
   { storeId },
-  // A missing record proves a deletion only if the store had merged the write. These are its claims from before it looked the keys up, or
-  // none if it cannot vouch for its data.
+  // A missing record proves a deletion only if the store had merged the write. These are the store's claims (replication
+  // watermarks) from before it looked up the keys, or none if it cannot guarantee that its data is complete.
   { claims: vector },
   // For each key, whether the store is a replica of the key but has no record of it.
   { areAbsent: list(flag, 10_000) },
 );
-/** The digests are those of replication/digests/range-digests.ts, and `upTo` is the last key that they cover. */
+/** The digests are defined in replication/digests/range-digests.ts, and `upTo` is the last key that they cover. */
 export const digestsResult = tuple({ storeId }, { upTo: recordKey }, { digests: bytes });
-/** Says for each key whether the store agrees, and the highest round that it has promised for those keys. */
+/** Whether the store agrees to the removal of each key, and the highest round that it has promised for those keys. */
 export const agreementResult = tuple({ storeId }, { agreed: list(flag, 10_000) }, { promisedRound: whole });
 const storeBackup = tuple(
   { state: text<'none' | 'running' | 'done' | 'failed'>(16) },
@@ -470,7 +476,7 @@ export const backupResult = list(storeBackup, 100);
 /** What a store has garbage-collected in one namespace: the floor covers all removed registers, and the vector all removed records. */
 export const removalSummary = tuple({ floor }, { vector });
 export const removedResult = tuple({ storeId }, { summaries: list(removalSummary, 100_000) });
-/** From `REMOVAL_SCOPES_SINCE` on, the scope of the vector may follow. */
+/** Since `REMOVAL_SCOPES_SINCE`, the scope of the vector may follow. */
 const scopedSummary = extended(removalSummary, encodedScope) as Shape<
   readonly [...ValueOf<typeof removalSummary>, EncodedScope?]
 >;
@@ -487,18 +493,18 @@ export const coverage = tuple(
 export const listedResult = extended(scanResult, coverage) as Shape<
   readonly [...ValueOf<typeof scanResult>, ValueOf<typeof coverage>?]
 >;
-/** The numbers after an increment (`Edited.counter`). */
+/** The resulting numbers of an increment (`Edited.counter`). */
 const countedValue = nullable(text(1_000_000));
-/** The subtotals of a counter as a client saw them: that of each store, at one of its writes. */
+/** The subtotals of a counter as a client saw them: one per store, as of one of that store's writes. */
 export const sentTotals = list(tuple({ storeId }, { sequence }, { total: text(64) }), 4096);
 export type SentTotals = ValueOf<typeof sentTotals>;
 const sentFieldTotals = list(tuple({ path: whole }, { totals: sentTotals }), 4096);
-/** What a `Context` says about changes of fields. */
+/** The parts of a `Context` that describe field changes. */
 export const sentFieldContext = tuple({ fieldTotals: nullable(sentFieldTotals) }, { shownAs: nullable(whole) });
 export type SentFieldContext = ValueOf<typeof sentFieldContext>;
 /**
- * Appended to the result of an edit: the counter's new value, and each store's share of the counter, for the writer's new context.
- * That of a put or delete also has the totals of fields.
+ * Appended to the result of an edit: the counter's new value, and each store's share of the counter, for the
+ * writer's new context. The result of a put or delete also carries the totals of fields.
  */
 export const ofCounter = tuple({ value: countedValue }, { totals: nullable(sentTotals) });
 export const counted = extended(ofCounter, sentFieldTotals) as Shape<
@@ -507,7 +513,7 @@ export const counted = extended(ofCounter, sentFieldTotals) as Shape<
 /** The incarnation of a key. */
 export const sentIncarnation = tuple(
   { firstMs: whole },
-  // One more than the time at which it ends, or 0 if it has no end.
+  // The incarnation's end time plus one, or 0 if it has no end.
   { end: whole },
 );
 export type SentIncarnation = ValueOf<typeof sentIncarnation>;
@@ -516,15 +522,15 @@ export const editedWriteResult = extended(writeResult, counted, sentIncarnation)
   readonly [...WriteResult, ValueOf<typeof counted>?, SentIncarnation?]
 >;
 export type EditedWriteResult = ValueOf<typeof editedWriteResult>;
-/** The result of each call in a READ_MANY or WRITE_MANY. `null` says that nothing was done, and that this call must be sent alone. */
+/** The result of each call in a READ_MANY or WRITE_MANY. `null` means that the call was not executed, and must be sent on its own. */
 export const readManyResult = list(nullable(readResult), BATCHED_CALLS_MAX);
 export const writeManyResult = list(nullable(editedWriteResult), BATCHED_CALLS_MAX);
-/** `null` says that the records are too large together. */
+/** `null` means that the combined size of the records is too large. */
 export const readStepResult = nullable(
   tuple({ storeId }, { stalenessMs: nullable(whole) }, { records: list(nullable(bytes), STEP_KEYS_MAX) }),
 );
 export type ReadStepResult = ValueOf<typeof readStepResult>;
-/** The result for each key, with its record if it was read. `null` says that these are too large together, and nothing was written. */
+/** The result for each key, with its record if it was read. `null` means that the combined size is too large, and nothing was written. */
 export const writeStepResult = nullable(
   list(tuple({ result: editedWriteResult }, { record: nullable(bytes) }), STEP_KEYS_MAX),
 );
@@ -551,23 +557,24 @@ export const watchResult = tuple(
 export const transactResult = tuple(
   { outcome: text(16) },
   { results: bytes },
-  // The index of the step that was refused, if any, and why.
+  // The index of the rejected step, if any, and the reason.
   { rejectedAt: whole },
   { reason: text(32) },
   { hasTurn: flag },
-  // The keys that several nodes ask for.
+  // The keys on which several nodes contend.
   { hotKeys: list(text(1024), 100) },
 );
-/** Only a local read tells the promised round and the replica's mark of removals. */
+/** Only a local read reports the promised round and the replica's removal mark. */
 export const inspectResult = tuple({ value: bytes }, { promisedRound: whole }, { removals: nullable(text(300)) });
 export const resolveResult = flag;
 /**
- * After `prepare`, the remark is the id of a cut since which the store has not changed. After `lead` and `lead-now`, it is `enough` if a
- * restore can use the cut for all strong namespaces. A store that is not prepared only because its part of the last cut waits for the
- * target answers `busy`. `stored` says that the target has the caller's part, and `isDone` then says the same of the receiver's.
+ * The result of a CUT call. After `prepare`, `remark` is the id of a cut since which the store has not changed. After `lead` and
+ * `lead-now`, it is `enough` if a restore can use the cut for all strong namespaces. It is `busy` if the store is unprepared
+ * only because its part of the last cut is still waiting for the backup target. The `stored` step reports that the target has
+ * the caller's part, and `isDone` then reports whether it has the receiver's part.
  */
 export const cutResult = tuple({ isDone: flag }, { remark: nullable(text(32)) });
-/** Has only the names that have subscriptions. */
+/** Lists only the names that have subscriptions. */
 export const subscribersResult = list(tuple({ name: text(1024) }, { count: whole }), 10_000);
 
 export const DESCRIBED_VALUES_MAX = 8;
@@ -581,7 +588,7 @@ const describedValue = tuple(
   { expiresAtMs: nullable(whole) },
 );
 export const describeResult = tuple(
-  // That of a register has one entry, with its version.
+  // For a register, the vector has one entry, with the register's version.
   { vector },
   // Whether a register has a later proposal or an intent, which may already be committed.
   { hasPendingWrite: flag },

@@ -4,12 +4,15 @@ import type { VectorEntries } from './message-fields.ts';
 import { vectorSince } from './vector-entries.ts';
 
 /**
- * The message in which a store regularly tells a peer its claims. It is a delta, because there can be hundreds of claims and most are
- * unchanged. Once the peer has confirmed an update, it gets only the claims that have changed since. Each is identified by its index in the
- * last full list, because a store id takes far more bytes than a sequence.
+ * The message in which a store periodically sends its claims (replication watermarks) to a peer. It is a delta, because there can
+ * be hundreds of claims and most are unchanged. Once the peer has confirmed an update, it gets only the claims that have changed
+ * since. Each claim is identified by its index in the last full list, because a store id takes far more bytes than a sequence.
  */
 export interface ClaimUpdate {
-  /** The version of the sender's claims, which rises whenever one changes. Two updates with the same number describe the same claims. */
+  /**
+   * The version of the sender's claims, which increases whenever a claim changes. Two updates with the
+   * same number describe the same claims.
+   */
   readonly number: number;
   /** The number of the earlier update to which `changes` apply. 0 means a full update, with every claim in `all`. */
   readonly since: number;
@@ -54,7 +57,7 @@ export class SentClaims {
   /** The update for a receiver that has confirmed the update numbered `confirmed`, or 0 if it has confirmed none. */
   updateSince(confirmed: number): ClaimUpdate {
     const number = this.#number;
-    // A number that was not yet given out confirms an update of an earlier process. No delta would fit what that receiver has.
+    // A number that has not been issued yet confirms an update from an earlier process. No delta would match that receiver's state.
     if (confirmed < this.#listedIn || confirmed > number) return { number, since: 0, all: this.#claims, changes: [] };
     const changes = this.#claims.flatMap(([, sequence], at) =>
       (this.#changedIn[at] as number) > confirmed ? [at, sequence] : [],
@@ -71,9 +74,9 @@ export interface ReceivedClaims {
 }
 
 /**
- * Applies an update to this node's copy of a peer's claims. Returns `undefined` if the update is a delta that does not fit: its base is
- * missing here, or a later update has already arrived. The caller must then ignore the whole message. It also carries the peer's own
- * sequence, which is valid only together with claims from the same moment.
+ * Applies an update to this node's copy of a peer's claims. Returns `undefined` if the update is a delta that cannot be applied:
+ * its base is missing here, or a later update has already arrived. The caller must then ignore the whole message, because the
+ * message also carries the peer's own sequence, which is valid only together with claims from the same moment.
  */
 export function afterUpdate(
   received: ReceivedClaims | undefined,

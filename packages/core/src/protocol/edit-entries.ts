@@ -1,9 +1,14 @@
+// Converts edits (partial updates) to and from the tuples that peer calls carry.
+
 import type { Edit } from '../record/edits/edit.ts';
 import type { DetailedEdit, SentEdit } from '../record/edits/edit-fields.ts';
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Encodes the short form of an edit. It has no default TTL, so an increment gets that as its own. */
+/**
+ * Encodes the short form of an edit. This form has no field for a default TTL, so an increment without
+ * its own TTL carries the default as its TTL.
+ */
 function editEntries(edit: Edit): SentEdit {
   if (edit.kind === 'merge') return [edit.kind, '0', edit.removeWith ?? null, null, null, edit.patch];
   if (edit.kind === 'increment-fields') return [edit.kind, '0', null, null, null, edit.steps];

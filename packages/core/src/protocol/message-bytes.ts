@@ -1,6 +1,6 @@
 /**
- * About how many bytes a message takes on a link before compression, for flow control and for metrics. Texts count one byte for each
- * character, and numbers what msgpack needs for them.
+ * The approximate size of a message on a link before compression, for flow control and metrics.
+ * Strings count one byte per character, and numbers count their msgpack size.
  */
 export function messageBytes(value: unknown): number {
   if (typeof value === 'number') return value < 0x80 ? 1 : value < 0x10000 ? 3 : value < 2 ** 32 ? 5 : 9;

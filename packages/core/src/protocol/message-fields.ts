@@ -1,7 +1,7 @@
 import type { RecordKey, Sequence, StoreId, StoreName } from '../base/ids.ts';
 import { anything, bytes, list, nullable, type Shape, text, tuple, type ValueOf, whole } from '../base/shape.ts';
 
-/** Fields that several messages and calls have. */
+/** Field shapes shared by several peer messages and calls. */
 
 /** The index of the kind in every message and call. */
 export const KIND = 0;
@@ -32,7 +32,7 @@ export const context = tuple({ vector }, { own: nullable(dot) });
 export type ContextEntries = ValueOf<typeof context>;
 export type RowEntries = ValueOf<typeof rows>;
 
-/** The length of all records together. */
+/** The total length of all records. */
 export function bytesOfRows(entries: RowEntries): number {
   let bytes = 0;
   for (const [, record] of entries) bytes += record.length;

@@ -61,10 +61,9 @@ export const ECHO = 18;
 export const ORIGIN = 19;
 
 /**
- * Opens the exchange on a connection, and describes the sender's store.
- *
- * The claims let the receiver detect that it runs on an old copy of its disk: the sender then claims more of the receiver's writes than the
- * receiver has. The receiver takes a new store id in that case.
+ * The hello message: opens the exchange on a connection, and describes the sender's store.
+ * The claims (replication watermarks) let the receiver detect that it runs on an old copy of its disk: the sender then claims
+ * more of the receiver's writes than the receiver has. In that case the receiver takes a new store id.
  */
 const hello = tuple(
   { kind: only(HELLO) },
@@ -127,32 +126,32 @@ const ping = tuple(
   { isServing: flag },
 );
 export const PING_FIELD = ping.field;
-/** The answer to a ping. It echoes the wall-clock time that the ping carried. */
+/** The response to a ping. It echoes the wall-clock time that the ping carried. */
 const pong = tuple({ kind: only(PONG) }, { wallMs: whole });
 
 /** A remote call of one of the first `kinds` kinds. */
 const requestOf = (kinds: number) =>
   tuple(
     { kind: only(REQUEST) },
-    // The answer repeats it.
+    // The call id, which the response repeats.
     { id: whole },
     // The id of the client's request, for the logs.
     { requestId },
-    // The time that is left.
+    // The time remaining until the caller's deadline.
     { timeoutMs: whole },
     { call: oneOfOrLater(allCalls.slice(0, kinds)) as Shape<Call> },
   );
 const request = requestOf(allCalls.length);
 export const REQUEST_FIELD = request.field;
-/** The error in the answer to a failed call (errors.ts). */
+/** The error in the response to a failed call (errors.ts). */
 const failure = tuple({ code: text(64) }, { detail: text(1000) }, { figuresJson: text(4000) });
 export type Failure = ValueOf<typeof failure>;
-/** The result in the answer to a call. Any value passes here: results differ by call, so the caller checks them. */
+/** The result in the response to a call. Any value passes here: results differ by call, so the caller validates them. */
 const result: Shape<unknown> = { name: 'result', check: (_value): _value is unknown => true };
 const response = tuple({ kind: only(RESPONSE) }, { id: whole }, { failure: nullable(failure) }, { result });
 export const RESPONSE_FIELD = response.field;
 
-/** Tells replicas that proposals were chosen. The message has no answer, and may be lost. */
+/** Notifies replicas that proposals were chosen. The message has no response, and may be lost. */
 const chosen = tuple(
   { kind: only(CHOSEN) },
   { proposer: text<ProposerId>(260) },
@@ -162,7 +161,7 @@ const chosen = tuple(
 );
 export const CHOSEN_FIELD = chosen.field;
 
-/** Tells the other nodes that share a store that a transaction was committed. */
+/** Notifies the other nodes that share a store that a transaction was committed. */
 const committed = tuple(
   { kind: only(COMMITTED) },
   { storeId },
@@ -177,14 +176,14 @@ const committed = tuple(
   { nameBefore: transactionName },
 );
 
-/** Tells other nodes of transactions, which saves them a round of reads. The message has no answer, and may be lost. */
+/** Notifies other nodes of transaction outcomes, which saves them a round of reads. The message has no response, and may be lost. */
 const decided = tuple(
   { kind: only(DECIDED) },
   // The ids of committed attempts.
   { committed: list(text(32), 4096) },
-  // The ids of attempts whose notes can go.
+  // The ids of attempts whose commit markers can be removed.
   { resolved: list(text(32), 4096) },
-  // The sender's round trip to a majority.
+  // The sender's round-trip time to a majority.
   { majorityRttMs: whole },
 );
 export const DECIDED_FIELD = decided.field;
@@ -192,7 +191,7 @@ export const DECIDED_FIELD = decided.field;
 const publishedRun = tuple(
   { namespace: text<NamespaceId>(200) },
   { isShard: flag },
-  // It has one character for each byte.
+  // The channel name, encoded as one character per byte.
   { channel: text(1024) },
   { bodies: list(bytes, 4096) },
 );
@@ -205,32 +204,32 @@ const published = tuple(
 );
 export const PUBLISHED_FIELD = published.field;
 
-/** A part of a large message in the bulk lane. */
+/** A fragment of a large message in the bulk lane. */
 const fragment = tuple(
   { kind: only(FRAGMENT) },
   { flow: whole },
-  // The number and the length are those of the whole message. A length of 0 says that the rest will not come.
+  // The number and the length refer to the whole message. A length of 0 means that the remaining fragments will not be sent.
   { number: whole },
   { length: whole },
   { from: whole },
   { part: bytes },
 );
-/** Measures a lane: says how many bytes of bulk data were sent in it before this message, and the time by the sender's clock. */
+/** Measures a lane: carries the number of bytes of bulk data sent on the lane before this message, and the sender's clock time. */
 const mark = tuple({ kind: only(MARK) }, { sentBytes: whole }, { sentAtMs: whole });
 export const MARK_FIELD = mark.field;
-/** The answer to a mark, which repeats its fields. */
+/** The response to a mark, which repeats its fields. */
 const markSeen = tuple({ kind: only(MARK_SEEN) }, { sentBytes: whole }, { sentAtMs: whole });
-/** Names the flows of the bulk lane in which the sender has data that is late. */
+/** Lists the flows of the bulk lane in which the sender has overdue data. */
 const backlog = tuple({ kind: only(BACKLOG) }, { flows: list(whole, 16) });
 export const BACKLOG_FIELD = backlog.field;
-/** Says that the sender no longer waits for the answer to the call with this id. */
+/** Signals that the sender has stopped waiting for the response to the call with this id. */
 const cancel = tuple({ kind: only(CANCEL) }, { id: whole });
-/** Tests a connection. The transport itself sends it back on the same one. */
+/** Tests a connection. The transport itself echoes the message on the same connection. */
 const echo = tuple({ kind: only(ECHO) }, { isReturning: flag }, { padding: bytes });
 export const ECHO_FIELD = echo.field;
 
 export const ORIGIN_IDS_MAX = 256;
-/** The `StoreOrigin` of the sender's store. It precedes the greeting, and is sent again when it changes. */
+/** The `StoreOrigin` of the sender's store. It precedes the hello, and is sent again when it changes. */
 const origin = tuple(
   { kind: only(ORIGIN) },
   { id: nullable(text(64)) },

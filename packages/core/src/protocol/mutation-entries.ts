@@ -6,9 +6,8 @@ import type { Request } from './messages.ts';
 
 /**
  * The fields that carry a write when it is forwarded to another node, in a WRITE or CHANGE call. A `null` body means a delete.
- *
- * Two things travel elsewhere. Each call has its own field to tell a create from a put. Edits, and all else that is newer than these
- * calls, are in extra fields.
+ * Two things are sent separately. Each call has its own field that distinguishes a create from a put.
+ * Edits, and everything else that is newer than these calls, are in extra fields.
  */
 export interface ChangeEntries {
   readonly body: Uint8Array | null;

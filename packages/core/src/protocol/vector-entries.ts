@@ -1,3 +1,5 @@
+// Converts version vectors, causal contexts and counter totals to and from their wire form.
+
 import type { Sequence, StoreId } from '../base/ids.ts';
 import { BY_DOT, type Context, type SeenIncarnation } from '../record/causality/context.ts';
 import type { Totals } from '../record/causality/totals.ts';
@@ -52,10 +54,10 @@ export function totalsOf(entries: SentTotals): Totals {
   return new Map(counted);
 }
 
-/** `Context.version` is sent in the place of `shownAs`, above all digests. */
+/** `Context.version` is sent in the `shownAs` field, offset by this amount so that it is above all digests. */
 const VERSIONS_FROM = 2 ** 43;
 
-/** `undefined` if the context says nothing about changes of fields. */
+/** Returns `undefined` if the context has no information about field changes. */
 export function fieldContextEntries({ fieldTotals, shownAs, version }: Context): SentFieldContext | undefined {
   if (!fieldTotals && shownAs === undefined) return undefined;
   return [

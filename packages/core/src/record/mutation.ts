@@ -9,10 +9,10 @@ import { createsKey, type Edit } from './edits/edit.ts';
 export type Mutation<Value = ValueToStore> =
   /** Writes a value, whether or not the key has one. */
   | { readonly kind: 'put'; readonly value: Value }
-  /** Writes a value only if the key has no live one. */
+  /** Writes a value only if the key has no live value. */
   | { readonly kind: 'create'; readonly value: Value }
   | { readonly kind: 'delete' }
-  /** Computes the new value from the one that the key has when the write is applied. */
+  /** Computes the new value from the key's value at the time the write is applied. */
   | { readonly kind: 'edit'; readonly edit: Edit };
 
 /** A value as it will be stored: possibly compressed, and with the namespace's default TTL filled in if the client gave none. */
@@ -26,19 +26,19 @@ export interface ValueToStore {
 }
 
 /**
- * Makes a write of an eventual namespace the end of a read-modify-write. The store refuses it if it has made another write of the key since
- * the read, or if the key has gained or lost its value.
+ * Marks a write in an eventual namespace as the final step of a read-modify-write. The store rejects the write if it
+ * has made another write to the key since the read, or if the key has gained or lost its value.
  */
 export interface UpdateSteps {
   /** Whether the read found a value. */
   readonly hadValue: boolean;
-  /** Edits that follow the write's change, in the same transaction. */
+  /** Edits that are applied after the write's mutation, in the same transaction. */
   readonly edits: readonly Edit[];
 }
 
 export const DELETE = { kind: 'delete' } as const;
 
-/** The value that a put or a create writes. Other changes bring none. */
+/** The value that a put or a create writes. `undefined` for other mutations. */
 export function valueIn<Value>(mutation: Mutation<Value>): Value | undefined {
   return mutation.kind === 'put' || mutation.kind === 'create' ? mutation.value : undefined;
 }

@@ -2,15 +2,16 @@ import { ByteReader, ByteWriter, MalformedBytes } from '../base/bytes.ts';
 import { DeltaWriter, type Hash } from './delta.ts';
 
 /**
- * Block sums let a sender make a delta on a base that only the receiver has, as in rsync (Tridgell and Mackerras, 1996). They are the length
- * of a block, and a checksum of each whole block of the base. The checksums may be weak, because the hash in the delta shows a false match.
+ * Block sums let a sender compute a delta against a base that only the receiver has, as in rsync (Tridgell and
+ * Mackerras, 1996). They consist of the block length, and a checksum of each full block of the base. The
+ * checksums may be weak, because the hash in the delta detects a false match.
  */
 
 const SUM_BYTES = 4;
 const BLOCK_BYTES_MIN = 64;
 const FACTOR = 0x2c1b3c6d;
 
-/** They take about 1 KB for a base of 100 KB, and 10 KB for one of 8 MiB. */
+/** Computes the block sums of `base`. They take about 1 KB for a base of 100 KB, and 10 KB for a base of 8 MiB. */
 export function blockSumsOf(base: Uint8Array): Uint8Array {
   // Longer blocks need fewer sums, but each change costs a whole block.
   const blockBytes = Math.max(BLOCK_BYTES_MIN, Math.ceil(Math.sqrt(1.5 * base.length)));
@@ -23,7 +24,10 @@ export function blockSumsOf(base: Uint8Array): Uint8Array {
   return writer.take();
 }
 
-/** Returns a delta that turns the base of these sums into `target`. At worst it holds all of the target. @throws MalformedBytes */
+/**
+ * Returns a delta that turns the base described by these sums into `target`. In the worst case it contains the whole target.
+ * @throws MalformedBytes
+ */
 export function deltaBySums(encoded: Uint8Array, target: Uint8Array, hash: Hash): Uint8Array {
   const { blockBytes, sums } = decodeSums(encoded);
   const blocks = new Map(sums.map((sum, block) => [sum, block] as const).reverse());
@@ -32,7 +36,7 @@ export function deltaBySums(encoded: Uint8Array, target: Uint8Array, hash: Hash)
   for (let at = 0; at <= lastAt; ) {
     const match = findBlock(blocks, blockBytes, target, at);
     if (!match) {
-      // The search skips ever further, so unrelated values cost little.
+      // The search skips increasingly far ahead, so unrelated values cost little.
       at += blockBytes + Math.floor((at - writer.done) / 4);
       continue;
     }
@@ -44,7 +48,10 @@ export function deltaBySums(encoded: Uint8Array, target: Uint8Array, hash: Hash)
   return writer.finish(hash);
 }
 
-/** Looks for a block that begins less than one block after `from`. If the target is unchanged there, one does. */
+/**
+ * Searches for a matching block that starts less than one block length after `from`. Such a block
+ * exists if the target is unchanged there.
+ */
 function findBlock(blocks: ReadonlyMap<number, number>, blockBytes: number, target: Uint8Array, from: number) {
   let leavingFactor = 1;
   for (let left = blockBytes; left > 0; left--) leavingFactor = Math.imul(leavingFactor, FACTOR);

@@ -2,19 +2,20 @@ import type { Sequence, StoreId } from '../base/ids.ts';
 import { decodeSequence } from '../record/codec/record-codec.ts';
 
 /**
- * The three rules of a change stream (docs/internals/replication.md). One store, the *origin*, sends its changes to another, the
- * *follower*, by reading its index of keys in the order of their last writes. A key's row moves to the end of that index with
- * each write.
- *
- * Without any one of the rules, acknowledged writes are lost, replicas differ for ever, or deleted values come back:
- * `change-stream.property.test.ts` turns each off and shows it.
+ * The three rules of a change stream (docs/internals/replication.md). One store, the *origin*, sends
+ * its changes to another, the *follower*, by reading its index of keys in the order of their last
+ * writes. A key's row moves to the end of that index with each write.
+ * Without any one of the rules, acknowledged writes are lost, replicas diverge permanently, or deleted values are
+ * resurrected: `change-stream.property.test.ts` disables each rule to demonstrate this.
  */
 
 /** How far a store has merged the changes of one origin. Stored in the same transaction as the records. */
 export interface StreamPosition {
   /** The sequence up to which the origin's index was read. The next stream resumes here. */
   readonly cursor: Sequence;
-  /** The claim: every write of the origin up to this sequence was merged here, for the keys that this store holds. */
+  /**
+   * The claim (replication watermark): every write of the origin up to this sequence was merged here, for the keys that this store holds.
+   */
   readonly applied: Sequence;
   /**
    * Whether the bootstrap from this origin is complete: all its records were merged once, including those that other stores wrote.
@@ -47,8 +48,8 @@ export function mustSend(origin: StoreId, record: Uint8Array, applied: Sequence,
 }
 
 /**
- * Whether a batch may be merged (rule 3 of a change stream). It must begin at or below the follower's cursor. So duplicates and old batches
- * are accepted, but a batch that follows a lost one is not.
+ * Whether a batch may be merged (rule 3 of a change stream). It must start at or below the follower's cursor. So
+ * duplicates and old batches are accepted, but a batch that follows a lost batch is not.
  */
 export function isContiguous(position: StreamPosition, batch: StreamBatch): boolean {
   return position.cursor >= batch.from;

@@ -1,18 +1,18 @@
 import { ByteReader, ByteWriter, MalformedBytes, viewOf } from '../base/bytes.ts';
 
 /**
- * A delta describes bytes by their difference from a *base* that the receiver probably has. It knows nothing of what the bytes mean.
- *
- * Format: the hash of the result in 8 bytes, and its length. Then pairs follow: a blob of new bytes, and a stretch to copy from the base, as
- * its length and offset. The delta does not name its base. A wrong base gives a wrong hash, and the receiver then asks for the row.
+ * A delta encodes bytes as their difference from a *base* that the receiver probably has. It treats the bytes as opaque.
+ * Format: the 8-byte hash of the result, and the result's length. Then pairs follow: a blob of new bytes,
+ * and a range to copy from the base, as its length and offset. The delta does not identify its base. A
+ * wrong base produces a wrong hash, and the receiver then requests the row.
  */
 
 export type Hash = (bytes: Uint8Array) => bigint;
 
 const HASH_BYTES = 8;
-/** A copy takes about six bytes, so shorter matches hardly pay. */
+/** A copy instruction takes about six bytes, so shorter matches save too little. */
 const MATCH_BYTES_MIN = 16;
-/** The base is indexed at no more places than this, which bounds the work for large ones. */
+/** The maximum number of offsets at which the base is indexed, which bounds the work for large bases. */
 const INDEXED_MAX = 1_024;
 
 /** Returns a delta that turns `base` into `target`, or `undefined` if more than half of the target is new. */
@@ -20,7 +20,7 @@ export function deltaOf(base: Uint8Array, target: Uint8Array, hash: Hash): Uint8
   const writer = new DeltaWriter(target);
   let newBytesLeft = target.length / 2;
   let offsets: Map<number, number> | undefined;
-  /** How much further on the last match stood in the base. After a change in place, the next match is there too. */
+  /** The last match's offset in the base minus its offset in the target. After an in-place change, the next match has the same shift. */
   let shift = 0;
   let misses = 0;
   for (let at = 0; at + MATCH_BYTES_MIN <= target.length; ) {
@@ -32,7 +32,7 @@ export function deltaOf(base: Uint8Array, target: Uint8Array, hash: Hash): Uint8
       length = commonLength(base, from, target, at);
     }
     if (length < MATCH_BYTES_MIN) {
-      // A long match shows within one stride. After that the search skips ever further, so unrelated values cost little.
+      // A long match is found within one stride. After that the search skips increasingly far ahead, so unrelated values cost little.
       at += ++misses % strideOf(base) === 0 ? at - writer.done : 1;
       continue;
     }
@@ -49,11 +49,11 @@ export function deltaOf(base: Uint8Array, target: Uint8Array, hash: Hash): Uint8
   return target.length - writer.done > newBytesLeft ? undefined : writer.finish(hash);
 }
 
-/** Writes the delta of a target from its beginning to its end. What is not copied goes into it as new bytes. */
+/** Writes the delta of a target from start to end. Bytes that are not copied from the base are included as new bytes. */
 export class DeltaWriter {
   readonly #writer = new ByteWriter();
   readonly #target: Uint8Array;
-  /** The target is described up to here. */
+  /** The offset up to which the target has been encoded. */
   done = 0;
 
   constructor(target: Uint8Array) {
@@ -62,7 +62,7 @@ export class DeltaWriter {
     this.#writer.varint(target.length);
   }
 
-  /** Says that the target has at `at` what the base has at `from`. */
+  /** Emits a copy: the `length` bytes at `at` in the target equal the bytes at `from` in the base. */
   copy(at: number, length: number, from: number): void {
     this.#writer.blob(this.#target.subarray(this.done, at));
     this.#writer.varint(length);
@@ -78,12 +78,18 @@ export class DeltaWriter {
   }
 }
 
-/** The length of the bytes that a delta describes. @throws MalformedBytes */
+/**
+ * The length of the bytes that a delta produces.
+ * @throws MalformedBytes
+ */
 export function lengthAfter(delta: Uint8Array): number {
   return new ByteReader(delta.subarray(HASH_BYTES)).varint();
 }
 
-/** Returns the bytes that a delta describes, or `undefined` if it was made for another base, is malformed, or describes too many. */
+/**
+ * Returns the bytes that a delta produces, or `undefined` if the delta was made for another base, is
+ * malformed, or would produce more than `bytesMax`.
+ */
 export function applyDelta(base: Uint8Array, delta: Uint8Array, hash: Hash, bytesMax: number): Uint8Array | undefined {
   try {
     const reader = new ByteReader(delta.subarray(HASH_BYTES));
@@ -119,7 +125,10 @@ function strideOf(base: Uint8Array): number {
   return Math.max(MATCH_BYTES_MIN, Math.ceil(base.length / INDEXED_MAX));
 }
 
-/** Where the base has which bytes, at regular places. A match that begins between two of them is found at the next, and extended back. */
+/**
+ * Indexes the base by content hash, at regularly spaced offsets. A match that starts between two
+ * offsets is found at the next offset, and extended backwards.
+ */
 function indexOf(base: Uint8Array): Map<number, number> {
   const offsets = new Map<number, number>();
   const stride = strideOf(base);
@@ -127,7 +136,7 @@ function indexOf(base: Uint8Array): Map<number, number> {
   return offsets;
 }
 
-/** A hash of the next bytes, small enough for V8 to keep without allocating. */
+/** A hash of the next bytes, small enough for V8 to store without allocating. */
 function keyAt(bytes: Uint8Array, at: number): number {
   let key = 0;
   for (let end = at + MATCH_BYTES_MIN; at < end; at++) key = (Math.imul(key, 31) + (bytes[at] as number)) | 0;

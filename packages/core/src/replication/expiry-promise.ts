@@ -3,15 +3,14 @@ import { type VersionedRecord, withChanges } from '../record/entries/record.ts';
 import { endsIn } from '../record/view/key-parts.ts';
 
 /**
- * A store's promise not to extend the TTL of values that had expired by a given time. An expired record may be removed only once all its
- * replicas have given that promise. Otherwise a replica that is cut off could extend a value that the others remove. The replicas would
- * then disagree for ever, because an extension carries only the new expiry time, not the value itself.
- *
+ * A store's promise not to extend the TTL of values that had expired by a given time. An expired record may be removed only once
+ * all its replicas have given that promise. Otherwise a partitioned replica could extend a value that the others remove. The
+ * replicas would then diverge permanently, because an extension carries only the new expiry time, not the value itself.
  * Invariants:
- * - A promise is on disk before any other store hears of it.
- * - It is sent together with the store's claims. A peer relies on the promise only once it has merged the writes that those claims cover,
- *   and so has every extension that was made before the promise.
- * - It binds the store whatever its clock says later.
+ * - A promise is on disk before it is sent to any other store.
+ * - It is sent together with the store's claims (replication watermarks). A peer relies on the promise only once it has
+ * merged the writes that those claims cover, and so has every extension that was made before the promise.
+ * - It binds the store regardless of later changes to its clock.
  */
 export interface ExpiryPromise {
   /** The store treats every value that expires by this time as expired. In milliseconds since 1970; 0 promises nothing. */

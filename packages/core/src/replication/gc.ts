@@ -3,10 +3,10 @@ import { covers, descends, type VersionVector } from '../record/causality/versio
 import { type VersionedRecord, withChanges } from '../record/entries/record.ts';
 
 /**
- * The rules by which a store removes a record that has only tombstones or expired values. They rest on *claims*: for each store,
- * the sequence up to which a replica has merged that store's writes. Without any one of the rules, deleted values come back or
- * new ones are lost: `change-stream.property.test.ts` turns each off and shows it. Expired records have one more rule, in
- * `expiry-promise.ts`.
+ * The garbage collection rules by which a store removes a record that has only tombstones or expired values. They rely on
+ * *claims*: for each store, the sequence up to which a replica has merged that store's writes. Without any one of the
+ * rules, deleted values are resurrected or new values are lost: `change-stream.property.test.ts` disables each rule to
+ * demonstrate this. Expired records have one more rule, in `expiry-promise.ts`.
  */
 
 /**
@@ -16,13 +16,13 @@ import { type VersionedRecord, withChanges } from '../record/entries/record.ts';
 export interface ClaimReport {
   readonly id: StoreId;
   readonly claims: VersionVector;
-  /** The reporting store has promised not to prolong values that expire by this time (`ExpiryPromise`). */
+  /** The reporting store has promised not to extend the TTL of values that expire by this time (`ExpiryPromise`). */
   readonly pastMs: number;
 }
 
 /**
- * The two reports that this store keeps of which writes a peer has merged. Tombstone removal may rely on the older one. The newer one waits
- * until this store has merged the same writes.
+ * The two progress reports that this store keeps per peer. Tombstone removal may rely on the older
+ * report. The newer report is pending until this store has merged the same writes.
  */
 export interface Reports {
   /** The latest report for which this store has itself merged every write that the report covers. Tombstone removal relies only on it. */
@@ -47,9 +47,10 @@ export function addReport({ counted, next }: Reports, latest: ClaimReport, merge
 }
 
 /**
- * Whether a replica has merged every write in a record's version vector, and has promised not to prolong values that expired by `endMs`,
- * which is 0 for a deleted record. By rule 2 of removal, all replicas must say so. Having merged just the delete is not enough, because a
- * replica that missed another of the writes could still send a value that the record has replaced.
+ * Whether a replica has merged every write in a record's version vector, and has promised not to extend the
+ * TTL of values that expired by `endMs`, which is 0 for a deleted record. By rule 2 of removal, this must hold
+ * for all replicas. Having merged just the delete is not enough, because a replica that missed another of the
+ * writes could still send a value that the record has replaced.
  */
 export function allowsRemoval(
   report: Omit<ClaimReport, 'id'> | undefined,
@@ -60,11 +61,10 @@ export function allowsRemoval(
 }
 
 /**
- * The starting point for a write to a key without a record, chosen so that the write supersedes any removed tombstone (rule 3 of removal).
- * It has no values. Its version vector, `removed`, covers all records that this store has removed.
- *
- * Without it, a tombstone that other replicas still hold would count as concurrent with the new value. It would stay beside the value, or
- * even hide it if the delete came from a fast clock.
+ * The starting point for a write to a key without a record, chosen so that the write supersedes any removed tombstone (rule 3 of
+ * removal). It has no values. Its version vector, `removed`, covers all records that this store has removed.
+ * Without it, a tombstone that other replicas still hold would count as concurrent with the new value. The tombstone
+ * would stay as a sibling of the value, or even hide it if the delete came from a fast clock.
  */
 export function recordBefore(removed: VersionVector | undefined): VersionedRecord | undefined {
   return removed && removed.size > 0 ? { vector: removed, siblings: [], ledger: [] } : undefined;
@@ -79,7 +79,8 @@ export function recordBefore(removed: VersionVector | undefined): VersionedRecor
  */
 export function withoutRemoved(record: VersionedRecord, claims: VersionVector): VersionedRecord | undefined {
   if (descends(claims, record.vector)) return undefined;
-  // The peer takes marks, and the tombstones beside changes, back with the writes that it lacks (see `mergeRecords`).
+  // Marks, and tombstones in a record with changes, are kept: the peer accepts them again together with
+  // the writes that it lacks (see `mergeRecords`).
   const changes = record.changes?.filter(({ dot, kind }) => !covers(claims, dot) || kind === 'mark');
   const siblings = record.siblings.filter(({ dot, body }) => !covers(claims, dot) || (changes && body === null));
   if (siblings.length === record.siblings.length && changes === record.changes) return record;

@@ -1,3 +1,5 @@
+// Computes the claims (replication watermarks) that a store may adopt from the peers whose records it has copied.
+
 import { type RegionName, type Sequence, type StoreId, type StoreName, storeNameOf } from '../base/ids.ts';
 import type { Placement } from '../cluster/placement/layout.ts';
 import { PARTITIONS, type Partition } from '../cluster/placement/partition.ts';
@@ -21,10 +23,9 @@ interface Share {
 
 /**
  * The claims that a store may adopt after it has copied the records of the peers `origins`, in a bootstrap or an anti-entropy comparison.
- *
- * A peer's claim about a store X holds only for the keys that the peer has. So for each key here that X may have written, take the highest
- * claim among the peers that have the key. The lowest of these values holds for all keys, and is the result. Keys that none of the peers
- * has are ignored, because nobody could send them.
+ * A peer's claim about a store X holds only for the keys that the peer has. So for each key here that X may have written,
+ * take the highest claim among the peers that have the key. The lowest of these values holds for all keys, and is the
+ * result. Keys that none of the peers has are ignored, because no peer could send them.
  */
 export function inheritedClaims(
   self: StoreName,
@@ -40,8 +41,8 @@ export function inheritedClaims(
     const region = table.regionOfStore(storeNameOf(id));
     let least = highest;
     for (const { placement, holders } of shares) {
-      // For this store's own former ids, keep the highest claim of any peer. This store must claim as much of them as its peers do, and no
-      // stream would raise the claim later, because those ids write no more.
+      // For this store's own former ids, keep the highest claim of any peer. This store's claims on those ids must match its
+      // peers' claims, and no stream would raise them later, because those ids make no further writes.
       if (storeNameOf(id) === self || !mayHold(placement, region)) continue;
       const claimed = holders.reduce((max, { claims }) => Math.max(max, sequenceIn(claims, id)), 0);
       least = Math.min(least, claimed) as Sequence;
@@ -68,7 +69,7 @@ function sharesOf(
   const shares = new Map<string, Share>();
   for (const placement of new Map(placements.map((one) => [JSON.stringify(one), one])).values()) {
     for (let partition = 0; partition < PARTITIONS; partition++) {
-      // `hosts` also includes the keys that this store is receiving in a change of the layout, and does not serve yet.
+      // `hosts` also includes the keys that this store is receiving in a layout change, and does not serve yet.
       if (!table.hosts(self, placement, partition as Partition)) continue;
       const replicas = new Set(table.replicas(placement, partition as Partition).map(({ store }) => store));
       const holders = origins.filter(({ store }) => replicas.has(store));

@@ -5,24 +5,23 @@ import { PARTITIONS, type Partition } from '../cluster/placement/partition.ts';
 import { join, type VersionVector } from '../record/causality/version-vector.ts';
 
 /**
- * The writes of the records that a store has removed from one namespace. A new record starts from them (`recordBefore`).
- *
+ * Summarizes the writes of the records that a store has removed from one namespace. A new record
+ * starts from this summary (`recordBefore`).
  * Invariant: `removedIn(summary, partition)` covers the version vector of every record that was removed from that partition.
- *
- * The scope records where each store id has actually occurred. Filtering by the key's replicas would be simpler, but would miss the writes
- * of former replicas and of imported records, and so bring deleted values back.
+ * The scope records the partitions in which each store id has actually occurred. Filtering by the key's replicas would be
+ * simpler, but would miss the writes of former replicas and of imported records, and so resurrect deleted values.
  */
 export interface RemovedWrites {
   /** The join of the version vectors of all removed records. */
   readonly seen: VersionVector;
-  /** Without a scope, all of `seen` applies to every partition. Releases up to 0.8.0 kept none. */
+  /** Without a scope, all of `seen` applies to every partition. Releases up to 0.8.0 stored no scope. */
   readonly scope?: RemovalScope | undefined;
 }
 
 export interface RemovalScope {
   /** How the partitions were computed. */
   readonly by: PartitionBy;
-  /** For a store id, one bit for each partition in which it has occurred. An id without an entry applies to every partition. */
+  /** Per store id, a bitmap of the partitions in which the id has occurred. An id without an entry applies to every partition. */
   readonly partitions: ReadonlyMap<StoreId, bigint>;
 }
 
@@ -32,13 +31,13 @@ export function removedAt(seen: VersionVector, by: PartitionBy, partition: Parti
   return { seen, scope: { by, partitions: new Map([...seen.keys()].map((id) => [id, bit])) } };
 }
 
-/** The writes that a new record in this partition must supersede. `partition` must be computed as `scope.by` says. */
+/** The writes that a new record in this partition must supersede. `partition` must be computed by the method in `scope.by`. */
 export function removedIn({ seen, scope }: RemovedWrites, partition: Partition): VersionVector {
   const bit = 1n << BigInt(partition);
   return new Map([...seen].filter(([id]) => ((scope?.partitions.get(id) ?? bit) & bit) !== 0n));
 }
 
-/** A summary of all records that any of `summaries` has. */
+/** Combines `summaries` into one summary that covers all their records. */
 export function joinRemoved(summaries: readonly RemovedWrites[]): RemovedWrites {
   const seen = summaries.reduce<VersionVector>((all, one) => join(all, one.seen), new Map());
   const by = summaries.findLast(({ scope }) => scope)?.scope?.by;
@@ -46,7 +45,7 @@ export function joinRemoved(summaries: readonly RemovedWrites[]): RemovedWrites 
   const partitions = new Map([...seen.keys()].map((id) => [id, 0n]));
   for (const one of summaries)
     for (const id of one.seen.keys()) {
-      // Partitions that were computed in another way say nothing about these.
+      // Partitions that were computed by a different method are not comparable.
       const [before, more] = [partitions.get(id), one.scope?.by === by ? one.scope.partitions.get(id) : undefined];
       if (before === undefined || more === undefined) partitions.delete(id);
       else partitions.set(id, before | more);
@@ -54,11 +53,11 @@ export function joinRemoved(summaries: readonly RemovedWrites[]): RemovedWrites 
   return partitions.size === 0 ? { seen } : { seen, scope: { by, partitions } };
 }
 
-/** A bitmap in hexadecimal begins with this mark. A list of partitions has two digits in base 32 for each. */
+/** A hexadecimal bitmap starts with this character. The alternative form, a list of partitions, has two base-32 digits per partition. */
 const BITMAP_MARK = '#';
 const BITMAP_LENGTH_MAX = BITMAP_MARK.length + PARTITIONS / 4;
 
-/** The form of a scope in a store's metadata and between nodes. */
+/** The encoded form of a scope, used in a store's metadata and between nodes. */
 export const encodedScope = tuple(
   { by: text<PartitionBy>(16) },
   { partitions: list(tuple({ storeId: text<StoreId>(220) }, { partitions: text(BITMAP_LENGTH_MAX) }), 4096) },
@@ -69,7 +68,7 @@ export function encodeScope({ by, partitions }: RemovalScope): EncodedScope {
   return [by, [...partitions].map(([id, bits]) => [id, encodePartitions(bits)] as const)];
 }
 
-/** A scope that a later release has computed in an unknown way gives `undefined`, which is always safe. */
+/** Returns `undefined`, which is always safe, for a scope that a later release has computed by an unknown method. */
 export function decodeScope(encoded: EncodedScope | undefined): RemovalScope | undefined {
   if (!encoded) return undefined;
   const [by, entries] = encoded;
@@ -77,7 +76,7 @@ export function decodeScope(encoded: EncodedScope | undefined): RemovalScope | u
   return { by, partitions: new Map(entries.map(([id, partitions]) => [id, decodePartitions(partitions)])) };
 }
 
-/** Takes the shorter form. In a large cluster, two stores share only a few partitions. */
+/** Encodes partitions as a bitmap or a list, whichever is shorter. In a large cluster, two stores share only a few partitions. */
 function encodePartitions(bits: bigint): string {
   const bitmap = BITMAP_MARK + bits.toString(16);
   const digits = bits.toString(2);

@@ -1,5 +1,5 @@
-// A stored row is either a record (eventual namespaces) or a register (strong namespaces), and its first byte says which. These
-// functions answer questions about a row of either kind.
+// A stored row is either a record (eventual namespaces) or a register (strong namespaces), as
+// indicated by its first byte. These functions inspect a row of either kind.
 
 import { MalformedBytes } from '../base/bytes.ts';
 import type { RecordKey } from '../base/ids.ts';
@@ -26,7 +26,7 @@ export function decodeStored(bytes: Uint8Array): VersionedRecord | undefined {
   return isRegisterBytes(bytes) ? registerRecord(decodeRegister(bytes).committed) : decodeRecord(bytes);
 }
 
-/** Whether a stored row can be decoded. A row that cannot was damaged on the disk. */
+/** Whether a stored row can be decoded. A row that cannot be decoded was corrupted on disk. */
 export function isReadable(bytes: Uint8Array): boolean {
   try {
     if (isRegisterBytes(bytes)) decodeRegister(bytes);
@@ -55,7 +55,10 @@ export function deadFromMs(bytes: Uint8Array): number | undefined {
   return ofReadable(bytes, isRegisterBytes(bytes) ? registerNeededUntilMs : recordDeadFromMs);
 }
 
-/** Until when a row counts for the quota of its namespace. The idempotency record of a transaction does, although no reader sees it. */
+/**
+ * The time until which a row counts toward its namespace's quota. A transaction's idempotency record
+ * counts too, although no reader sees it.
+ */
 export function countedUntilMs(key: RecordKey, bytes: Uint8Array): number {
   return (isIdempotencyRecordKey(key) ? deadFromMs(bytes) : unseenFromMs(bytes)) ?? Number.POSITIVE_INFINITY;
 }

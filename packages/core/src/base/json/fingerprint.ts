@@ -1,3 +1,5 @@
+// A hash of JSON text that is independent of formatting and member order.
+
 import type { Coroutine } from '../coroutine.ts';
 import { JSON_DEPTH_MAX, PAUSE_BYTES } from './scanner.ts';
 
@@ -11,18 +13,24 @@ const BRACKET_OPEN = 0x5b;
 const BRACKET_CLOSE = 0x5d;
 const BRACE_OPEN = 0x7b;
 const BRACE_CLOSE = 0x7d;
-/** No byte has this value, so an escaped quote differs from the end of a string. */
+/** Hashed at the end of a string. No byte has this value, so an escaped quote hashes differently from the end of a string. */
 const END = 0x100;
 const SEED = 0x11c9dc5;
-/** Two numbers per level, with room for an envelope around the deepest value. Only bytes that are not JSON nest deeper. */
+/**
+ * The stack limit: two numbers per level, with room for an envelope around the deepest value. Only
+ * input that is not valid JSON nests deeper.
+ */
 const OPEN_MAX = 4 * JSON_DEPTH_MAX;
 
-/** What `\b`, `\f`, `\n`, `\r` and `\t` stand for. */
+/**
+ * The bytes that the escapes `\b`, `\f`, `
+ * `, `\r` and `\t` represent.
+ */
 const ESCAPED: Readonly<Record<number, number>> = { 98: 8, 102: 12, 110: 10, 114: 13, 116: 9 };
 
 /**
- * A 32-bit hash of JSON that does not depend on white space, the order of members, escapes or the notation of numbers. It takes one pass,
- * builds no values, and pauses with `yield`. Bytes that are not JSON get some hash too. It detects mistakes, not forgeries.
+ * A 32-bit hash of JSON that does not depend on white space, member order, escapes or number notation. It takes one pass, builds
+ * no values, and pauses with `yield`. Invalid JSON also gets an arbitrary hash. The hash detects mistakes, not forgeries.
  */
 export function* jsonFingerprint(json: Uint8Array): Coroutine<number> {
   const hasher = new JsonHasher(json);
@@ -31,12 +39,12 @@ export function* jsonFingerprint(json: Uint8Array): Coroutine<number> {
 }
 
 class JsonHasher {
-  /** Of the current member, or of the whole text outside of objects. */
+  /** The hash of the current member, or of the whole text outside objects. */
   hash = SEED;
   readonly #bytes: Uint8Array;
   #at = 0;
   #isInText = false;
-  /** The sum of the current object's finished members, which is the same in any order. `undefined` in an array. */
+  /** The sum of the hashes of the current object's finished members, which is independent of their order. `undefined` in an array. */
   #members: number | undefined;
   /** `hash` and `#members` of each enclosing level. */
   readonly #open: (number | undefined)[] = [];
@@ -61,7 +69,7 @@ class JsonHasher {
     return this.#at >= bytes.length;
   }
 
-  /** Also takes the letters of `true`, `false` and `null`. */
+  /** Also handles the letters of `true`, `false` and `null`. */
   #punctuation(byte: number): void {
     if (byte === QUOTE) this.#isInText = true;
     else if ((byte === BRACE_OPEN || byte === BRACKET_OPEN) && this.#open.length < OPEN_MAX) {
@@ -100,7 +108,7 @@ class JsonHasher {
     }
   }
 
-  /** Hashes the UTF-8 of what the escape stands for. */
+  /** Hashes the UTF-8 bytes of the escaped character. */
   #escape(): void {
     const kind = this.#bytes[this.#at + 1] ?? 0;
     if (kind !== 0x75) {

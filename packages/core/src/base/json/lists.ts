@@ -1,3 +1,5 @@
+// Parses large JSON objects of row lists incrementally, without blocking the event loop.
+
 import { type Coroutine, STEP_LENGTH } from '../coroutine.ts';
 
 const [QUOTE, COMMA, BACKSLASH, LIST, LIST_END, OBJECT, OBJECT_END] = [34, 44, 92, 91, 93, 123, 125];
@@ -29,7 +31,7 @@ class ListScan {
   /** The text scanned so far, with the contents of each list replaced by that list's index in `#lists`. */
   #outline = '';
   #at = 0;
-  /** The offset where the text begins that has not yet been moved into `#lists` or `#outline`. */
+  /** The start offset of the text that has not yet been moved into `#lists` or `#outline`. */
   #from = 0;
   #depth = 0;
   #cells = 0;

@@ -1,4 +1,6 @@
-/** How deep arrays and objects may be nested: far above real data. */
+// A resumable JSON validator that scans bytes without building values.
+
+/** The maximum nesting depth of arrays and objects, far above that of real data. */
 export const JSON_DEPTH_MAX = 200;
 
 /** The scanner pauses after this many bytes, so that other work can run. Scanning them takes under a millisecond, whatever they contain. */

@@ -1,6 +1,8 @@
+// The types of the access control rules in a cluster file: tokens, roles, client certificates and JWT issuers.
+
 import type { Grant } from './grants.ts';
 
-/** In mode `enforce`, requests without the needed right are refused. In mode `log`, they are allowed and logged. */
+/** In mode `enforce`, requests without the required permission are rejected. In mode `log`, they are allowed and logged. */
 export const ACCESS_MODES = ['enforce', 'log'] as const;
 export type AccessMode = (typeof ACCESS_MODES)[number];
 
@@ -10,7 +12,7 @@ export interface AccessRules {
   readonly tokens: readonly TokenRule[];
   /** The roles that the cluster file defines in addition to the built-in ones, by name. */
   readonly roles: ReadonlyMap<string, readonly Grant[]>;
-  /** Roles of requests without credentials. */
+  /** The roles of requests without credentials. */
   readonly anonymous: readonly string[];
   /** The roles of clients that identify themselves with a TLS certificate. */
   readonly certificates?: readonly CertificateRule[] | undefined;
@@ -33,18 +35,18 @@ export interface CertificateRule {
   readonly roles: readonly string[];
 }
 
-/** How to verify the JWTs of one issuer for one audience, and which roles they give. */
+/** How to verify the JWTs of one issuer for one audience, and which roles they grant. */
 export interface IssuerRule {
   /** The value that the JWT's claim `iss` must have. */
   readonly issuer: string;
   /** A value that the JWT's claim `aud` must contain. */
   readonly audience: string;
   readonly algorithms: readonly JwtAlgorithm[];
-  /** Where the issuer's JSON Web Key Set is: a URL, or the absolute path of a file. */
+  /** The location of the issuer's JSON Web Key Set: a URL, or the absolute path of a file. */
   readonly keys: { readonly url: string } | { readonly path: string };
   /** The name of the JWT claim from which roles are derived. For a nested claim, its path with dots between the names. */
   readonly rolesClaim: string;
-  /** For each value of the claim `rolesClaim`, the names of the roles that it gives. */
+  /** For each value of the claim `rolesClaim`, the names of the roles that it grants. */
   readonly roles: ReadonlyMap<string, readonly string[]>;
   /** How far the issuer's clock and this node's may differ. */
   readonly clockToleranceSeconds: number;

@@ -1,9 +1,14 @@
 const IPV4_IN_IPV6 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i;
 const GROUPS = 8;
-/** How many 16-bit groups of an IPv6 address identify a client. Providers give each customer at least a /64, all of which it can use. */
+/**
+ * How many 16-bit groups of an IPv6 address identify a client. Providers give each customer at least a
+ * /64, and the customer can use any address in it.
+ */
 const GROUPS_OF_BLOCK = 4;
 
-/** The addresses that count as one client for limits: an IPv4 address, or the /64 block of an IPv6 address. `address` must be valid. */
+/**
+ * The address block that counts as one client for limits: an IPv4 address, or the /64 block of an IPv6 address. `address` must be valid.
+ */
 export function addressBlock(address: string): string {
   if (!address.includes(':')) return address;
   const [, ipv4] = IPV4_IN_IPV6.exec(address) ?? [];
@@ -12,7 +17,7 @@ export function addressBlock(address: string): string {
   const groups = before === '' ? [] : before.split(':');
   if (after !== undefined) {
     const last = after === '' ? [] : after.split(':');
-    // An IPv4 address at the end stands for two groups.
+    // A trailing IPv4 address counts as two groups.
     const length = last.length + (after.includes('.') ? 1 : 0);
     while (groups.length + length < GROUPS) groups.push('0');
     groups.push(...last);

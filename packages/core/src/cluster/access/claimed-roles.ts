@@ -1,11 +1,13 @@
+// Derives a client's roles from the claims of its JWT.
+
 import type { IssuerRule } from './access-rules.ts';
 
 export type Claims = Readonly<Record<string, unknown>>;
 
-/** The JWT claims whose value is a list written as one string, separated by spaces (RFC 8693, 4.2). */
+/** The JWT claims whose value is a space-separated list in one string (RFC 8693, 4.2). */
 const SPACE_SEPARATED_CLAIMS = ['scope', 'scp'];
 
-/** The roles that a JWT with these claims has. Values of the roles claim that the issuer's rule does not list give no role. */
+/** The roles of a JWT with these claims. Values of the roles claim that the issuer's rule does not list grant no role. */
 export function claimedRoles({ rolesClaim, roles }: IssuerRule, claims: Claims): readonly string[] {
   const claimed = claimAt(claims, rolesClaim);
   const values =

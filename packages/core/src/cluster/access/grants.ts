@@ -1,10 +1,12 @@
+// Grants (permissions on namespaces and key prefixes), and the built-in roles.
+
 export const VERBS = ['read', 'write', 'delete', 'list', 'monitor', 'admin'] as const;
 export type Verb = (typeof VERBS)[number];
 
 /** The valid values of `Grant.namespace`: a namespace's name, or a prefix of names followed by `*`. */
 export const NAMESPACE_PATTERN = '^(?:[a-z0-9][a-z0-9_-]{0,62}|(?:[a-z0-9][a-z0-9_-]{0,61})?\\*)$';
 
-/** Allows the verbs on the keys that begin with `prefix`, in the namespaces that `namespace` matches. */
+/** A permission: allows the verbs on the keys that start with `prefix`, in the namespaces that `namespace` matches. */
 export interface Grant {
   readonly verbs: readonly Verb[];
   /** The name of a namespace, or a prefix of names followed by `*`. A lone `*` also covers the cluster as a whole. */

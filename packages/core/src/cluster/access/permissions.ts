@@ -1,3 +1,5 @@
+// Checks whether a client's grants allow an operation.
+
 import { type Grant, VERBS, type Verb } from './grants.ts';
 
 interface Scope {
@@ -15,7 +17,7 @@ export function permissionsOf(grants: readonly Grant[]): Permissions {
   return Object.fromEntries(VERBS.map((verb) => [verb, scopesOf(verb)])) as unknown as Permissions;
 }
 
-/** Converts permissions back into a list of grants that allows exactly the same. */
+/** Converts permissions back into an equivalent list of grants. */
 export function grantsOf(permissions: Permissions): readonly Grant[] {
   return VERBS.flatMap((verb) =>
     permissions[verb].map(({ name, isNamePrefix, prefix }) => ({
@@ -33,7 +35,7 @@ function scopeOf({ namespace, prefix }: Grant): Scope {
 
 /**
  * Whether `verb` is allowed on the key `start`, or on all keys with the prefix `start`. One test serves both, because a grant
- * that covers a key also covers every key that begins with it. An empty `start` stands for the whole namespace and its settings.
+ * that covers a key also covers every key that starts with it. An empty `start` means the whole namespace and its settings.
  */
 export function allows(permissions: Permissions, verb: Verb, namespace: string, start: string): boolean {
   for (const scope of permissions[verb]) if (start.startsWith(scope.prefix) && matches(scope, namespace)) return true;
@@ -45,7 +47,7 @@ export function allowsOnCluster(permissions: Permissions, verb: Verb): boolean {
   return permissions[verb].some(({ name, isNamePrefix, prefix }) => isNamePrefix && name === '' && prefix === '');
 }
 
-/** Whether any of `verbs` is allowed on any key of the namespace. A client for which this holds may see its name and settings. */
+/** Whether any of `verbs` is allowed on any key of the namespace. Such a client may see the namespace's name and settings. */
 export function allowsAnythingIn(permissions: Permissions, namespace: string, verbs: readonly Verb[] = VERBS): boolean {
   return verbs.some((verb) => permissions[verb].some((scope) => matches(scope, namespace)));
 }

@@ -1,14 +1,16 @@
+// Per-client token buckets for rate limiting, whose usage the nodes report to each other.
+
 import type { Rate } from './rate-limits.ts';
 
 /** How much of its rate limit each client has used at one node, in milliseconds: each request costs `1000 / perSecond`. */
 export type RateUsage = readonly (readonly [client: string, ms: number])[];
 
 /**
- * How many buckets are checked whenever one is added. Those that are full again (their client is idle) are removed. Checking two for each
- * new one removes idle buckets faster than new ones are added.
+ * How many buckets are checked whenever one is added. Buckets that are full again (their client is idle) are
+ * removed. Checking two per new bucket removes idle buckets faster than new ones are added.
  */
 const CHECKS_PER_INSERT = 2;
-/** A tolerance for floating-point error, which could otherwise refuse the last request of a burst. */
+/** A tolerance for floating-point error, which could otherwise reject the last request of a burst. */
 const ROUNDING_MS = 0.001;
 
 interface Bucket {
@@ -20,9 +22,9 @@ interface Bucket {
 }
 
 /**
- * Rate limits as token buckets: each client may send `burst` requests at once, and `perSecond` in the long run. A full bucket
- * need not be stored, so idle clients soon take no memory. Beyond `bucketsMax` clients, the oldest buckets are dropped, which
- * resets their limits.
+ * Rate limits as token buckets: each client may send a burst of `burst` requests, and `perSecond`
+ * sustained. A full bucket need not be stored, so idle clients soon take no memory. Beyond `bucketsMax`
+ * clients, the oldest buckets are dropped, which resets their limits.
  */
 export class RateBuckets {
   readonly #bucketsMax: number;
@@ -57,7 +59,7 @@ export class RateBuckets {
     return 0;
   }
 
-  /** Charges the usage that other nodes have reported. A client that used up its limit at several nodes at once then waits longer. */
+  /** Charges the usage that other nodes have reported. A client that used up its limit at several nodes concurrently then waits longer. */
   takeUsed(usage: RateUsage, nowMs: number): void {
     for (const [client, ms] of usage) {
       const bucket = this.#buckets.get(client) ?? this.#add(client, nowMs);
@@ -82,7 +84,7 @@ export class RateBuckets {
     return usage;
   }
 
-  /** Removes buckets that are full and have no usage to report. Checks only the `count` buckets that were checked longest ago. */
+  /** Removes buckets that are full and have no usage to report. Checks only the `count` least recently checked buckets. */
   removeFull(count: number, nowMs: number): void {
     let left = Math.min(count, this.#buckets.size);
     for (const [client, bucket] of this.#buckets) {

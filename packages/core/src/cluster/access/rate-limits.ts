@@ -1,8 +1,8 @@
 /** How many requests a client may send. */
 export interface Rate {
-  /** The sustained number of requests a second. Greater than 0. */
+  /** The sustained number of requests per second. Greater than 0. */
   readonly perSecond: number;
-  /** How many requests a client may send at once after a pause. At least 1. */
+  /** How many requests a client may send in a burst after an idle period. At least 1. */
   readonly burst: number;
 }
 
@@ -14,7 +14,7 @@ export interface RateLimits {
   readonly byRole: ReadonlyMap<string, Rate>;
 }
 
-/** The rate of a client with these roles: the highest one of its roles, or else `perToken`. */
+/** The rate of a client with these roles: the highest rate among its roles, or else `perToken`. */
 export function rateOf({ perToken, byRole }: RateLimits, roles: readonly string[]): Rate | undefined {
   let highest: Rate | undefined;
   for (const role of roles) {

@@ -1,17 +1,19 @@
+// The tokens and roles created at runtime, as stored in the cluster's metadata.
+
 import type { Grant } from '../access/grants.ts';
 
 /**
- * The key of the `AccessDefinition` in the catalog (the internal namespace for metadata). No namespace's name begins with "_", so the key
- * cannot collide with that of a namespace's definition.
+ * The key of the `AccessDefinition` in the catalog (the internal namespace for metadata). No namespace name
+ * starts with "_", so the key cannot collide with the key of a namespace definition.
  */
 export const ACCESS_NAME = '_access';
 
-/** The format of tokens that are created while the cluster runs. Tokens in the cluster file may have any other format. */
+/** The format of tokens that are created at runtime. Tokens in the cluster file may have any other format. */
 export const CREATED_TOKEN = /^mrd_[\w-]{43}$/;
 
 /**
- * The access tokens and roles that were created while the cluster ran. They are all stored under one key of the consensus-backed catalog,
- * so that a node that was cut off learns all changes with one read.
+ * The access tokens and roles that were created at runtime. They are all stored under one key of the
+ * consensus-backed catalog, so that a node that was partitioned learns all changes with one read.
  */
 export interface AccessDefinition {
   readonly tokens: readonly StoredToken[];

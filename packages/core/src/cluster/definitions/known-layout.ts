@@ -3,39 +3,38 @@ import { layoutFingerprint } from '../placement/layout.ts';
 import { type LayoutDefinition, type RetiredStore, type RunningLayout, retirementOf } from './layout-definition.ts';
 
 /**
- * The cluster's layout as this node knows it, in two versions: the latest that it has heard of, and the latest on its own disk.
- *
- * The two may disagree about whether a store is retired (declared lost). A restart takes the node back to the version on disk, so the more
- * cautious answer is given:
- * - Tombstone removal waits for a store until both versions say that it is retired.
- * - A store that came back is treated as retired until both versions say that it is back.
+ * The cluster's layout as this node knows it, in two versions: the latest that it has received, and the latest on its own disk.
+ * The two may disagree about whether a store is retired (declared lost). A restart reverts the node to
+ * the version on disk, so the more cautious result is used:
+ * - Tombstone removal waits for a store until both versions mark it as retired.
+ * - A store that has returned is treated as retired until both versions mark it as returned.
  */
 export class KnownLayout {
-  /** `latest` may lack it, because setting it makes no new version. */
+  /** Kept separately because `latest` may lack it: setting the cluster id creates no new version. */
   clusterId: string | undefined;
   #latest: LayoutDefinition | undefined;
   #saved: LayoutDefinition | undefined;
-  /** The last answer of `isOtherThan`, which every request needs. */
+  /** The cached result of `isOtherThan`, which every request needs. */
   #compared: { readonly latest: LayoutDefinition; readonly file: string; readonly isOther: boolean } | undefined;
 
   get latest(): LayoutDefinition | undefined {
     return this.#latest;
   }
 
-  /** How many rows of this node's store hold the layout: 1 once it is saved, otherwise 0. Counts of users' keys subtract this number. */
+  /** How many rows of this node's store hold the layout: 1 once it is saved, otherwise 0. Counts of user keys subtract this number. */
   get rows(): number {
     return this.#saved ? 1 : 0;
   }
 
   /**
-   * The number of the current phase, counted over all online changes of the layout. It is 0 until the first such change, while the node
-   * still takes its layout from its cluster file.
+   * The number of the current phase, counted over all online layout changes. It is 0 until the first
+   * such change, while the node still takes its layout from its cluster file.
    */
   get epoch(): number {
     return this.#latest?.running?.epoch ?? 0;
   }
 
-  /** Whether nodes place keys by their cluster files, and have agreed on another layout than the one with the fingerprint `file`. */
+  /** Whether nodes still place keys by their cluster files, and the agreed layout differs from the layout with the fingerprint `file`. */
   isOtherThan(file: string): boolean {
     const latest = this.#latest;
     if (!latest || latest.running) return false;
@@ -44,7 +43,7 @@ export class KnownLayout {
     return this.#compared.isOther;
   }
 
-  /** Whether one layout is replacing another. */
+  /** Whether a layout change is in progress. */
   get isChanging(): boolean {
     return (this.#latest?.running?.phase ?? 'stable') !== 'stable';
   }
@@ -59,7 +58,7 @@ export class KnownLayout {
     if (definition && definition.version > (this.#latest?.version ?? 0)) this.#latest = definition;
   }
 
-  /** Notes that this definition is now on this node's disk. */
+  /** Records that this definition has been saved to this node's disk. */
   saved(definition: LayoutDefinition | undefined): void {
     this.learn(definition);
     if (definition && definition.version > (this.#saved?.version ?? 0)) this.#saved = definition;
@@ -71,15 +70,15 @@ export class KnownLayout {
   }
 
   /**
-   * Whether the store with this id is retired (declared lost), so that the other stores must treat it as down. A retired store may have
-   * missed deletes whose tombstones the others have since removed. If it took part again, it would serve deleted data. After merging the
-   * others' changes, it would also wrongly report that it has seen those deletes.
+   * Whether the store with this id is retired (declared lost), so that the other stores must treat it as down. A retired store
+   * may have missed deletes whose tombstones the others have since removed. If it rejoined, it would serve deleted data. After
+   * merging the others' changes, it would also wrongly report that it has seen those deletes.
    */
   isRetired(id: StoreId): boolean {
     return retirementOf(this.#latest, id) !== undefined || retirementOf(this.#saved, id) !== undefined;
   }
 
-  /** Whether the store is retired and has not come back, so that tombstones are removed without waiting for it to see them. */
+  /** Whether the store is retired and has not returned, so that tombstones are removed without waiting for it to see them. */
   isRetiredAndAway(store: StoreName): boolean {
     return isAway(this.#latest, store) && isAway(this.#saved, store);
   }

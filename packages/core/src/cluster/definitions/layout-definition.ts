@@ -1,3 +1,5 @@
+// The agreed layout as stored in the cluster's metadata, and the pure functions that retire stores and advance layout changes.
+
 import { type NamespaceId, type StoreId, type StoreName, storeNameOf } from '../../base/ids.ts';
 import {
   isSamePlacement,
@@ -12,62 +14,62 @@ import type { Placed } from '../placement/namespace.ts';
 import type { Size } from '../placement/plan/placement-groups.ts';
 
 /**
- * The key of the `LayoutDefinition` in the catalog (the internal namespace for metadata). No namespace's name begins with "_", so the key
- * cannot collide with that of a namespace's definition.
+ * The key of the `LayoutDefinition` in the catalog (the internal namespace for metadata). No namespace name
+ * starts with "_", so the key cannot collide with the key of a namespace definition.
  */
 export const LAYOUT_NAME = '_layout';
 
 /**
- * The layout (regions and stores) that the nodes agreed on, and the stores that were retired (declared lost). Both are stored under one key
- * of the catalog, so that a node that was cut off learns all changes with one read.
+ * The layout (regions and stores) that the nodes agreed on, and the stores that were retired (declared lost). Both are stored
+ * under one key of the catalog, so that a node that was partitioned learns all changes with one read.
  */
 export interface LayoutDefinition {
-  /** The version of this definition. It rises with each change, and is never below the version in the cluster file. */
+  /** The version of this definition. It increases with each change, and is never below the version in the cluster file. */
   readonly version: number;
-  /** Always `stable`. The phase of a change that is under way is in `running`. */
+  /** Always `stable`. The phase of a change in progress is in `running`. */
   readonly phase: 'stable';
   readonly regions: readonly PlacedRegion[];
-  /** The stores that were ever retired, with one entry for each store name. */
+  /** The stores that were ever retired, with one entry per store name. */
   readonly retired: readonly RetiredStore[];
   /**
    * Missing until the layout is first changed online. From then on, nodes take the layout from this field, not from their cluster files.
    */
   readonly running?: RunningLayout | undefined;
-  /** An operator has accepted each `Loss` of definitions whose mark is below this. */
+  /** An operator has accepted every `Loss` of definitions (catalog data) whose mark is below this value. */
   readonly lossesAcceptedBelow?: number | undefined;
-  /** See `ClusterIdentity.id`. Setting it leaves `version` as it is. */
+  /** See `ClusterIdentity.id`. Setting it does not change `version`. */
   readonly clusterId?: string | undefined;
 }
 
 /** The layout of a running cluster. During a change there are two: data moves from `before` to `after`, phase by phase. */
 export interface RunningLayout {
-  /** The number of the current phase. It rises by one with each phase, and is not reset when a new change of the layout begins. */
+  /** The number of the current phase. It increases by one with each phase, and is not reset when a new layout change starts. */
   readonly epoch: number;
   readonly phase: LayoutPhase;
-  /** The regions of the old layout, including their nodes and addresses. `after` has those of the new one. */
+  /** The regions of the old layout, including their nodes and addresses. `after` has the regions of the new layout. */
   readonly before: readonly LayoutRegion[];
   readonly after: readonly LayoutRegion[];
   /**
-   * The namespaces that were given another placement after their creation, each with its old and its new placement. These override the
-   * placement in the namespace's own definition. They are kept in the layout so that one atomic write changes both a placement and the
-   * phase. The field is missing until the first such change.
+   * The namespaces whose placement was changed after their creation, each with its old and its new placement. These
+   * override the placement in the namespace's own definition. They are kept in the layout so that one atomic write
+   * changes both a placement and the phase. The field is missing until the first such change.
    */
   readonly placements?: { readonly before: Placements; readonly after: Placements } | undefined;
-  /** The `epoch` (phase number) in which the latest change of the layout began. It also serves as the id of that change. */
+  /** The `epoch` (phase number) in which the latest layout change started. It also serves as the id of that change. */
   readonly since: number;
   /** How many keys and bytes the change is planned to move. Missing if there was no plan, and after the change was cancelled. */
   readonly planned?: Size | undefined;
-  /** Whether the change is paused: the next phase does not begin until an operator resumes it. */
+  /** Whether the change is paused: the next phase does not start until an operator resumes the change. */
   readonly isPaused?: boolean;
   /** Whether the change was cancelled and is being rolled back. The layouts are then swapped: `after` is the original one. */
   readonly isCancelled?: boolean;
-  /** Why the change was cancelled, if the cluster did that by itself. */
+  /** Why the change was cancelled, if the cluster cancelled it automatically. */
   readonly reason?: string | undefined;
 }
 
 export type Placements = Readonly<Record<NamespaceId, Placement>>;
 
-/** A store that was lost for good. The others remove deleted data without waiting for it. */
+/** A store that was permanently lost. The other stores remove tombstones without waiting for it. */
 export interface RetiredStore {
   readonly store: StoreName;
   /** The version of the layout in which the store was retired. */
@@ -148,7 +150,7 @@ interface ChangeDetails {
   readonly planned?: Size | undefined;
 }
 
-/** Begins a change from the layout `before` to `after`: returns the definition for its first phase, `announced`. */
+/** Starts a change from the layout `before` to `after`: returns the definition for its first phase, `announced`. */
 export function withChange(
   definition: LayoutDefinition,
   before: readonly LayoutRegion[],
@@ -187,8 +189,8 @@ export function placedIn({ placements, phase }: RunningLayout, id: NamespaceId, 
 }
 
 /**
- * Returns the definition with `regions` as its only layout, and no change under way. Namespaces that were moved to another placement keep
- * their new placement.
+ * Returns the definition with `regions` as its only layout, and no change in progress. Namespaces that
+ * were moved to another placement keep their new placement.
  */
 export function withStableLayout(definition: LayoutDefinition, regions: readonly LayoutRegion[]): LayoutDefinition {
   const { epoch = 1, since = 1, placements } = definition.running ?? {};
@@ -200,7 +202,7 @@ export function withStableLayout(definition: LayoutDefinition, regions: readonly
   };
 }
 
-/** Advances a change to its next phase. Returns `undefined` if no change is under way, or if it is no longer at `epoch`. */
+/** Advances a change to its next phase. Returns `undefined` if no change is in progress, or if it is no longer at `epoch`. */
 export function withNextPhase(definition: LayoutDefinition, epoch: number): LayoutDefinition | undefined {
   const { running } = definition;
   if (running?.epoch !== epoch || running.phase === 'stable') return undefined;
@@ -209,7 +211,7 @@ export function withNextPhase(definition: LayoutDefinition, epoch: number): Layo
   return { ...definition, version: definition.version + 1, regions, running: { ...running, epoch: epoch + 1, phase } };
 }
 
-/** Pauses or resumes a change. Returns `undefined` if no change is under way, or if it is already in the requested state. */
+/** Pauses or resumes a change. Returns `undefined` if no change is in progress, or if it is already in the requested state. */
 export function withPause(definition: LayoutDefinition, isPaused: boolean): LayoutDefinition | undefined {
   const { running } = definition;
   if (!running || running.phase === 'stable' || (running.isPaused ?? false) === isPaused) return undefined;

@@ -2,22 +2,24 @@ import type { NamespaceId, StoreId, StoreName } from '../../base/ids.ts';
 import { quorumOf, type Replica } from '../placement/by-distance.ts';
 
 /**
- * Says that acknowledged writes may be gone, because a majority of their replicas lost its data at the same time.
- *
- * A loss is accepted in a namespace by raising its `versionBase` above `mark`. So whoever knows of the acceptance also gives out versions
- * above the lost ones.
+ * Records that acknowledged writes may be gone, because a majority of their replicas lost their data at the same time.
+ * A loss is accepted in a namespace by raising the namespace's `versionBase` above `mark`. So any node
+ * that knows of the acceptance also issues versions above the lost ones.
  */
 export interface Loss {
   readonly stores: readonly StoreName[];
-  /** Those in which the stores are a majority for some keys. The catalog may be among them. */
+  /** The namespaces in which these stores form a majority for some keys. May include the catalog. */
   readonly namespaces: readonly NamespaceId[];
-  /** No `versionBase` of these namespaces was higher when the loss was found. */
+  /** An upper bound on the `versionBase` of these namespaces when the loss was detected. */
   readonly mark: number;
-  /** Identifies the placement of that time. Under another one, nobody can tell which keys the stores had. */
+  /** Identifies the placement at that time. Under a different placement, it is unknown which keys the stores held. */
   readonly placedBy: number;
-  /** The ids of the lost disks, from the acceptance on. Should one turn up later, its values must not replace newer ones. */
+  /**
+   * The ids of the lost disks, which are fenced once the loss is accepted. If such a disk reappears, its
+   * values must not replace newer ones.
+   */
   readonly shutOut?: readonly StoreId[];
-  /** Whether disks were put back to an earlier time. A restore does not bring back the writes that this has undone. */
+  /** Whether disks were rolled back to a snapshot. A restore does not bring back the writes that the rollback undid. */
   readonly isRollback?: boolean;
 }
 
@@ -29,7 +31,7 @@ export function rollbackMarks(losses: readonly Loss[]): readonly number[] {
   return losses.filter(({ isRollback }) => isRollback).map(({ mark }) => mark);
 }
 
-/** Adds the losses that say something new, and drops those that they cover. Returns `known` itself if there are none. */
+/** Adds the losses that are not already covered, and drops the known losses that they cover. Returns `known` itself if nothing is added. */
 export function withLosses(known: readonly Loss[], more: readonly Loss[]): readonly Loss[] {
   let all = known;
   for (const loss of more)
@@ -39,7 +41,7 @@ export function withLosses(known: readonly Loss[], more: readonly Loss[]): reado
 
 function covers(one: Loss, other: Loss): boolean {
   if (one.mark < other.mark || one.placedBy !== other.placedBy) return false;
-  // Release 0.6.0 passes a rollback on as a plain loss with the same mark. Otherwise neither kind stands for the other.
+  // Release 0.6.0 forwards a rollback as a plain loss with the same mark. Otherwise neither kind covers the other.
   if (!one.isRollback !== !other.isRollback && !(one.isRollback && one.mark === other.mark)) return false;
   if (other.shutOut?.some((id) => !one.shutOut?.includes(id))) return false;
   const namespaces = new Set(one.namespaces);

@@ -17,39 +17,46 @@ import {
 } from './namespace-definition.ts';
 
 /**
- * Computes how a namespace's definition changes when the namespace gets other settings, is dropped, is restored, or reaches the end of its retention.
- *
- * A restore must find either all of a dropped namespace's data, or no namespace to restore. So no store deletes that data by its own clock.
- * Stores keep and replicate it for as long as the definition lists it, and consensus orders all changes of the definition.
+ * Computes how a namespace's definition changes when the namespace is reconfigured, dropped or
+ * restored, or reaches the end of its retention.
+ * A restore must find either all of a dropped namespace's data, or no namespace to restore. So no store
+ * deletes that data based on its own clock. Stores keep and replicate the data for as long as the
+ * definition lists it, and consensus orders all changes to the definition.
  */
 
-/** The most dropped namespaces of one name that are kept for restoring. Older ones are removed, so that a definition stays small. */
+/**
+ * The maximum number of dropped namespaces per name that are kept for restoring. Older ones are
+ * removed, so that a definition stays small.
+ */
 const KEPT_MAX = 50;
-/** No key changes this often in a millisecond. Times in this unit are exact as numbers until the year 2255. */
+/**
+ * Converts clock time to versions: no key changes this often in a millisecond. Times in this unit are
+ * exact as numbers until the year 2255.
+ */
 const VERSIONS_PER_MS = 1_000;
-/** If the clock is behind a known base, the next one is this far above it: a day at ten thousand changes a second. */
+/** If the clock is behind a known version base, the next base is this far above it: a day at ten thousand changes per second. */
 const BASE_STEP = 1_000_000_000;
 /** The order in which a change adds settings to a definition. */
 const ADDED = settingsStartingWith('partitionBy', 'keepDeletedSeconds', 'atomicOnly');
 const REPLACEABLE = ADDED.filter(({ changes }) => changes === undefined);
 
-/** What a backup says of the namespace that it has. */
+/** A backup's metadata about the namespace that it contains. */
 export interface BackedUpNamespace {
-  /** The highest generation that its name had. */
+  /** The highest generation that the namespace's name had. */
   readonly generation: number;
   readonly versionBase?: number | undefined;
-  /** Its id comes last, after those of the namespaces that it was restored from. */
+  /** The ids of the namespaces that it was restored from, followed by its own id. */
   readonly ids?: readonly NamespaceId[] | undefined;
 }
 
-/** A number above every version that was given out before this time. */
+/** A number above every version that was issued before this time. */
 export function versionByClock(nowMs: number): number {
   return Math.floor(nowMs) * VERSIONS_PER_MS;
 }
 
 /**
- * A number above all versions that keys under this name have had, for holders of locks pass versions on as fencing tokens. It comes from
- * the time, because the cluster that knew the newest versions may be gone.
+ * A number above all versions that keys under this namespace name have had, because lock holders use versions as fencing
+ * tokens. It is derived from the clock, because the cluster that knew the newest versions may be gone.
  */
 function nextVersionBase(others: readonly Pick<BackedUpNamespace, 'versionBase'>[], nowMs: number): number {
   const highest = Math.max(...others.map(({ versionBase = 0 }) => versionBase));
@@ -65,9 +72,9 @@ export function withVersionsAbove(definition: Definition, mark: number, nowMs: n
 }
 
 /**
- * The definition after a change of its settings, or that of a new namespace if `former` is missing or dropped. An existing namespace keeps
- * the settings that cannot simply be replaced.
- * @throws INVALID_NAMESPACE for a setting that its mode does not have
+ * The definition after a settings change, or the definition of a new namespace if `former` is missing or
+ * dropped. An existing namespace keeps the settings that cannot simply be replaced.
+ * @throws INVALID_NAMESPACE for a setting that the namespace's mode does not support
  */
 export function withSettings(former: Definition | undefined, change: NamespaceChange): Definition {
   const isNew = !former || former.isDropped;
@@ -87,7 +94,7 @@ export function withSettings(former: Definition | undefined, change: NamespaceCh
   return { ...before, ...storedValues(change, isNew ? ADDED : REPLACEABLE) };
 }
 
-/** The definition after its namespace is dropped. The data can be restored for `keepMs`; with 0 it is removed at once. */
+/** The definition after its namespace is dropped. The data can be restored for `keepMs`; with 0 it is removed immediately. */
 export function dropped(definition: Definition, nowMs: number, keepMs: number): Definition {
   if (keepMs <= 0) return { ...definition, isDropped: true };
   const { generation } = definition;
@@ -96,10 +103,10 @@ export function dropped(definition: Definition, nowMs: number, keepMs: number): 
 }
 
 /**
- * Prepares a restore from a backup, by adding a hidden namespace of this name for the restore to fill. It is listed in `kept`, as dropped
- * namespaces are, so stores hold its data but no client sees it.
- *
- * It gets a higher generation and higher versions than the namespace in the backup, so that no ETag of that one satisfies an `If-Match`.
+ * Prepares a restore from a backup, by adding a hidden namespace of this name for the restore to write into. It is
+ * listed in `kept`, as dropped namespaces are, so stores hold its data but no client sees it.
+ * It gets a higher generation and higher versions than the namespace in the backup, so that no ETag
+ * from the backed-up namespace satisfies an `If-Match`.
  */
 export function withRestoreTarget(
   definition: Definition | undefined,
@@ -125,11 +132,11 @@ export function withRestoreTarget(
   return { ...former, kept: [...(former.kept ?? []), restoreTarget], lastGeneration: generation };
 }
 
-/** The definition after a dropped namespace becomes the live one again. `drop` must be an element of `definition.kept`. */
+/** The definition after a dropped namespace becomes live again. `drop` must be an element of `definition.kept`. */
 export function restored(definition: Definition, drop: KeptDrop, nowMs: number): Definition {
   const { droppedAtMs: _, keptUntilMs: __, isFilling: ___, ...live } = drop;
   const kept = definition.kept?.filter((other) => other !== drop) ?? [];
-  // If another namespace has had the name meanwhile, it has given out versions too.
+  // If another namespace has had the name meanwhile, it has issued versions too.
   const versionBase =
     drop.generation === definition.generation
       ? drop.versionBase

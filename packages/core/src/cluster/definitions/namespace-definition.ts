@@ -1,25 +1,30 @@
+// The catalog (the cluster's metadata namespace), and the namespace definitions stored in it.
+
 import { type NamespaceId, namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '../../base/ids.ts';
 import type { Namespace } from '../placement/namespace.ts';
 import { DEFAULT_SETTINGS, settingsOf } from '../placement/namespace-settings.ts';
 
 /**
- * The catalog: an internal namespace that every store holds. Its registers have the definitions of all namespaces, the tokens and
- * roles, and the layout. Names of user namespaces do not begin with "_".
+ * The catalog: an internal namespace that every store holds. Its registers contain the definitions of all
+ * namespaces, the tokens and roles, and the layout. Names of user namespaces do not start with "_".
  */
 export const CATALOG_NAMESPACE = '_catalog.1' as NamespaceId;
 
-/** The settings of a namespace, and what it has inherited from earlier ones of its name. */
+/** The settings of a namespace, and what it has inherited from earlier namespaces of the same name. */
 type Defined = Omit<Namespace, 'id' | 'name'>;
 
 /**
- * The catalog's entry for one namespace name. Each namespace that is created under the name gets a higher `generation` number, and the
- * entry stays after a drop so that no number is reused. Nodes of earlier releases do not know the fields `kept` and `lastGeneration`, and
- * remove a dropped namespace at once.
+ * The catalog's entry for one namespace name. Each namespace that is created under the name gets a higher `generation`
+ * number, and the entry remains after a drop so that no number is reused. Nodes of earlier releases do not know the
+ * fields `kept` and `lastGeneration`, and remove a dropped namespace immediately.
  */
 export interface Definition extends Defined {
   readonly generation: number;
   readonly isDropped: boolean;
-  /** The hidden namespaces of this name, oldest first: dropped ones that can be restored, and those that a restore is filling. */
+  /**
+   * The hidden namespaces of this name, oldest first: dropped namespaces that can be restored, and
+   * namespaces that a restore is writing into.
+   */
   readonly kept?: readonly KeptDrop[];
   /**
    * The highest generation number ever given to a namespace of this name. It is above `generation` if, for example, an earlier namespace of
@@ -33,7 +38,7 @@ export interface KeptDrop extends Defined {
   /** When the namespace was dropped. Like `keptUntilMs`, it is by the cluster's clock. */
   readonly droppedAtMs: number;
   readonly keptUntilMs: number;
-  /** Set if this namespace is hidden because a restore is still filling it from a backup. Otherwise it is a dropped one. */
+  /** Set if this namespace is hidden because a restore from a backup is still writing into it. Otherwise it is a dropped namespace. */
   readonly isFilling?: boolean;
 }
 
@@ -43,7 +48,7 @@ export function isInCatalog(key: RecordKey): boolean {
   return namespaceIdOf(key) === CATALOG_NAMESPACE;
 }
 
-/** Whether the key holds a namespace's definition. The catalog's other keys, for access rights and the layout, begin with "_". */
+/** Whether the key holds a namespace's definition. The catalog's other keys, for access control and the layout, start with "_". */
 export function isNamespaceKey(key: RecordKey): boolean {
   return isInCatalog(key) && !plainKeyOf(key).startsWith('_');
 }
@@ -66,7 +71,7 @@ export function namespaceOf(name: string, definition: Definition | KeptDrop): Na
   return { id: namespaceIdFor(name, definition.generation), name, ...definedIn(definition) };
 }
 
-/** Leaves out the fields that belong to the catalog's entry. */
+/** Extracts the namespace's own fields, omitting the bookkeeping fields of the catalog entry. */
 export function definedIn(entry: Defined): Defined {
   return { ...settingsOf(entry), versionBase: entry.versionBase, formerIds: entry.formerIds };
 }
@@ -77,12 +82,12 @@ export function lastGenerationOf({ generation, lastGeneration = 0 }: Definition)
 
 /** A dropped namespace that can be restored. */
 export interface DroppedNamespace {
-  /** The id tells this namespace from others that have had the same name. */
+  /** The id distinguishes this namespace from others that have had the same name. */
   readonly id: NamespaceId;
   readonly name: string;
   readonly droppedAtMs: number;
   /** The time, by the cluster's clock, after which the namespace's data is removed. */
   readonly keptUntilMs: number;
-  /** Set if this namespace is hidden because a restore is still filling it from a backup. Otherwise it is a dropped one. */
+  /** Set if this namespace is hidden because a restore from a backup is still writing into it. Otherwise it is a dropped namespace. */
   readonly isFilling?: boolean;
 }

@@ -1,3 +1,5 @@
+// Weighted rendezvous hashing: scores each store's affinity to each partition.
+
 import type { Coroutine } from '../../base/coroutine.ts';
 import type { LayoutStore } from './layout.ts';
 import { type Hash64, PARTITIONS } from './partition.ts';

@@ -1,3 +1,5 @@
+// Helpers for replica lists: ordering by distance, and majority size.
+
 import { compareKeys, type RegionName, type StoreName } from '../../base/ids.ts';
 import { sortFew } from '../../base/sort-few.ts';
 
@@ -8,9 +10,9 @@ export interface Replica {
 }
 
 /**
- * Sorts the replicas of a key by their distance from a node: its own store, its own region, then other regions by
- * round-trip time. The replicas of a region keep the order of its ring, so that all nodes choose the same one. A round-trip
- * time that is not a number counts as infinite.
+ * Sorts the replicas of a key by their distance from a node: its own store, its own region, then other
+ * regions by round-trip time. The replicas of a region keep their ring order, so that all nodes choose the
+ * same replica. A round-trip time that is not a number counts as infinite.
  */
 export function preferenceList(
   replicas: readonly Replica[],
@@ -40,7 +42,7 @@ export function quorumOf(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
-/** Whether two of these stores are in one region. */
+/** Whether any two of these replicas are in the same region. */
 export function shareRegion(replicas: readonly Replica[]): boolean {
   return replicas.some(({ region }, at) => replicas.findIndex((other) => other.region === region) < at);
 }

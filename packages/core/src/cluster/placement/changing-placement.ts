@@ -21,13 +21,13 @@ export class ChangingPlacement {
   readonly #quorums = new WeakMap<readonly Replica[], Quorum>();
   readonly #everyStore: { readonly before: readonly Replica[]; readonly after: readonly Replica[] };
   /**
-   * Which of the two layouts is the original one (`#first`), and which the operator asked for (`#wanted`). Normally they are `before` and
-   * `after`. Cancelling the change swaps them.
+   * Which of the two layouts is the original (`#originalSide`), and which the operator requested
+   * (`#requestedSide`). Normally they are `before` and `after`. Cancelling the change swaps them.
    */
   readonly #originalSide: 'before' | 'after';
   readonly #requestedSide: 'before' | 'after';
 
-  /** `isCancelled` means that the change of the layout is being rolled back, so that `after` is the original layout. */
+  /** `isCancelled` means that the layout change is being rolled back, so that `after` is the original layout. */
   constructor(before: PlacementTable, after: PlacementTable, phase: LayoutPhase, isCancelled = false) {
     this.phase = phase;
     this.#originalSide = isCancelled ? 'after' : 'before';
@@ -75,7 +75,7 @@ export class ChangingPlacement {
     return [this.#before.layout, this.#after.layout];
   }
 
-  /** The stores of the original layout. Between them, they held all data when the change of the layout began. */
+  /** The stores of the original layout. Together they held all data when the layout change started. */
   originalStores(): readonly StoreName[] {
     return this.#everyStore[this.#originalSide].map(({ store }) => store);
   }

@@ -1,6 +1,6 @@
 import { PARTITIONS } from './partition.ts';
 
-/** The transfer of one token of the ring to the store with the index `to`. */
+/** The transfer of one ring token to the store with the index `to`. */
 export interface TokenMove {
   readonly token: number;
   readonly to: number;
@@ -10,13 +10,12 @@ const ALL_TOKENS = Array.from({ length: PARTITIONS }, (_none, token) => token);
 const NO_TOKEN = -1;
 
 /**
- * The shortest-path search that balances a hash ring (token-allocation.ts). It finds the cheapest path from a *source*, a store with too
- * many tokens, to a store with too few. The path may lead through other stores, each of which gets one token and gives away another. The
- * cost of a move is the old owner's affinity (rendezvous hash score) to the token, minus the new owner's. The caller makes the moves of a
- * path, and then asks for the next path.
- *
- * A single move can have a negative cost, but no cycle of moves has. So making the moves never shortens any store's path, and only stores
- * whose path was broken need a new search. Searching all paths again each time would take seconds for 1,000 stores.
+ * The shortest-path search that balances a hash ring (token-allocation.ts). It finds the cheapest path from a *source*, a
+ * store with too many tokens, to a store with too few. The path may lead through other stores, each of which receives one
+ * token and gives up another. The cost of a move is the old owner's affinity (rendezvous hash score) to the token, minus the
+ * new owner's. The caller applies the moves of a path, and then requests the next path.
+ * A single move can have a negative cost, but no cycle of moves does. So applying the moves never shortens any store's path, and
+ * only stores whose path was broken need a new search. Searching all paths again each time would take seconds for 1,000 stores.
  */
 export class CheapestMoves {
   readonly #affinity: readonly Float64Array[];
@@ -45,8 +44,8 @@ export class CheapestMoves {
   }
 
   /**
-   * Returns the moves along the cheapest path to a store that passes `isEnd`, or none if there is no such path. Among stores with equally
-   * cheap paths, the one with the lowest index is chosen.
+   * Returns the moves along the cheapest path to a store that passes `isEnd`, or none if there is no
+   * such path. Ties go to the store with the lowest index.
    */
   next(isEnd: (store: number) => boolean): readonly TokenMove[] {
     this.#updateDistances();
@@ -112,7 +111,7 @@ export class CheapestMoves {
     return stale;
   }
 
-  /** Whether the recorded path to a store is intact, and so still costs the same. `isKnown` caches the answers: 1 for yes, -1 for no. */
+  /** Whether the recorded path to a store is intact, and so still costs the same. `isKnown` caches the results: 1 for yes, -1 for no. */
   #isReached(store: number, isKnown: Int8Array): boolean {
     if (isKnown[store] === 0) {
       const token = this.#arriving[store]!;

@@ -6,11 +6,11 @@ const COPIES = 3;
 type Region = HostedStores & { readonly name: string };
 
 /**
- * The placement of a new namespace that asks for none: three copies, if the cluster has three stores. Two regions get equal shares if they
- * can, which makes four, because a region with a majority of its own takes the last strong writes with it when it is lost.
- *
- * A region gets at most one copy for each of its machines, because a second one there costs processor time and is lost with the first.
- * Clusters from before that rule get one for each store.
+ * The placement of a new namespace that specifies none: three replicas, if the cluster has three
+ * stores. Two regions get equal shares if possible, which makes four replicas, because losing a region
+ * that holds a majority by itself would lose the latest strong writes.
+ * A region gets at most one replica per machine, because a second replica on a machine costs CPU time and is
+ * lost with the first. Clusters created before that rule get at most one per store.
  */
 export function defaultPlacement(regions: readonly Region[], oneCopyPer: 'machine' | 'store'): Placement {
   const stores = regions.reduce((sum, region) => sum + region.stores.length, 0);

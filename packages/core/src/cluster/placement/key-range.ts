@@ -1,7 +1,4 @@
-/**
- * The smallest string, in the order of UTF-8 bytes, above all strings that begin with `prefix`. `undefined` if there is
- * none.
- */
+/** The smallest string, in UTF-8 byte order, above all strings that start with `prefix`. `undefined` if there is none. */
 export function endOfPrefix(prefix: string): string | undefined {
   // Splits by code points, not by UTF-16 units.
   const points = Array.from(prefix);

@@ -1,6 +1,6 @@
 /**
- * The phases in which a running cluster changes its layout. A phase begins only when every store has the previous one on its disk
- * and has finished its work for it. So nodes are at most one phase apart, and only neighbouring phases must be compatible.
+ * The phases of an online layout change. A phase starts only when every store has saved the previous phase to disk and has
+ * finished its work for it. So nodes are at most one phase apart, and only adjacent phases must be compatible.
  */
 export type LayoutPhase = 'stable' | 'announced' | 'copying' | 'both' | 'rewriting' | 'switched' | 'cleaning';
 
@@ -34,11 +34,10 @@ export function phaseAfter(phase: LayoutPhase): LayoutPhase {
 }
 
 /**
- * The phase in which the rollback begins if a change of the layout is cancelled in `phase`. A rollback is a change with the two layouts
+ * The phase in which the rollback starts if a layout change is cancelled in `phase`. A rollback is a change with the two layouts
  * swapped. Returns `undefined` if there is no change, or if it is too late because the old replicas are deleting their data.
- *
- * Before the phase `switched`, every quorum includes a majority of the old replicas, so they can take over at once. In `switched`, the new
- * replicas decide alone. The rollback must then begin with joint quorums of old and new replicas.
+ * Before the phase `switched`, every quorum includes a majority of the old replicas, so they can take over immediately. In
+ * `switched`, the new replicas form quorums alone. The rollback must then start with joint quorums of old and new replicas.
  */
 export function phaseAfterCancel(phase: LayoutPhase): LayoutPhase | undefined {
   if (phase === 'stable' || phase === 'cleaning') return undefined;

@@ -1,3 +1,5 @@
+// The cluster layout (regions, stores and nodes), namespace placements, and the fingerprint that identifies a layout.
+
 import { compareKeys, type NodeName, type RegionName, type StoreName } from '../../base/ids.ts';
 
 export interface LayoutNode {
@@ -19,13 +21,14 @@ export interface LayoutStore {
    */
   readonly capacity: number;
   /**
-   * A tuning factor that evens out the data among a region's stores. The hash ring treats the store as if it had `capacity * correction`.
-   * The default is 1. It is needed because the ring balances only the first replica of each partition. plan/even-out.ts computes it.
+   * A tuning factor that balances the data among a region's stores. The hash ring treats the store as if
+   * it had `capacity * correction`. The default is 1. It is needed because the ring balances only the
+   * first replica of each partition. plan/even-out.ts computes it.
    */
   readonly correction?: number;
-  /** The number of the layout version in which the store was added. Each change of the stores is a new version. The default is 1. */
+  /** The layout version in which the store was added. Each change to the stores is a new version. The default is 1. */
   readonly joined?: number;
-  /** A failure domain within the region. The replicas of a key lie in different zones as far as possible. */
+  /** A failure domain within the region. The replicas of a key are placed in different zones as far as possible. */
   readonly zone?: string | undefined;
 }
 
@@ -34,11 +37,11 @@ export interface LayoutStore {
  * current hash ring is computed by replaying all changes of the stores since the first ring.
  */
 export interface FormerStore extends LayoutStore {
-  /** The number of the layout version in which the store was removed. It is greater than `joined`. */
+  /** The layout version in which the store was removed. It is greater than `joined`. */
   readonly left: number;
 }
 
-/** The fields of a region that decide which of its stores hold a key. */
+/** The fields of a region that determine which of its stores hold a key. */
 export interface PlacedRegion {
   readonly name: RegionName;
   readonly stores: readonly LayoutStore[];
@@ -46,8 +49,8 @@ export interface PlacedRegion {
 }
 
 /**
- * The number of the layout version since which the store has been in its region without interruption. A change of capacity is recorded as
- * leaving and joining in the same version, and does not count as an interruption.
+ * The layout version since which the store has been in its region without interruption. A capacity change is
+ * recorded as leaving and joining in the same version, and does not count as an interruption.
  */
 export function memberSince({ name, joined = 1 }: LayoutStore, formerStores: readonly FormerStore[] = []): number {
   const before = formerStores.find((former) => former.name === name && former.left === joined);
@@ -71,12 +74,12 @@ export interface Layout {
 }
 
 /**
- * How many replicas of a namespace each region has. `all` is one in each region of the layout. Regions that are not
- * named have none.
+ * A namespace's replication factor in each region. `all` is one replica in each region of the layout.
+ * Regions that are not listed have none.
  */
 export type Placement = 'all' | Readonly<Record<string, number>>;
 
-/** The most replicas of a key in one region. More would make quorums slow. */
+/** The maximum number of replicas of a key in one region. More would make quorums slow. */
 export const REPLICAS_PER_REGION_MAX = 16;
 
 /** Whether two placements give each region the same number of replicas. `all` equals only `all`. */
@@ -97,8 +100,8 @@ export function hasReplicas(placement: Placement, regions: readonly PlacedRegion
 export type PlacementCheck = { readonly placement: Placement } | { readonly problem: string };
 
 /**
- * Validates a placement from a request, given as parsed JSON. A valid one names only regions of the layout, each with a
- * whole number from 0 to `REPLICAS_PER_REGION_MAX`, and has at least one replica. For others, `problem` says what is wrong.
+ * Validates a placement from a request, given as parsed JSON. A valid placement lists only regions of the layout, each with an
+ * integer from 0 to `REPLICAS_PER_REGION_MAX`, and has at least one replica. Otherwise `problem` describes the error.
  */
 export function checkPlacement(placement: unknown, layout: Layout): PlacementCheck {
   if (placement === 'all') return { placement };
@@ -126,9 +129,10 @@ export function checkPlacement(placement: unknown, layout: Layout): PlacementChe
 }
 
 /**
- * Returns a text that identifies how a layout places keys: layouts with equal fingerprints put every key on the same replicas, in the same
- * order. The text lists the regions in order, and their stores with the capacities, the zones and the layout versions that added or removed them. It
- * leaves out the layout's own version number and the nodes, because they do not affect placement.
+ * Returns a string that identifies how a layout places keys: layouts with equal fingerprints put every key on the same replicas,
+ * in the same order. The string lists the regions in order, and their stores with the capacities, the zones and the layout
+ * versions that added or removed them. It omits the layout's own version number and the nodes, because they do not affect
+ * placement.
  */
 export function layoutFingerprint(layout: Layout | { readonly regions: readonly PlacedRegion[] }): string {
   const regions = layout.regions.map((region) => {
@@ -138,7 +142,10 @@ export function layoutFingerprint(layout: Layout | { readonly regions: readonly 
   return JSON.stringify(regions);
 }
 
-/** What the ring of a region is computed from. Zones are not part of it, so a store can be given one without a new version. */
+/**
+ * The store history from which a region's ring is computed. Zones are not part of it, so a store can
+ * be assigned a zone without a new version.
+ */
 export function historyOf({ stores, formerStores = [] }: PlacedRegion): readonly unknown[] {
   return [...stores, ...formerStores].sort(compareStores).map(storeFingerprint);
 }
@@ -149,8 +156,8 @@ function compareStores(one: LayoutStore, other: LayoutStore): number {
 }
 
 /**
- * One store's entry in the layout's fingerprint. Fields with default values are left out, so that existing clusters keep their
- * fingerprint. A changed fingerprint would make nodes bootstrap their stores again.
+ * One store's entry in the layout's fingerprint. Fields with default values are omitted, so that existing clusters
+ * keep their fingerprint. A changed fingerprint would make nodes bootstrap their stores again.
  */
 function storeFingerprint(store: LayoutStore & Partial<FormerStore>): unknown[] {
   const { name, capacity, correction = 1, joined = 1, left } = store;

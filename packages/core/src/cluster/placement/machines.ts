@@ -1,12 +1,15 @@
-/** What the layout says about where the stores of a region run. */
+// Infers from the layout which stores share a physical machine.
+
+/** The layout's information about where the stores of a region run. */
 export interface HostedStores {
   readonly stores: readonly { readonly name: string; readonly zone?: string | undefined }[];
   readonly nodes?: readonly { readonly store: string; readonly peer: string }[];
 }
 
 /**
- * How many machines the stores of a region are on. Two stores share one if their nodes have the same host in their peer addresses, unless
- * the operator has put them into different zones. A store that is served from several hosts outlives each of them, and counts by itself.
+ * The number of machines that host a region's stores. Two stores share a machine if their nodes have the same host
+ * in their peer addresses, unless the operator has put them into different zones. A store that is served from
+ * several hosts survives the loss of any one, and counts as a separate machine.
  */
 export function countMachines({ stores, nodes = [] }: HostedStores): number {
   const machines = stores.map(({ name, zone = '' }) => {
@@ -16,7 +19,7 @@ export function countMachines({ stores, nodes = [] }: HostedStores): number {
   return new Set(machines).size;
 }
 
-/** Whether two replicas of a key can share a machine although another machine has none. The ring keeps replicas apart only by zones. */
+/** Whether two replicas of a key can share a machine while another machine has none. The ring separates replicas only by zone. */
 export function mayColocateReplicas(region: HostedStores, replicas: number): boolean {
   const zones = new Set(region.stores.map(({ zone }) => zone)).size;
   const machines = countMachines(region);

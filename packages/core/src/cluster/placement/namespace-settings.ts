@@ -1,4 +1,5 @@
-// Checks, copies and translates the settings of namespaces. All of it follows from the table `SETTINGS`.
+// Validates and copies namespace settings, and converts them between their stored and API forms. All
+// of it is driven by the table `SETTINGS`.
 
 import { MeridianError } from '../../base/errors.ts';
 import {
@@ -9,7 +10,7 @@ import {
   type StoredSettings,
 } from './namespace.ts';
 
-/** The settings to give a namespace. Those that it does not name keep their values. */
+/** The settings to give a namespace. Omitted settings keep their values. */
 export type NamespaceChange = { readonly [Name in NamespaceSettingName]?: GivenValue<Name> | undefined };
 
 type ApiNameOf<Name extends NamespaceSettingName> = (typeof SETTINGS)[Name]['apiName'];
@@ -19,19 +20,22 @@ type ApiValue<Name extends NamespaceSettingName> = (typeof SETTINGS)[Name] exten
   ? Readonly<Record<Field, GivenValue<Name>>>
   : GivenValue<Name>;
 
-/** A front end that needs something for each setting keeps a `Record` of these names, so that it cannot forget one. */
+/**
+ * A front end that needs something for each setting keeps a `Record` keyed by these names, so that the
+ * compiler catches a missing setting.
+ */
 export type ApiName = ApiNameOf<NamespaceSettingName>;
 /** The settings with their names and forms in the API. */
 export type ApiSettings = { readonly [Name in NamespaceSettingName as ApiNameOf<Name>]?: ApiValue<Name> };
 
 export type NamedSetting = NamespaceSetting & { readonly name: NamespaceSettingName };
 
-/** In the order in which the API shows them. */
+/** All settings, in the order in which the API shows them. */
 export const ALL_SETTINGS: readonly NamedSetting[] = Object.entries<NamespaceSetting>(SETTINGS).map(
   ([name, setting]): NamedSetting => ({ ...setting, name: name as NamespaceSettingName }),
 );
 
-/** All settings, with these first. Definitions are stored as JSON, and so their bytes depend on the order of their fields. */
+/** All settings, with the given ones first. Definitions are stored as JSON, so their bytes depend on the order of their fields. */
 export function settingsStartingWith(...names: readonly NamespaceSettingName[]): readonly NamedSetting[] {
   const first = names.flatMap((wanted) => ALL_SETTINGS.filter(({ name }) => name === wanted));
   return [...new Set([...first, ...ALL_SETTINGS])];
@@ -43,34 +47,34 @@ function eachOf(settings: readonly NamedSetting[], value: (setting: NamedSetting
   return Object.fromEntries(settings.map((setting) => [setting.name, value(setting)]));
 }
 
-/** The settings of a definition in which none was chosen. */
+/** The settings of a definition in which none was set explicitly. */
 export const DEFAULT_SETTINGS = eachOf(
   ALL_SETTINGS.filter(({ presence }) => presence === 'always'),
   ({ byDefault }) => byDefault,
 ) as StoredSettings;
 
-/** What each setting is if an answer of the API does not name it. */
+/** The value of each setting if an API response omits it. */
 export const API_DEFAULTS = toApi(eachOf(ALL_SETTINGS, ({ byDefault }) => byDefault)) as Required<ApiSettings>;
 
-/** Takes the settings from an object that has other fields too. */
+/** Extracts the settings from an object that has other fields too. */
 export function settingsOf(from: StoredSettings): StoredSettings {
   return eachOf(STORED_ORDER, ({ name }) => from[name]) as StoredSettings;
 }
 
-/** The change that creates a namespace like this one. */
+/** The change that creates a namespace with the same settings as `model`. */
 export function changeLike(model: StoredSettings): NamespaceChange {
-  // Without it, a new namespace is partitioned by tag.
+  // Without an explicit `partitionBy`, a new namespace is partitioned by tag.
   return { ...settingsOf(model), partitionBy: model.partitionBy ?? 'key' };
 }
 
-/** Those of `settings` that the change names, as a definition stores them. One that the change unsets is there as `undefined`. */
+/** The stored form of each of `settings` that the change specifies. A setting that the change unsets is present as `undefined`. */
 export function storedValues(change: NamespaceChange, settings = ALL_SETTINGS): Partial<StoredSettings> {
   const named = settings.filter(({ name }) => change[name] !== undefined);
   return eachOf(named, ({ name, unsetBy }) => (change[name] === unsetBy ? undefined : change[name]));
 }
 
 /**
- * Makes the checks that need no knowledge of the cluster.
+ * Performs the checks that need no knowledge of the cluster.
  * @throws INVALID_NAMESPACE
  */
 export function checkSettings(change: NamespaceChange): void {
@@ -85,7 +89,7 @@ export function checkSettings(change: NamespaceChange): void {
   }
 }
 
-/** Leaves out the settings that are `undefined`. */
+/** Converts settings to their API form, omitting any that are `undefined`. */
 export function toApi(change: NamespaceChange): ApiSettings {
   return Object.fromEntries(
     ALL_SETTINGS.filter(({ name }) => change[name] !== undefined).map(({ name, apiName, apiField }) => [

@@ -20,7 +20,7 @@ export type Hash64 = (text: string) => bigint;
 
 const BITS_BELOW_PARTITION = 54n;
 
-/** The partition of a key, which is the top 10 bits of a hash of its namespace and of the part that `partitionBy` names. */
+/** The partition of a key: the top 10 bits of a hash of its namespace and of the part of the key that `partitionBy` selects. */
 export function partitionOf(hash: Hash64, key: RecordKey, partitionBy: PartitionBy | undefined): Partition {
   const isWhole = partitionBy === undefined || partitionBy === 'key' || (partitionBy === 'tag' && !key.includes('{'));
   const hashed = isWhole ? key : recordKey(namespaceIdOf(key), hashedPartOf(plainKeyOf(key), partitionBy));

@@ -1,9 +1,11 @@
+// Estimates the latency of a strong namespace's placement from each region, and suggests a faster placement in three regions.
+
 import { quorumOf } from './by-distance.ts';
 import type { Placement } from './layout.ts';
 
-/** The most regions among which a replica and the nearest other one are a majority. */
+/** The largest number of regions in which a replica and its nearest neighbour form a majority. */
 const QUICK_REGIONS = 3;
-/** Less than this, on average over the regions, is not worth moving data for. */
+/** A latency gain below this, averaged over the regions, is not worth moving data for. */
 const GAIN_MS_MIN = 5;
 
 export interface Region {
@@ -11,38 +13,38 @@ export interface Region {
   readonly stores: readonly unknown[];
 }
 
-/** The round trip between two different regions, or `undefined` if nobody has measured it. */
+/** The round-trip time between two different regions, or `undefined` if it has not been measured. */
 export type RoundTrips = (one: string, other: string) => number | undefined;
 
-/** How long a request to a strong namespace waits for the network, if nothing fails and nobody else writes its key. */
+/** The network latency of a request to a strong namespace, without failures or contention on its key. */
 export interface Wait {
-  /** A read, or a write of a key that this region has written last. */
+  /** The latency of a read, or of a write to a key that this region wrote last. */
   readonly readMs: number;
-  /** A write of a new key, or of one that another region has written last. */
+  /** The latency of a write to a new key, or to a key that another region wrote last. */
   readonly firstWriteMs: number;
 }
 
 export interface RegionCost {
   readonly region: string;
-  /** `null` if it depends on a round trip that is unknown. */
+  /** `null` if it depends on an unknown round-trip time. */
   readonly wait: Wait | null;
-  /** What it waits if all unknown round trips take no time. */
+  /** A lower bound: the latency if all unknown round-trip times are 0. */
   readonly waitMin: Wait;
 }
 
 export interface PlacementCost {
   readonly placement: Placement;
-  /** How many regions may be lost at once, whichever they are. */
+  /** How many regions can be lost simultaneously, whichever they are. */
   readonly lossesSurvived: number;
   readonly costs: readonly RegionCost[];
 }
 
-/** Whether the replicas lie in so many regions that fewer could be quicker. */
+/** Whether the replicas span so many regions that fewer could be faster. */
 export function isWide(placement: Placement, regions: readonly Region[]): boolean {
   return copiesOf(placement, regions).size > QUICK_REGIONS;
 }
 
-/** What a strong namespace without local reads costs from each region of the cluster. */
+/** The latency of a strong namespace without local reads, from each region of the cluster. */
 export function costOf(placement: Placement, regions: readonly Region[], rttMs: RoundTrips): PlacementCost {
   const copies = copiesOf(placement, regions);
   const costs = regions.map(({ name }) => costFrom(name, copies, rttMs));
@@ -50,10 +52,11 @@ export function costOf(placement: Placement, regions: readonly Region[], rttMs: 
 }
 
 /**
- * The placement in three regions with the shortest first writes, summed over all regions of the cluster. It chooses among the regions that
- * `placement` has, because data may be barred from the others. A placement whose cost is known from more regions comes first. Of those that
- * are about equally quick, it takes the best for the slowest region, so that noise in the measurements does not change the answer.
- * Returns `undefined` if too few round trips are known, or if `placement` is known to be about as quick.
+ * The three-region placement with the lowest first-write latency, summed over all regions of the cluster. It
+ * chooses among the regions that `placement` has, because data may be barred from the others. A placement whose
+ * cost is known from more regions ranks first. Among roughly equally fast placements, it picks the best for the
+ * slowest region, so that measurement noise does not change the result.
+ * Returns `undefined` if too few round-trip times are known, or if `placement` is known to be about as fast.
  */
 export function quickestOfThree(
   placement: Placement,
@@ -80,7 +83,7 @@ function rankOf({ costs }: PlacementCost): Readonly<Record<'unknown' | 'totalMs'
   return { unknown: costs.length - known.length, totalMs: sum(known), worstMs: Math.max(0, ...known) };
 }
 
-/** The number of replicas by region. A region without a replica is left out. */
+/** The number of replicas per region. A region without a replica is omitted. */
 type Copies = ReadonlyMap<string, number>;
 
 function copiesOf(placement: Placement, regions: readonly Region[]): Copies {
@@ -89,7 +92,7 @@ function copiesOf(placement: Placement, regions: readonly Region[]): Copies {
   return new Map(copies.filter(([, count]) => count > 0));
 }
 
-/** A region without a replica forwards its requests to the nearest that has one. */
+/** A region without a replica forwards its requests to the nearest region that has one. */
 function costFrom(region: string, copies: Copies, rttMs: RoundTrips): RegionCost {
   const hopMs = (to: string): number | undefined => (to === region ? 0 : rttMs(region, to));
   const through = (proposer: string, unknownMs: number): Wait => {
@@ -109,7 +112,7 @@ function costFrom(region: string, copies: Copies, rttMs: RoundTrips): RegionCost
   return { region, wait: isKnown ? waitMin : null, waitMin };
 }
 
-/** A first write takes one round trip only if the proposer's region lacks a single vote for a majority, and otherwise two. */
+/** A first write takes one round trip if the proposer's region is at most one vote short of a majority, and otherwise two. */
 function latencyAt(proposer: string, copies: Copies, rttMs: (to: string) => number): Wait {
   const replyTimesMs = [...copies]
     .flatMap(([region, count]) => Array<number>(count).fill(region === proposer ? 0 : rttMs(region)))

@@ -30,7 +30,7 @@ export class PlacementTable {
   readonly #lists = new Map<string, readonly Replica[]>();
   readonly #replicasEverywhere = emptyPartitions();
   readonly #replicasByPlacement = new WeakMap<Exclude<Placement, 'all'>, ReplicasByPartition>();
-  /** Keyed by the number of replicas in each region. Each namespace has its own placement object, but most have equal ones. */
+  /** Keyed by the number of replicas in each region. Each namespace has its own placement object, but most of these are equal. */
   readonly #replicasByCounts = new Map<string, ReplicasByPartition>();
 
   constructor(
@@ -59,8 +59,8 @@ export class PlacementTable {
   }
 
   /**
-   * Builds the table for `layout`, which must be this table's layout or one change of stores later. It derives the new hash rings from the
-   * present ones, which is much faster than replaying every past change of the stores.
+   * Builds the table for `layout`, which must be this table's layout or one change of stores later. It derives the new hash
+   * rings from the current rings, which is much faster than replaying every past change of the stores.
    */
   *continuedBy(layout: Layout, hash: Hash64): Coroutine<PlacementTable> {
     const rings = new Map<RegionName, Ring>();

@@ -2,13 +2,16 @@ import type { StoreName } from '../../base/ids.ts';
 import { quorumOf, type Replica } from './by-distance.ts';
 
 /**
- * Says which sets of a key's replicas are a quorum: normally any majority, and in some phases of a layout change a majority of
- * the old replicas together with a majority of the new ones.
+ * Defines which sets of a key's replicas form a quorum: normally any majority, and in some phases of a
+ * layout change a majority of the old replicas together with a majority of the new ones.
  */
 export interface Quorum {
-  /** The size of the smallest quorum. If `layouts` is set, not every set of this size is one. */
+  /** The size of the smallest quorum. If `layouts` is set, not every set of this size is a quorum. */
   readonly required: number;
-  /** The old and the new replicas, if a majority of each is needed. Missing if there is one layout, or both have the same replicas. */
+  /**
+   * The old and the new replicas, if a majority of each is required. Unset if there is only one layout,
+   * or if both layouts have the same replicas.
+   */
   readonly layouts?: readonly (readonly Replica[])[];
 }
 
@@ -55,7 +58,7 @@ export function isEnough({ required, layouts }: Quorum, stores: Stores): boolean
   );
 }
 
-/** Whether those of a key's replicas for which `counts` holds are a quorum. */
+/** Whether the replicas that satisfy the predicate `counts` form a quorum. */
 export function hasQuorum(
   quorum: Quorum,
   replicas: readonly Replica[],

@@ -1,8 +1,8 @@
 import type { RegionName } from '../../base/ids.ts';
 
 /**
- * Whether a node in the region `relay` may carry the connection between nodes of two regions. `allowed` is what the cluster file says, and
- * without it all regions are. Traffic within a region never leaves it.
+ * Whether a node in the region `relay` may relay the connection between nodes of two regions. `allowed` lists the relay regions
+ * from the cluster file. If it is unset, all regions are allowed. Traffic within a region never leaves that region.
  */
 export function mayRelay(
   relay: RegionName,

@@ -4,11 +4,11 @@ import type { Hash64 } from './partition.ts';
 import { buildRing, changeRing, type Ring } from './ring.ts';
 
 /**
- * Computes the hash ring of a region by replaying the changes of its stores: it builds the ring for the first stores, then applies each
- * layout version that added or removed stores. So all nodes with the same layout compute the same ring. See docs/internals/placement.md.
- *
- * No store may be listed twice for the same version. A change of capacity is recorded as a removal and an addition in the same version, and
- * such a store keeps as many of its tokens as its new capacity allows.
+ * Computes a region's hash ring by replaying its store history: builds the ring for the initial
+ * stores, then applies each layout version that added or removed stores. All nodes with the same
+ * layout therefore compute the same ring. See docs/internals/placement.md.
+ * No store may be listed twice for the same version. A capacity change is recorded as a removal and an addition in
+ * the same version, and the store keeps as many of its tokens as its new capacity allows.
  */
 export function* replayRing({ stores, formerStores = [] }: LayoutRegion, hash: Hash64): Coroutine<Ring> {
   const storesAt = (version: number): LayoutStore[] =>
@@ -22,8 +22,8 @@ export function* replayRing({ stores, formerStores = [] }: LayoutRegion, hash: H
 }
 
 /**
- * Derives a region's next hash ring from its present one, `ring`, which belongs to `before`. `after` may be at most one layout version
- * later. The result equals `replayRing(after, hash)`, but past changes of the stores need not be replayed.
+ * Derives a region's next hash ring from its current `ring`, which belongs to `before`. `after` may be at most one layout
+ * version later. The result equals `replayRing(after, hash)`, without the cost of replaying the store history.
  */
 export function* continueRing(ring: Ring, before: LayoutRegion, after: LayoutRegion, hash: Hash64): Coroutine<Ring> {
   const isSame = JSON.stringify(historyOf(before)) === JSON.stringify(historyOf(after));

@@ -5,8 +5,8 @@ import { type Hash64, PARTITIONS, type Partition } from './partition.ts';
 import { allocateTokens, reallocateTokens } from './token-allocation.ts';
 
 /**
- * The consistent-hash ring of one region. Each partition has one token (virtual node), which belongs to a store. The
- * number of a store's tokens follows its capacity.
+ * The consistent-hash ring of one region. Each partition has one token (virtual node), which belongs
+ * to a store. A store's token count is proportional to its capacity.
  */
 export interface Ring {
   /** The stores on the ring, sorted by name. */
@@ -24,9 +24,9 @@ export function buildRing(stores: readonly LayoutStore[], hash: Hash64): Corouti
 }
 
 /**
- * Changes a ring after stores were added or removed, or got other capacities. The result is as balanced as a new ring,
- * and as few tokens as possible move: a new store takes its share from the others, and a removed one gives its tokens
- * away. The order of stores does not matter.
+ * Updates a ring after stores were added, removed or resized. The result is as balanced as a new ring,
+ * and as few tokens as possible move: a new store takes its share from the others, and a removed
+ * store's tokens are redistributed. The order of stores does not matter.
  */
 export function changeRing(before: Ring, stores: readonly LayoutStore[], hash: Hash64): Coroutine<Ring> {
   if (before.stores.length === 0) return buildRing(stores, hash);
@@ -60,8 +60,8 @@ export function replicasOn(ring: Ring, partition: Partition, count: number): rea
 }
 
 /**
- * Like `replicasOn`, but a store is passed over while its zone has more of these replicas than another zone that still has a store left. A
- * store without a zone counts as a zone of its own.
+ * Like `replicasOn`, but skips a store while its zone holds more of the chosen replicas than another zone
+ * that still has an unused store. A store without a zone counts as a zone of its own.
  */
 export function replicasInZones(
   ring: Ring,

@@ -1,19 +1,23 @@
-// Which replicas a listing or a watch reads. Each partition is decided by itself, so an absent store affects only its own keys.
+// Criteria for choosing the replicas that a listing or a watch reads from. The choice is made per
+// partition, so an unavailable store affects only its own keys.
 
 import type { RegionName, StoreName } from '../../base/ids.ts';
 import type { Replica } from './by-distance.ts';
 
 export interface SourcePreferences {
-  /** How fit a store is. Lower is better, and `Infinity` rules it out. */
+  /** A store's suitability as a source. Lower is better, and `Infinity` excludes the store. */
   readonly rankOf: (store: StoreName) => number;
-  /** The worst rank that is preferred to a better one in a more distant region, which may lack the latest writes. */
+  /**
+   * The worst rank at which a nearby store is still preferred to a better-ranked store in a more distant
+   * region, which may lack the latest writes.
+   */
   readonly worstToleratedRank: number;
   readonly distanceOf: (region: RegionName) => number;
 }
 
 /**
- * Chooses among the replicas of one partition: those of the best rank in the nearest region that has a fit one, in the order of their
- * ring. Any one of them has the whole partition. Returns none if all are ruled out.
+ * Chooses among the replicas of one partition: returns the best-ranked replicas of the nearest region that has an acceptable
+ * replica, in ring order. Each of them holds the whole partition. Returns none if all are excluded.
  */
 export function chooseSources(
   replicas: readonly Replica[],
@@ -29,7 +33,7 @@ export function chooseSources(
   return usable.filter(({ region, store }) => region === best.region && rankOf(store) === rankOf(best.store));
 }
 
-/** The stores that are in one of these lists of replicas together with all of `stores`, which are included. */
+/** The stores of every replica list that contains all of `stores`. The result includes `stores` themselves. */
 export function storesSharingReplicasWith(
   lists: readonly (readonly Replica[])[],
   ...stores: StoreName[]

@@ -25,8 +25,9 @@ export function* allocateTokens(stores: readonly LayoutStore[], hash: Hash64): C
 }
 
 /**
- * Keeps tokens with their present owners when a ring changes. It is added to the owner's score for each of its tokens (rendezvous hashing).
- * It outweighs the scores of any chain of moves, so a token moves only to restore the balance, never just for a higher score.
+ * A bonus that keeps tokens with their current owners when a ring changes. It is added to the owner's
+ * rendezvous-hashing score for each of its tokens. It outweighs the scores of any chain of moves, so a
+ * token moves only to restore the balance, never just for a higher score.
  */
 const KEEP_BONUS = 2 ** 42;
 

@@ -1,13 +1,15 @@
+// Computes how many hash-ring tokens each store should own, based on its capacity.
+
 import type { LayoutStore } from './layout.ts';
 import { PARTITIONS } from './partition.ts';
 
-/** The number of a store's tokens may differ from its capacity share by this fraction, or by one token. */
+/** A store's token count may differ from its capacity share by this fraction, or by one token. */
 export const BALANCE_TOLERANCE = 0.05;
 
 interface TokenBounds {
   /** The number of tokens that matches the capacity. Usually fractional. */
   readonly share: number;
-  /** How much the number of tokens may differ from the share. At least 1, because tokens are whole. */
+  /** How far the token count may deviate from the share. At least 1, because token counts are integers. */
   readonly slack: number;
   readonly least: number;
   readonly most: number;

@@ -1,3 +1,5 @@
+// Binary codec for a transaction attempt: its id, proposer, keys and rounds.
+
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { type ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { memoLimits } from '../../base/memo-limits.ts';
@@ -5,11 +7,14 @@ import { isAscii, textIfUtf8, utf8BytesOf } from '../../base/texts.ts';
 import type { ProposerId } from '../paxos/ballot.ts';
 import type { TransactionAttempt } from '../paxos/register.ts';
 
-/** An attempt with many keys is coded once, and after that only copied or compared. No result depends on what is remembered. */
+/**
+ * An attempt with many keys is encoded or decoded once and then cached, so later uses only copy or
+ * compare its bytes. The cache never affects a result.
+ */
 const CACHED_ATTEMPTS_MAX = 256;
 
 const encodedCache = new WeakMap<TransactionAttempt, Uint8Array>();
-/** By the hash of their ids. */
+/** Decoded attempts, keyed by the hash of their ids. */
 const decodedCache = new BoundedMap<number, TransactionAttempt>(CACHED_ATTEMPTS_MAX);
 const ownWriter = new ByteWriter();
 

@@ -1,3 +1,5 @@
+// Binary codec for the transaction markers of a register value: its intent and its commit markers.
+
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Markers, RegisterValue, TransactionAttempt } from '../paxos/register.ts';
 import { readAttempt, skipAttempt, writeAttempt } from './attempt-codec.ts';
@@ -6,7 +8,7 @@ const NO_INTENT = 0;
 const READING_INTENT = 1;
 const WRITING_INTENT = 2;
 
-/** Writes the intent and the notes that follow the body of a register's value. `writeNext` writes the value in an intent. */
+/** Writes the intent and the commit markers that follow the body of a register value. `writeNext` writes the value that an intent holds. */
 export function writeMarkers(
   writer: ByteWriter,
   { intent, commitMarkers }: Markers,
@@ -48,13 +50,17 @@ export function skipMarkers(reader: ByteReader, skipNext: (reader: ByteReader) =
   for (let left = commitMarkers; left > 0; left--) skipAttempt(reader);
 }
 
-/** Whether the next markers have an intent. Reads only their first byte. @throws MalformedBytes */
+/**
+ * Whether the markers at the reader's position include an intent. Reads only their first byte.
+ * @throws MalformedBytes
+ */
 export function beginsWithIntent(reader: ByteReader): boolean {
   return readKind(reader) !== NO_INTENT;
 }
 
 /**
- * Advances the reader from the start of the markers to the next value that their intent holds. Returns `false` if there is no such value.
+ * Advances the reader from the start of the markers to the pending value (`next`) of their intent.
+ * Returns `false` if there is no such value.
  * @throws MalformedBytes
  */
 export function skipToIntended(reader: ByteReader): boolean {

@@ -11,7 +11,10 @@ export function writeBallot(writer: ByteWriter, { round, proposer }: Ballot, bef
   if (round > 0) writer.shortText(proposer === before ? '' : proposer);
 }
 
-/** Reads what `writeBallot` has written. @throws MalformedBytes */
+/**
+ * Reads a ballot written by `writeBallot`.
+ * @throws MalformedBytes
+ */
 export function readBallot(reader: ByteReader, before: string): Ballot {
   const round = reader.varint();
   if (round > ROUND_MAX) throw new MalformedBytes('a ballot is out of range');

@@ -1,3 +1,6 @@
+// Binary codec for a register (a replica's Paxos state for one strong key), with helpers that inspect
+// an encoded register without fully decoding it.
+
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { plainBytesOf } from '../../record/values/compressed-value.ts';
@@ -34,7 +37,7 @@ import {
  */
 const REGISTER_FORMAT = 2;
 
-/** The second byte says what follows the promised ballot. */
+/** The values of the second byte, which specifies what follows the promised ballot. */
 const NOTHING_ACCEPTED = 0;
 const ACCEPTED = 1;
 const ACCEPTED_AND_COMMITTED = 2;
@@ -56,15 +59,19 @@ export function isSettledRegister(bytes: Uint8Array): boolean {
 }
 
 /**
- * Whether the last accepted value says that the key is absent (`isAbsent`). Reads only the beginning of the row, because listings ask
- * this of every row that they pass. @throws MalformedBytes
+ * Whether the last accepted value marks the key as absent (`isAbsent`). Reads only the start of the
+ * row, because listings call this for every row that they scan.
+ * @throws MalformedBytes
  */
 export function isAbsentInRegister(bytes: Uint8Array): boolean {
   const reader = readerOfAccepted(bytes);
   return reader !== undefined && isAbsentNext(reader);
 }
 
-/** Whether the last accepted value has an intent or a note. Reads only the beginning of the row. @throws MalformedBytes */
+/**
+ * Whether the last accepted value has an intent or a commit marker. Reads only the start of the row.
+ * @throws MalformedBytes
+ */
 export function hasMarkersInRegister(bytes: Uint8Array): boolean {
   const reader = readerOfAccepted(bytes);
   return reader !== undefined && hasMarkersNext(reader);
@@ -76,27 +83,30 @@ export function hasIntentInRegister(bytes: Uint8Array): boolean {
   return reader !== undefined && hasIntentNext(reader);
 }
 
-/** About what the row of a register takes besides its value. */
+/** The approximate size of a register's row, excluding its value. */
 const REGISTER_BYTES = 100;
 
 const addResultSize: RequestFold = (sum, _hasIdempotencyKey, _timeMs, resultBytes) =>
   resultBytes === undefined ? sum : sum + REGISTER_BYTES + resultBytes;
 
 /**
- * About the length that the row of a key that has been in a transaction will have if its intent commits. `undefined` for other keys.
+ * For a key that has been in a transaction, the approximate length of its row if its intent commits. `undefined` for other keys.
  * @throws MalformedBytes
  */
 export function resolvedRegisterLength(bytes: Uint8Array): number | undefined {
   const reader = readerOfAccepted(bytes);
   if (!reader || !isTransactedNext(reader)) return undefined;
   passToIntended(reader);
-  // An idempotency record has no body, but keeps the answer of its transaction.
+  // An idempotency record has no body, but stores the result of its transaction.
   return hasBodyNext(reader)
     ? REGISTER_BYTES + plainBytesOf(readReadableValue(reader))
     : foldRequests(reader, addResultSize);
 }
 
-/** Whether the key has been in a transaction, by its last accepted value. @throws MalformedBytes */
+/**
+ * Whether the key has been in a transaction, according to its last accepted value.
+ * @throws MalformedBytes
+ */
 export function wasInTransaction(bytes: Uint8Array): boolean {
   const reader = readerOfAccepted(bytes);
   return reader !== undefined && isTransactedNext(reader);
@@ -130,13 +140,13 @@ function readerOfAccepted(bytes: Uint8Array): ByteReader | undefined {
   return reader;
 }
 
-/** Only for a ballot other than the zero ballot, which has no proposer. */
+/** Must not be used for the zero ballot, which has no proposer. */
 function skipBallot(reader: ByteReader): void {
   reader.varint();
   reader.skipTextUnchecked();
 }
 
-/** @throws RangeError if `decodeRegister` would refuse the state, so that no unreadable bytes get to a disk */
+/** @throws RangeError if `decodeRegister` would reject the state, so that unreadable bytes never reach a disk */
 export function encodeRegister(state: RegisterState): Uint8Array {
   const { promised, accepted, committed, missed } = state;
   if (committed && (!accepted || compareBallots(committed.ballot, accepted.ballot) > 0))
@@ -171,7 +181,10 @@ function writeProposal({ ballot, value }: Proposal, proposerBefore: string): voi
   writeValue(writer, value);
 }
 
-/** Encodes only a value. @throws RangeError if `decodeRegisterValue` would refuse it */
+/**
+ * Encodes a value on its own.
+ * @throws RangeError if `decodeRegisterValue` would reject the value
+ */
 export function encodeRegisterValue(value: RegisterValue | null): Uint8Array {
   if (value instanceof EncodedValue) return value.bytes;
   writeValue(writer, value);
@@ -179,8 +192,8 @@ export function encodeRegisterValue(value: RegisterValue | null): Uint8Array {
 }
 
 /**
- * Encodes a value once, so that all messages and rows can reuse the bytes. @throws RangeError if `decodeRegisterValue` would
- * refuse it
+ * Encodes a value once, so that all messages and rows can reuse the bytes.
+ * @throws RangeError if `decodeRegisterValue` would reject the value
  */
 export function withBytes(value: RegisterValue): EncodedValue {
   return value instanceof EncodedValue ? value : new EncodedValue(encodeRegisterValue(value), value);
@@ -309,11 +322,10 @@ function readProposal<Value>(
 }
 
 /**
- * The time from which a register has no readable value: the later expiry of its last chosen and its last accepted value, or 0 if it has no
- * value.
- *
- * Returns `undefined` if one of those values never expires. It also does so while this replica may lack a chosen value that another replica
- * has reported, because the key must not be removed until that is settled.
+ * The time from which a register has no readable value: the later of the expiry times of its last
+ * chosen and last accepted values, or 0 if it has no value.
+ * Returns `undefined` if either value never expires. Also returns `undefined` while this replica may lack a chosen value
+ * that another replica has reported, because the key must not be removed until that is resolved.
  * @throws MalformedBytes
  */
 export function registerDeadFromMs(bytes: Uint8Array): number | undefined {
@@ -329,11 +341,13 @@ export function registerNeededUntilMs(bytes: Uint8Array): number | undefined {
 }
 
 function deadFromMsOf(bytes: Uint8Array, atAccepted: ByteReader | undefined): number | undefined {
-  // Stores ask this of each row that they write, so the usual case, a value that never expires, is answered from its first byte.
+  // Stores call this for every row that they write, so the common case, a value that never expires, is
+  // decided from the value's first byte.
   if (atAccepted && isNonExpiringNext(atAccepted)) return undefined;
   const { accepted, committed, missed } = decodeWith(bytes, readExpiry);
   const deadFromMs = Math.max(accepted?.value ?? 0, committed?.value ?? 0);
   if (missed || deadFromMs === Number.POSITIVE_INFINITY) return undefined;
-  // A tombstone with transaction markers is still needed. A value that expires is listed all the same, for watchers.
+  // A tombstone with transaction markers is still needed. An expiring value reports its expiry time even
+  // if it has markers, for the sake of watchers.
   return deadFromMs === 0 && atAccepted && hasMarkersNext(atAccepted) ? undefined : deadFromMs;
 }

@@ -18,9 +18,9 @@ const KIND_MASK = 3;
 const SAME_MEMBERS = 4;
 const HAS_NEXT = 8;
 const HAS_CHOSEN = 16;
-/** An offer. The ballot of its base is the chosen one. */
+/** Marks an offer (a combined prepare and accept). The ballot of its base is the message's `chosen` ballot. */
 const HAS_BASE = 32;
-/** From protocol 16 on. The empty name stands for no home. */
+/** Since protocol 16. An empty store name means that the base has no home. */
 const HAS_BASE_HOME = 64;
 const ACCEPT_ONLY_FLAGS = HAS_NEXT | HAS_CHOSEN | HAS_BASE | HAS_BASE_HOME;
 const FLAGS = KIND_MASK | SAME_MEMBERS | ACCEPT_ONLY_FLAGS;
@@ -33,7 +33,7 @@ const NO_MEMBERS: Members = [];
 
 const writer = new ByteWriter();
 
-/** @throws RangeError if `decodeQuestions` would refuse the result */
+/** @throws RangeError if `decodeQuestions` would reject the result */
 export function encodeQuestions(questions: readonly Question[]): Uint8Array {
   let members = NO_MEMBERS;
   let proposer = '';

@@ -21,7 +21,7 @@ const REJECTED = 3;
 const STALE_MEMBER = 4;
 const NO_REPLY = 5;
 const KIND_MASK = 7;
-/** The flags in the first byte of a `HOLDING` reply, which answers a prepare or a query. */
+/** The flags in the first byte of a `HOLDING` reply, which is the reply to a prepare or a query. */
 const HAS_ACCEPTED = 8;
 const IS_HEARSAY = 16;
 const HAS_COMMITTED = 32;
@@ -32,8 +32,8 @@ const SAME_CLOCK = 128;
 const writer = new ByteWriter();
 
 /**
- * Encodes a replica's replies, one for each question. A reply is `undefined` if the replica could not answer that question.
- * @throws RangeError if `decodeReplies` would refuse the result
+ * Encodes a replica's replies, one per question. A reply is `undefined` if the replica could not handle that question.
+ * @throws RangeError if `decodeReplies` would reject the result
  */
 export function encodeReplies(
   questions: readonly Question[],
@@ -80,7 +80,10 @@ export function encodeReplies(
   return writer.take();
 }
 
-/** Decodes the replies to `questions`. @throws MalformedBytes, also if a reply does not fit its question */
+/**
+ * Decodes the replies to `questions`.
+ * @throws MalformedBytes if the bytes are invalid, or if a reply does not match its question
+ */
 export function decodeReplies(bytes: Uint8Array, questions: readonly Question[]): readonly (PaxosReply | undefined)[] {
   const reader = new ReplyReader(bytes);
   const replies = questions.map((question) => reader.reply(question));

@@ -21,16 +21,19 @@ const VALUE = 1;
 const FLAG_TOMBSTONE = 2;
 const FLAG_EXPIRES = 4;
 const FLAG_SESSION = 8;
-/** Set if requests follow, or the writes of clients and then requests. */
+/** Set if a list of applied requests follows, optionally preceded by `clientWrites`. */
 const FLAG_REQUESTS = 16;
-/** Set if the value is compressed. Its type is then written as an empty text. */
+/** Set if the value is compressed. Its content type is then written as an empty string. */
 const FLAG_COMPRESSED = 32;
 /** Set if an intent or commit markers follow the body. */
 const FLAG_MARKERS = 64;
 /** Set once the key has been in a transaction. */
 const FLAG_TRANSACTED = 128;
 
-/** All flags are taken, so this byte announces `clientWrites`. Without them, the number of requests is in its place, and is never 0. */
+/**
+ * No flag bits are left, so this byte signals that `clientWrites` follows. Otherwise the request count
+ * is at this position, and is never 0.
+ */
 const CLIENT_WRITES = 0;
 
 const REQUEST_HAS_KEY = 1;
@@ -60,7 +63,7 @@ const REQUEST_FLAGS =
 /** Up to this many requests are checked for duplicate ids by comparing every pair. */
 const FEW_REQUESTS = 4;
 const LISTED_MAX = REQUESTS_MAX + OWN_REQUEST_VERSIONS;
-/** Scratch space for `skipRequests`: a hash table of the ids that it has passed, with two places for each request. */
+/** Scratch space for `skipRequests`: a hash table of the ids skipped so far, with two slots per request. */
 const skippedIds = new Int32Array(2 * LISTED_MAX);
 
 /** A register's value without its list of recently applied requests. Only writes need that list, to recognize retries. */
@@ -139,7 +142,7 @@ export class EncodedValue implements RegisterValue {
   }
 }
 
-/** @throws RangeError if `readValue` would refuse the value */
+/** @throws RangeError if `readValue` would reject the value */
 export function writeValue(writer: ByteWriter, value: RegisterValue | null): void {
   if (value === null) {
     writer.uint8(VALUE_NONE);
@@ -201,7 +204,7 @@ function isKnownKind(flags: number): boolean {
   return (flags & VALUE) !== 0 && (flags & (FLAG_MARKERS | FLAG_TRANSACTED)) !== FLAG_MARKERS;
 }
 
-/** Every value has a version and a writer, except for the tombstone that stands for none (`blank`). */
+/** Every value has a version and a writer, except for the placeholder tombstone that represents a missing value (`blank`). */
 function hasValidIdentity(flags: number, version: number, hasWriter: boolean): boolean {
   if (hasWriter) return version > 0;
   return (flags & ~FLAG_MARKERS) === (VALUE | FLAG_TOMBSTONE | FLAG_TRANSACTED);
@@ -233,13 +236,13 @@ function writeRequests(writer: ByteWriter, value: RegisterValue): void {
     writeTime(writer, timeMs);
     if (expiresAtMs !== null) writeTime(writer, expiresAtMs);
     if (requestsWriter === null) continue;
-    // Most requests were proposed by the same store as the previous one. An empty text then stands for that store.
+    // Most requests were proposed by the same store as the previous request. That store is then written as an empty string.
     writer.shortText(requestsWriter === writerBefore ? '' : requestsWriter);
     writerBefore = requestsWriter;
   }
 }
 
-/** Why a value's list of recently applied requests is not valid, or `undefined` if it is valid. */
+/** Returns the reason why a value's list of recently applied requests is invalid, or `undefined` if it is valid. */
 function problemOfRequests({ requests, version, writer, timeMs, expiresAtMs }: RegisterValue): string | undefined {
   if (requests.length > LISTED_MAX) return 'a value has too many requests';
   let last = 0;
@@ -304,7 +307,7 @@ export function readReadableValue(reader: ByteReader): ReadableValue {
   return { version, writer, timeMs, body: readBody(reader, flags), contentType, expiresAtMs, session };
 }
 
-/** Skips what `readShown` would read. */
+/** Skips what `readReadableValue` would read. */
 function passToMarkers(reader: ByteReader): void {
   const flags = reader.uint8();
   passToSession(reader, flags);
@@ -313,7 +316,7 @@ function passToMarkers(reader: ByteReader): void {
   if (!(flags & FLAG_TOMBSTONE)) reader.skipBlob();
 }
 
-/** Returns the time of the value. */
+/** Skips to the session token, and returns the value's timestamp. */
 function passToSession(reader: ByteReader, flags: number): number {
   reader.varint(); // version
   reader.skipTextUnchecked(); // writer
@@ -368,7 +371,10 @@ export function hasIntentNext(reader: ByteReader): boolean {
   return beginsWithIntent(reader);
 }
 
-/** Moves to the value that replaces the next one if its intent commits. Stays in place if there is none. @throws MalformedBytes */
+/**
+ * If the next value has a writing intent, advances to the value that replaces it on commit. Otherwise does not move the reader.
+ * @throws MalformedBytes
+ */
 export function passToIntended(reader: ByteReader): void {
   if (!hasMarkersNext(reader)) return;
   const from = reader.at;
@@ -381,14 +387,20 @@ export function hasBodyNext(reader: ByteReader): boolean {
   return (reader.peek() & (VALUE | FLAG_TOMBSTONE)) === VALUE;
 }
 
-/** Checks and skips a value, and returns when its body expires: 0 if it has none, and infinity if never. @throws MalformedBytes */
+/**
+ * Validates and skips a value, and returns the expiry time of its body: 0 if there is no body, and infinity if it never expires.
+ * @throws MalformedBytes
+ */
 export function readExpiry(reader: ByteReader): number {
   if (hasBodyNext(reader)) return readEncodedValue(reader)?.expiresAtMs ?? Number.POSITIVE_INFINITY;
   skipValue(reader);
   return 0;
 }
 
-/** Whether the next value is of a key that has been in a transaction. Does not move the reader. @throws MalformedBytes */
+/**
+ * Whether the next value belongs to a key that has been in a transaction. Does not move the reader.
+ * @throws MalformedBytes
+ */
 export function isTransactedNext(reader: ByteReader): boolean {
   return (reader.peek() & FLAG_TRANSACTED) !== 0;
 }
@@ -398,7 +410,10 @@ export function isCompressedNext(reader: ByteReader): boolean {
   return (reader.peek() & FLAG_COMPRESSED) !== 0;
 }
 
-/** Whether the next value is one that never expires. Does not move the reader. @throws MalformedBytes */
+/**
+ * Whether the next value has a body that never expires. Does not move the reader.
+ * @throws MalformedBytes
+ */
 export function isNonExpiringNext(reader: ByteReader): boolean {
   return (reader.peek() & (VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES)) === VALUE;
 }
@@ -442,9 +457,8 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
 }
 
 /**
- * Validates and skips a value's list of recent requests without decoding it. Texts are compared by their hashes, and `writerHash` is that
- * of the value's writer. Returns `false` if the list may be invalid. The caller must then rewind and use `readRequests`.
- *
+ * Validates and skips a value's list of recent requests without decoding it. Strings are compared by hash, and `writerHash` is
+ * the hash of the value's writer. Returns `false` if the list may be invalid. The caller must then rewind and use `readRequests`.
  * @throws MalformedBytes
  */
 function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: number): boolean {
@@ -472,7 +486,7 @@ function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: num
   return true;
 }
 
-/** Skips the id of a request. Returns whether it is valid and surely differs from those in the first `places` of `skippedIds`. */
+/** Skips a request id. Returns whether the id is valid and definitely differs from all ids in the first `slots` slots of `skippedIds`. */
 function skipId(reader: ByteReader, slots: number): boolean {
   const from = reader.at + 1;
   const hash = reader.hashText();
@@ -483,7 +497,7 @@ function skipId(reader: ByteReader, slots: number): boolean {
   return true;
 }
 
-/** Adds one request to a total. `answerBytes` is `undefined` if the request has no answer. */
+/** Adds one request to a total. `resultBytes` is `undefined` if the request has no stored result. */
 export type RequestFold = (
   total: number,
   hasIdempotencyKey: boolean,
@@ -593,7 +607,7 @@ function readRequests(
   return requests;
 }
 
-/** Reads the store that proposed a request. An empty text means the same store as `before`. */
+/** Reads the id of the store that proposed a request. An empty string means the same store as `before`. */
 function readWriter(reader: ByteReader, before: StoreId): StoreId {
   const text = reader.shortText();
   if (text === before) throw new MalformedBytes('a request repeats the writer before');

@@ -28,7 +28,7 @@ export interface AcceptorStep<Reply> {
   readonly changed: boolean;
 }
 
-/** Looks up the current id of a replica by its name, as far as this store knows it. `undefined` if it knows none. */
+/** Looks up a replica's current store id by its name, as known to this store. `undefined` if no id is known. */
 export type KnownId = (name: StoreName) => StoreId | undefined;
 
 /** Phase 1 of Paxos: promises the ballot unless a higher one is promised, and reports the proposal that was accepted last. */
@@ -42,8 +42,8 @@ export function prepare(
   const state = stateAbove(floor, before);
   const stale = staleMember(members, knownId);
   if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
-  // A ballot equal to the promised one is not refused, because replication may have copied the promise from another replica's row
-  // before this prepare arrived.
+  // A ballot equal to the promised one is not rejected, because replication may have copied the promise
+  // from another replica's row before this prepare arrived.
   const order = compareBallots(ballot, state.promised);
   if (order < 0) return unchanged(state, rejection(ballot, state));
   const { accepted, isHearsay } = state;
@@ -73,8 +73,8 @@ export function accept(
 }
 
 /**
- * Both phases in one step: accepts an offer if this replica would have promised its ballot, and that promise would have told the proposer
- * nothing new. A refusal changes nothing.
+ * Runs both Paxos phases in one step: accepts an offer if this replica would have promised its ballot, and that
+ * promise would have given the proposer no new information. A rejection changes no state.
  */
 export function acceptOffer(
   before: RegisterState | undefined,
@@ -85,9 +85,10 @@ export function acceptOffer(
 ): AcceptorStep<AcceptReply> {
   const state = stateAbove(floor, before);
   const [{ ballot }, base, held] = [offer, offer.base as OfferBase, state.accepted?.ballot];
-  // A read may have brought the proposal here before the offer arrived.
+  // A read may have propagated the proposal to this replica before the offer arrived.
   if (sameBallot(held, ballot)) return accept(before, offer, knownId, floor);
-  // Without a value here, the key may have been deleted and removed since the base was read. Only the floor can rule that out.
+  // If this replica has no value, the key may have been deleted and its row removed since the base was
+  // read. Only the floor can rule that out.
   const mayBeRemoved = base.ballot ? base.ballot.round <= floor.round : base.floorVersion < floor.version;
   if (!held && mayBeRemoved) return unchanged(state, { kind: 'refused', ballot, promised: floorBallot(floor) });
   const hasLater = held !== undefined && (!base.ballot || compareBallots(held, base.ballot) > 0);
@@ -95,7 +96,7 @@ export function acceptOffer(
   return accept(before, offer, knownId, floor);
 }
 
-/** Answers a read with the register's state. Promises nothing and changes nothing. */
+/** Replies to a read with the register's state. Promises nothing and changes nothing. */
 export function query(
   before: RegisterState | undefined,
   { members }: Query,
@@ -111,7 +112,7 @@ export function query(
   return unchanged(state, { kind: 'held', accepted, isHearsay, promised, committed, wallMs });
 }
 
-/** Flags the accepted proposal as chosen, if it has the ballot that the message names. */
+/** Marks the accepted proposal as chosen, if its ballot matches the ballot in the message. */
 export function commit(before: RegisterState | undefined, { ballot }: PaxosCommit): AcceptorStep<undefined> {
   const state = before ?? EMPTY_REGISTER;
   const after = flaggedAsChosen(state, ballot);
@@ -132,11 +133,10 @@ export function replay(before: RegisterState | undefined, other: RegisterState):
 }
 
 /**
- * Merges another replica's state of a register into a new store that replaces a lost disk. The new store must know everything that the
- * lost disk may have promised or accepted, so it takes the highest ballots of both states, regardless of promises.
- *
- * The new store answers no proposer until it has merged from enough replicas to overlap every majority: n + 1 - majority, of n replicas.
- * Each of those replicas saves the new store's id before it sends anything.
+ * Merges another replica's state of a register into a new store that replaces a lost disk. The new store must know everything
+ * that the lost disk may have promised or accepted, so it takes the highest ballots of both states, regardless of promises.
+ * The new store replies to no proposer until it has merged from enough replicas to overlap every majority: n + 1 -
+ * majority, of n replicas. Each of those replicas persists the new store's id before it sends anything.
  */
 export function recover(before: RegisterState | undefined, other: RegisterState): AcceptorStep<undefined> {
   const state = before ?? EMPTY_REGISTER;

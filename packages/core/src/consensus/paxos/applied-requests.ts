@@ -1,7 +1,7 @@
-// A register's value lists the recent requests that were applied to it, so that a retry is not applied twice. A request with a client's
-// idempotency key stays in the list for a fixed time. Other requests are listed under an id that the proposer makes up for its own
-// retries, and stay until the register has had a fixed number of further changes. If a proposer cannot tell whether its request was
-// dropped from the list, it reports the outcome as unknown and does not apply the request again.
+// A register's value lists the recent requests that were applied to it, so that a retry is not applied twice. A request with a
+// client's idempotency key stays in the list for a fixed time. Other requests are listed under an id that the proposer generates
+// for its own retries, and stay until the register has had a fixed number of further changes. If a proposer cannot determine
+// whether its request was dropped from the list, it reports the outcome as unknown and does not apply the request again.
 
 import { unitAt } from '../../base/key-map.ts';
 import { type ProposerId, splitProposerId } from './ballot.ts';
@@ -11,10 +11,10 @@ import type { AppliedRequest, RegisterValue } from './register.ts';
 
 /** A client's idempotency key is remembered for at least this long. */
 export const REQUEST_KEEP_MS = 60 * 60 * 1000;
-/** The clock error that is allowed for. Idempotency keys are kept this much longer than `REQUEST_KEEP_MS`. */
+/** The tolerated clock skew. Idempotency keys are kept this much longer than `REQUEST_KEEP_MS`. */
 const REQUEST_CLOCK_MARGIN_MS = 60 * 60 * 1000;
 /**
- * The most idempotency keys that one register remembers, at about 60 bytes each. Further ones get records of their own
+ * The maximum number of idempotency keys per register, at about 60 bytes each. Further keys get separate idempotency records
  * (`overflowed-requests.ts`), because forgetting an idempotency key early could let its request be applied twice.
  */
 export const REQUESTS_MAX = 1000;
@@ -24,12 +24,12 @@ export const REQUEST_ID_LENGTH_MAX = 32;
  * the request itself. Ids stored by earlier releases lack the second hash, and match any request with the same key.
  */
 export const IDEMPOTENCY_KEY_LENGTH = 20;
-/** The most changes of one key that are batched into one proposal. */
+/** The maximum number of changes to one key that are batched into one proposal. */
 export const CHANGES_PER_PROPOSAL_MAX = 64;
 /**
- * For how many further changes a register remembers a proposal whose changes have no idempotency key: 32 full batches. A proposer that
- * retries later than that cannot find out whether its proposal was applied (`mayBeForgotten`). Each proposer has at most one such entry
- * in a register, because its next proposal drops the previous entry.
+ * The number of further changes (32 full batches) for which a register remembers a proposal whose changes have no idempotency
+ * key. A proposer that retries later than that cannot determine whether its proposal was applied (`mayBeForgotten`). Each
+ * proposer has at most one such entry in a register, because its next proposal drops the previous entry.
  */
 export const OWN_REQUEST_VERSIONS = 2_048;
 
@@ -42,7 +42,7 @@ export function appliedUnderKey(current: RegisterValue | null, ids: readonly str
   );
 }
 
-/** The first character rules out most ids, without making a string. */
+/** Comparing the first character rules out most ids without allocating a string. */
 function hasKey(id: string, key: string): boolean {
   return unitAt(id, 0) === unitAt(key, 0) && id.slice(0, IDEMPOTENCY_KEY_LENGTH) === key;
 }

@@ -2,8 +2,8 @@ import type { StoreId } from '../../base/ids.ts';
 
 declare const brand: unique symbol;
 /**
- * Names one run of a proposing process, `<store id>/<random>`. It is new with each start, so a proposer that has forgotten which
- * ballots it used cannot use one of them again.
+ * Identifies one run of a proposing process: `<store id>/<random>`. The id changes on every start, so a
+ * restarted proposer, which no longer knows the ballots it used, cannot reuse any of them.
  */
 export type ProposerId = string & { readonly [brand]: 'ProposerId' };
 
@@ -16,7 +16,7 @@ export interface Ballot {
   readonly proposer: ProposerId;
 }
 
-/** The highest round, in 48 bits. Decoders refuse higher ones, so that a bad message cannot leave a register without a next round. */
+/** The highest round, limited to 48 bits. Decoders reject higher rounds, so that a bad message cannot exhaust a register's rounds. */
 export const ROUND_MAX = 2 ** 48 - 1;
 
 /** The ballot of a register that has promised nothing. It is below all ballots that proposers use. */
@@ -62,14 +62,14 @@ export function ballotText({ round, proposer }: Ballot): string {
 }
 
 /**
- * Allocates the round numbers of one proposer's ballots, for all its registers. No number is given out twice while the process runs.
- * Each Paxos attempt gets two consecutive numbers. The first is for its ballot, and the second for the ballot that replicas promise in
- * advance, so that the next change can skip the prepare phase.
+ * Allocates the round numbers of one proposer's ballots, for all its registers. No number is issued twice while the
+ * process runs. Each Paxos attempt gets two consecutive numbers. The first is for its ballot, and the second for the
+ * ballot that replicas promise in advance, so that the next change can skip the prepare phase.
  */
 export class RoundNumbers {
   #last = 0;
 
-  /** A round above `floor` and above all rounds given out before. The caller may also use the round after it. */
+  /** Returns a round above `floor` and above all rounds issued so far. The caller may also use the round after it. */
   above(floor: number): number {
     const round = Math.max(this.#last, floor) + 1;
     this.#last = round + 1;

@@ -7,18 +7,17 @@ import { isAbsent, type Proposal } from './register.ts';
 import { isQuorum, type Tally } from './tally.ts';
 
 /**
- * What a proposer remembers of a register so that its next change can skip the prepare phase. A majority of `members` has promised
- * `ballot`, which no proposal has used yet. `proposal` is chosen, and is the highest that this majority has accepted.
- *
- * The caller must take the entry out of its cache *before* it starts an operation with it, and caches only the new entry that the
- * operation may return. If the old entry stayed after an accept with an unknown outcome, its ballot could be used again for a different
- * value.
+ * The state that a proposer caches per register so that its next change can skip the prepare phase. A majority of `members` has
+ * promised `ballot`, which no proposal has used yet. `proposal` is chosen, and is the highest that this majority has accepted.
+ * The caller must take the entry out of its cache *before* it starts an operation with it, and caches
+ * only the new entry that the operation may return. If the old entry stayed after an accept with an
+ * unknown outcome, its ballot could be used again for a different value.
  */
 export interface BallotCacheEntry {
   readonly ballot: Ballot;
   readonly proposal: Proposal | undefined;
   readonly members: Members;
-  /** If there is no `proposal`, the bound on the versions of removed registers that came with the promises. */
+  /** If there is no `proposal`: the upper bound on the versions of removed registers, as reported in the promises. */
   readonly floor?: Floor | undefined;
 }
 
@@ -50,13 +49,12 @@ export function isUsable(
 }
 
 /**
- * Whether the register of a cache entry is sure to still have its row on the replicas. It is if the cached value is live and the
- * proposer's own store still holds the cached promise. That store then has no tombstone, and a row is removed only once every replica has
- * the tombstone.
- *
- * Otherwise, the caller may use the entry only if its round is above those of all removed registers (floor.ts), because a replica that
- * has removed the row would refuse it. The proposer would then have to report an unknown outcome: it could not tell a refused change from
- * one that was applied, deleted and removed meanwhile.
+ * Whether the register of a cache entry is guaranteed to still have its row on the replicas. This holds if the
+ * cached value is live and the proposer's own store still holds the cached promise. That store then has no
+ * tombstone, and a row is removed only once every replica has the tombstone.
+ * Otherwise, the caller may use the entry only if its round is above the rounds of all removed registers (floor.ts), because a
+ * replica that has removed the row would reject the ballot. The proposer would then have to report an unknown outcome: it could
+ * not distinguish a rejected change from a change that was applied, deleted and removed in the meantime.
  */
 export function cannotBeRemoved({ ballot, proposal }: BallotCacheEntry, promisedRound: number): boolean {
   return promisedRound === ballot.round && proposal !== undefined && !isAbsent(proposal.value);
@@ -72,12 +70,17 @@ export function entryAfter(
   return isPromised ? { ballot: next, proposal, members: accepts.members } : undefined;
 }
 
-/** A ballot that a majority has promised and that nobody has used, with the proposal to build on. It may be used once. */
+/** An unused ballot that a majority has promised, with the proposal to build on. It may be used only once. */
 export interface ReservedBallot extends BallotCacheEntry {
-  /** Whether `proposal` is known to be chosen. Only then may an unused reservation go into the cache. */
+  /** Whether `proposal` is known to be chosen. Only then may the ballot be cached if it remains unused. */
   readonly isSettled: boolean;
-  /** The replies, whose clocks decide whether the value has expired. A ballot from the cache has none, and a value that never expires. */
+  /**
+   * The prepare replies, whose clocks decide whether the value has expired. Empty for a ballot from the cache, whose value never expires.
+   */
   readonly promises: readonly Promised[];
-  /** Set if only the near replicas have promised. Such a ballot is never cached, and `proposal` may be outdated (rule E). */
+  /**
+   * Set if only the near replicas have promised. Such a ballot is never cached, and `proposal` may be
+   * stale (rule E in docs/internals/registers.md).
+   */
   readonly offer?: Offer | undefined;
 }

@@ -1,5 +1,5 @@
 // Applies a client's change to the value of a register: recognizes retries, checks the condition, and builds the next version.
-// The result is only a proposal. Its verdict, the answer for the client, may be sent only once the value is known to be chosen.
+// The result is only a proposal. Its verdict (the result for the client) may be sent only once the value is known to be chosen.
 
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
@@ -36,12 +36,13 @@ export type Condition =
   | { readonly kind: 'seen'; readonly version: number; readonly orRemoved?: boolean };
 
 /**
- * A condition that always fails. It is for a request that may only be answered as a retry, and must never be applied anew. If the request
- * was applied earlier, it gets its original answer, because retries are recognized before the condition is checked.
+ * A condition that always fails. Used for a request that may only be handled as a retry, and must
+ * never be applied as a new write. If the request was applied earlier, it gets its original result,
+ * because retries are recognized before the condition is checked.
  */
 export const ONLY_AS_REPEAT: Condition = { kind: 'versions', versions: [] };
 
-/** A change of a register as it is proposed: with its condition, and with the ids by which a repeat of it is recognized. */
+/** A proposed change to a register, with its condition and the ids that identify its retries. */
 export interface ChangeRequest {
   /**
    * The write to apply. The caller must already have filled in the namespace's default time to live, also for an edit such as an
@@ -49,7 +50,7 @@ export interface ChangeRequest {
    */
   readonly mutation: Mutation;
   readonly condition: Condition;
-  /** What the writer's session had seen. It is stored with the value. */
+  /** The writer's session token: the writes that its session had seen. It is stored with the value. */
   readonly session: VersionVector;
   /** Identifies retries: a hash of the client's idempotency key, followed by a hash of the request. `null` without an idempotency key. */
   readonly idempotencyId: string | null;
@@ -58,11 +59,11 @@ export interface ChangeRequest {
    * of the namespace, and both can change.
    */
   readonly otherIds?: readonly string[] | undefined;
-  /** Identifies the copies of a write that has no idempotency key. */
+  /** Identifies duplicates of a write that has no idempotency key. */
   readonly clientWrite?: ClientWrite | undefined;
-  /** The new version is above this: see `Namespace.versionBase`. */
+  /** A lower bound that the new version must exceed: see `Namespace.versionBase`. */
   readonly versionBase?: number | undefined;
-  /** Set by a restore. With it, a delete of an absent key leaves a tombstone if there are idempotency keys to bring back. */
+  /** Set by a restore. If set, deleting an absent key leaves a tombstone if there are idempotency keys to restore. */
   readonly past?: RegisterPast | undefined;
 }
 
@@ -70,9 +71,9 @@ export interface ChangeContext {
   readonly proposer: ProposerId;
   /** The id under which the register remembers the request if it has no idempotency key: see `ownRequestId`. */
   readonly ownId: string;
-  /** The time by the proposer's clock. */
+  /** The proposer's wall-clock time. */
   readonly wallMs: number;
-  /** Whether the current value has expired by the clocks of most replicas that replied. */
+  /** Whether the current value has expired according to the clocks of most replicas that replied. */
   readonly isExpired: boolean;
   /** The median of the replicas' clocks, which decides when idempotency keys are forgotten. If it is `null`, none is forgotten. */
   readonly agreedMs: number | null;
@@ -122,7 +123,7 @@ export function applyChanges(
   return { verdicts, value: { ...withMarkers(value, value.markers), clientWrites: writes.encode() } };
 }
 
-/** Applies a write unless the register knows of another copy of it, and adds its result to `writes`. */
+/** Applies a write unless the register has already recorded a duplicate of it, and adds the result to `writes`. */
 function applyOnce(
   current: RegisterValue | null,
   request: ChangeRequest,
@@ -134,20 +135,23 @@ function applyOnce(
   if (typeof known === 'string') return { verdict: foundVerdict(known, current, false), value: current };
   if (known) return { verdict: { ...known, seen: current?.session ?? EMPTY_VECTOR }, value: current };
   const outcome = applyChange(current, request, setting);
-  // Rule 2 of retries: the rejection of a retry is stored too, or a delayed copy could still be applied after it.
+  // Rule 2 of docs/internals/retries.md: the rejection of a retry is stored too, or a delayed duplicate
+  // could still be applied afterwards.
   if (outcome.verdict.kind !== 'changed' && !write.isRetry) return outcome;
   const stored = unlessBlank(outcome.value) ? outcome : onTombstone(outcome, request, setting);
   writes.add(write, stored.verdict);
   return stored;
 }
 
-/** A key that was never written needs a tombstone to store a rejection in. */
+/** Creates a tombstone for a key that was never written, so that a rejection can be stored in it. */
 function onTombstone({ verdict, value }: ChangeOutcome, request: ChangeRequest, setting: ChangeContext): ChangeOutcome {
   const deleted = changed(value, request, NO_VALUE, setting, [], false);
   return { verdict: { ...deleted.verdict, kind: verdict.kind, counter: verdict.counter }, value: deleted.value };
 }
 
-/** Applies a request to the value of a register. The client may get the answer (`verdict`) only once the returned value is chosen. */
+/**
+ * Applies a request to the value of a register. The result (`verdict`) may be sent to the client only once the returned value is chosen.
+ */
 export function applyChange(
   current: RegisterValue | null,
   request: ChangeRequest,
@@ -176,7 +180,7 @@ export function applyChange(
   return changed(current, { ...request, versionBase: base }, next, setting, all, live !== null);
 }
 
-/** The verdict for a retry of a request that was already applied: the same answer as the first time. */
+/** The verdict for a retry of a request that was already applied: the same result as the first time. */
 function repeatedVerdict(request: AppliedRequest, current: RegisterValue): Verdict {
   const { version, timeMs, expiresAtMs, existed, counter } = request;
   const writer = request.writer ?? current.writer;
@@ -192,7 +196,10 @@ function rejection(
   return conditionRejection(current, live, condition) ?? (isNeedless ? 'unchanged' : undefined);
 }
 
-/** Why a condition does not hold, or `undefined` if it does. `live` is the register's value, unless that is deleted or expired. */
+/**
+ * Returns the reason why a condition fails, or `undefined` if it holds. `live` is the register's
+ * value, or `null` if that is deleted or expired.
+ */
 export function conditionRejection(
   stored: RegisterValue | null,
   live: RegisterValue | null,
@@ -214,7 +221,7 @@ export function rejectionBy(
   read: RegisterValue | null,
   { condition, clientWrite }: ChangeRequest,
 ): Verdict | undefined {
-  // Another copy of this write may be the reason why the condition fails.
+  // A duplicate of this write may be the reason why the condition fails.
   if (clientWrite && new ClientWrites(read?.clientWrites, 0).resultOf(clientWrite)) return undefined;
   const live = isAbsent(read) ? null : read;
   const kind = conditionRejection(read, live, condition);
@@ -224,7 +231,7 @@ export function rejectionBy(
 type NextValue = Pick<RegisterValue, 'body' | 'contentType' | 'expiresAtMs'> & Pick<Verdict, 'counter'>;
 
 const NO_VALUE: NextValue = { body: null, contentType: '', expiresAtMs: null };
-/** A register remembers the numbers of an increment for a retry only up to this length, which is what its encoding has room for. */
+/** The maximum length of an increment's result that a register stores for retries. The encoding has no room for more. */
 const COUNTER_LENGTH_MAX = 255;
 
 function nextValue(

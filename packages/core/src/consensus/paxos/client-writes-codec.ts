@@ -1,17 +1,17 @@
-// The stored form of `RegisterValue.clientWrites`.
+// The stored form of one write in `RegisterValue.clientWrites`.
 
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { StoreId } from '../../base/ids.ts';
 import type { Verdict, VerdictKind } from './verdict.ts';
 
 export interface StoredWrite {
-  /** A hash of the principal, the client and its lane. */
+  /** A hash of the principal, the client and its lane (write slot). */
   readonly lane: number;
   readonly sequence: number;
   readonly nonce: number;
-  /** When the first copy was sent, by the cluster's clock. Without a ticket, when it arrived. */
+  /** When the first attempt was sent, according to the cluster clock. For a write without a ticket, its arrival time. */
   readonly sentAtMs: number;
-  /** The `sentAtMs` of the lane's last write that a retry has decided, or 0. */
+  /** The `sentAtMs` of the lane's last write whose outcome was decided by a retry, or 0. */
   readonly retriedAtMs: number;
   readonly hasTicket: boolean;
   readonly result: Omit<Verdict, 'seen'>;
@@ -28,21 +28,21 @@ export interface StoredWrites {
 
 const HAS_TICKET = 1;
 const EXISTED = 2;
-// Each of the other flags announces a field.
+// Each of the following flags signals that an optional field is present.
 const RETRIED = 4;
 const REJECTED = 8;
 const EXPIRES = 16;
 const OTHER_WRITER = 32;
 const COUNTED = 64;
 
-/** The room for the sums of all increments. If a result has lost its sums, the client reads the key. */
+/** The maximum total length of all stored increment results (sums). If a result's sums were dropped, the client reads the key instead. */
 const COUNTERS_LENGTH_MAX = 32_768;
-/** Sums are stored as short texts of this length. A shorter one is the last. */
+/** Sums are stored in chunks of this length, each a short string. A shorter chunk ends the sequence. */
 const CHUNK_LENGTH = 255;
 
 /**
- * Times are stored relative to the newest, which is rounded up to a multiple of this. Otherwise each write would change the bytes of all
- * results, and the delta that goes to other regions would contain them all.
+ * Times are stored relative to the newest time, which is rounded up to a multiple of this. Otherwise each write would
+ * change the bytes of all results, and the delta replicated to other regions would contain them all.
  */
 const NEWEST_STEP_MS = 10_000;
 
@@ -118,7 +118,10 @@ function readCounter(bytes: ByteReader): string {
   return piece.length < CHUNK_LENGTH ? piece : piece + readCounter(bytes);
 }
 
-/** The highest `sentAtMs`, also of dropped writes, or up to `NEWEST_STEP_MS` more. @throws MalformedBytes */
+/**
+ * The highest `sentAtMs`, including dropped writes, rounded up by at most `NEWEST_STEP_MS`.
+ * @throws MalformedBytes
+ */
 export function newestSentAtMs(encoded: Uint8Array): number {
   return new ByteReader(encoded).varint();
 }

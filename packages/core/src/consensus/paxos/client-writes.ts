@@ -1,5 +1,6 @@
-// A register stores the result of the last write in each lane of its recent clients, so that any node can recognize another copy of that
-// write. docs/internals/retries.md has the numbered rules.
+// A register stores the result of the last write in each lane (write slot) of its recent clients, so
+// that any node can recognize a duplicate of that write. A write's ticket records the cluster time of
+// its first attempt. docs/internals/retries.md has the numbered rules.
 
 import {
   decodeClientWrites,
@@ -9,13 +10,13 @@ import {
   type StoredWrites,
 } from './client-writes-codec.ts';
 
-/** An older write is not applied, because its result may be gone. */
+/** A write older than this is not applied, because its stored result may have been dropped. */
 export const WRITE_AGE_MS_MAX = 120_000;
-/** Results are kept a minute longer than that, for clocks that differ. */
+/** Results are kept one minute longer than `WRITE_AGE_MS_MAX`, to allow for clock skew. */
 export const RESULT_KEEP_MS = WRITE_AGE_MS_MAX + 60_000;
-/** One client takes at most half of them. A result takes about 35 bytes. */
+/** The maximum number of results per register. One client uses at most half of them. A result takes about 35 bytes. */
 export const RESULTS_MAX = 512;
-/** A client's first write has no ticket. Fewer of those are kept, so that one-shot clients do not slow a key. */
+/** A client's first write has no ticket. Fewer such results are kept, so that one-shot clients do not slow down a key. */
 export const RESULTS_WITHOUT_TICKET_MAX = 64;
 
 /** A `WriteId` in the form in which registers compare it. */
@@ -23,12 +24,12 @@ export interface ClientWrite extends Pick<StoredWrite, 'lane' | 'sequence' | 'no
   readonly isRetry: boolean;
 }
 
-/** Until when a tombstone with these writes must stay; 0 without any. */
+/** The time until which a tombstone that holds these writes must be retained; 0 if there are none. */
 export function keptUntilMs(encoded: Uint8Array | undefined): number {
   return encoded ? newestSentAtMs(encoded) + RESULT_KEEP_MS : 0;
 }
 
-/** The writes of one register, while one proposal is built. */
+/** The stored client writes of one register, decoded and updated while one proposal is built. */
 export class ClientWrites {
   hasChanged = false;
   readonly #stored: StoredWrites;
@@ -39,7 +40,7 @@ export class ClientWrites {
     this.#nowMs = nowMs;
   }
 
-  /** Returns the stored result, or why the write must not be applied, or `undefined` if it is new. */
+  /** Returns the stored result, or the reason why the write must not be applied, or `undefined` if the write is new. */
   resultOf(write: ClientWrite): StoredWrite['result'] | 'superseded' | 'forgotten' | undefined {
     const { writes, droppedUpToMs, droppedRetriesUpToMs } = this.#stored;
     const last = writes.find(({ lane }) => lane === write.lane);
@@ -49,14 +50,14 @@ export class ClientWrites {
     if (!write.hasTicket) return undefined;
     // Rule 4.
     if (write.sentAtMs < this.#nowMs - WRITE_AGE_MS_MAX) return 'forgotten';
-    // Rule 5. The only other copies of a first attempt are retries, so it is not affected if other results were dropped.
+    // Rule 5. The only duplicates of a first attempt are retries, so only dropped results of retries can affect a first attempt.
     return write.sentAtMs <= (write.isRetry ? droppedUpToMs : droppedRetriesUpToMs) ? 'forgotten' : undefined;
   }
 
   add({ lane, sequence, nonce, sentAtMs, hasTicket, isRetry }: ClientWrite, result: StoredWrite['result']): void {
     const { writes } = this.#stored;
     const at = writes.findIndex((write) => write.lane === lane);
-    // The new entry also keeps out the lane's earlier writes, so it must stay for as long as theirs would have.
+    // The new entry also blocks the lane's earlier writes, so it must be retained at least as long as their entries would have been.
     const last = at < 0 ? undefined : writes.splice(at, 1)[0];
     writes.push({
       lane,
@@ -70,7 +71,10 @@ export class ClientWrites {
     this.hasChanged = true;
   }
 
-  /** Leaves out expired results, and the oldest ones beyond the limits. Those of retries go last, because a copy may be on its way. */
+  /**
+   * Encodes the results, dropping expired results and the oldest ones beyond the limits. Results of
+   * retries are dropped last, because a duplicate may still be in flight.
+   */
   encode(): Uint8Array {
     const stored = this.#stored;
     const oldestMs = this.#nowMs - RESULT_KEEP_MS;

@@ -61,10 +61,10 @@ export function promisingFloor(state: RegisterState | undefined, floor: Floor): 
 }
 
 /**
- * Whether merging a row from another replica could bring back a deleted value. It could if this store has accepted nothing for the key,
- * and the row's ballot is at or below `floor`, an upper bound on the ballots of registers removed here. The row may just as well hold a
- * current value that this store missed. So the caller only notes the row's ballot (`withMissed`), and a later quorum read finds out which
- * is true.
+ * Whether merging a row from another replica could resurrect a deleted value. This is possible if this store has
+ * accepted nothing for the key, and the row's ballot is at or below `floor`, an upper bound on the ballots of registers
+ * removed here. The row may equally hold a current value that this store missed. So the caller only records the row's
+ * ballot (`withMissed`), and a later quorum read determines which case applies.
  */
 export function isBelowFloor(floor: Floor, before: RegisterState | undefined, incoming: RegisterState): boolean {
   if (floor.round === 0 || before?.accepted || !incoming.accepted) return false;
@@ -72,22 +72,24 @@ export function isBelowFloor(floor: Floor, before: RegisterState | undefined, in
 }
 
 /**
- * Whether the chosen value in another replica's row may be one that was deleted and removed here, although one of the two rows has a later
- * proposal. That proposal is not known to be chosen yet, so relaxed reads and watchers would show the old value until it is.
+ * Whether the chosen value in another replica's row may have been deleted and removed at this store,
+ * even though one of the two rows has a later proposal. That proposal is not yet known to be chosen,
+ * so until then relaxed reads and watchers would see the old value.
  */
 export function mayBeRemoved(floor: Floor, before: RegisterState | undefined, { committed }: RegisterState): boolean {
   if (floor.round === 0 || before?.committed || !committed) return false;
-  // A store that still has this value or an earlier one has agreed to no removal since.
+  // If this store still has this value or an earlier one, it has not agreed to a removal since.
   if (before?.accepted && compareBallots(before.accepted.ballot, committed.ballot) <= 0) return false;
   return compareBallots(committed.ballot, floorBallot(floor)) <= 0;
 }
 
 /**
- * Notes in `state` that this replica may have missed a value, which another replica knows to be chosen (`RegisterState.missed`). Returns
- * `undefined` if the other replica has no chosen value or only a tombstone, or if that ballot or a later one is noted already.
+ * Records in `state` that this replica may have missed a value that another replica knows to be chosen
+ * (`RegisterState.missed`). Returns `undefined` if the other replica has no chosen value or only a
+ * tombstone, or if that ballot or a later one is already recorded.
  */
 export function withMissed(state: RegisterState, { committed }: RegisterState): RegisterState | undefined {
-  // A missed tombstone needs no note, because a key without a value is absent anyway.
+  // A missed tombstone need not be recorded, because a key without a value is absent anyway.
   if (!committed || (isAbsent(committed.value) && !hasMarkers(committed.value))) return undefined;
   if (state.missed && compareBallots(state.missed, committed.ballot) >= 0) return undefined;
   return { ...state, missed: committed.ballot };

@@ -1,15 +1,17 @@
-// Which values a read lease covers, and so which readers a proposal must wait for. docs/internals/registers.md has the numbered rules.
+// Defines which values a read lease covers, and therefore which readers (lease holders) a proposal
+// must wait for. docs/internals/registers.md has the numbered rules.
 
 import { type StoreId, type StoreName, storeNameOf } from '../../base/ids.ts';
 import type { RegisterValue } from './register.ts';
 
 /**
- * What a reader may answer alone under a lease: all rows, or the values that have one of these stores as their home. The reader lists the
- * stores of its region. Grantors go by that list, so it does not matter what they know of regions or of the namespace's settings.
+ * The values that a reader may serve locally under a lease: all rows, or the values whose home is one
+ * of these stores. The reader lists the stores of its region. Grantors rely only on that list, so
+ * their own view of regions and namespace settings does not matter.
  */
 export type LeaseScope = 'all' | readonly StoreName[];
 
-/** The store that has written a value. `null` for a value that has no home. */
+/** The store that wrote a value. `null` for a value that has no home. */
 export type Home = StoreName | null;
 
 export interface Reader {
@@ -18,8 +20,9 @@ export interface Reader {
 }
 
 /**
- * The home of a value as it is stored. An intent counts whether it commits or not, because nodes learn its outcome at different times (rule
- * 4). A tombstone has no home, because a majority may remove its row and create the key again while one replica still has it (rule 3).
+ * The home of a stored value. An intent counts whether or not it commits, because nodes learn its outcome
+ * at different times (rule 4). A tombstone has no home, because a majority may remove its row and create
+ * the key again while one replica still has the tombstone (rule 3).
  */
 export function homeOf(stored: RegisterValue | null | undefined): Home {
   const value = stored?.markers?.intent?.next ?? stored;
@@ -36,8 +39,9 @@ export function isSameScope(one: LeaseScope, other: LeaseScope): boolean {
 }
 
 /**
- * The readers that must accept a proposal before it counts as chosen, or `undefined` if there are none (rule 2). If its base is known to be
- * chosen, no reader shows an earlier value any more, so only those count that may show the base. Otherwise `baseHome` is `undefined`.
+ * The readers that must accept a proposal before it counts as chosen, or `undefined` if there are none (rule 2). If the
+ * proposal's base (the value that it replaces) is known to be chosen, no reader still serves an earlier value, so only readers
+ * that may serve the base are awaited. Otherwise `baseHome` is `undefined`, and all readers are awaited.
  */
 export function awaitedReaders(readers: readonly Reader[], baseHome: Home | undefined): readonly StoreId[] | undefined {
   const awaited = readers.filter(({ scope }) => baseHome === undefined || covers(scope, baseHome));

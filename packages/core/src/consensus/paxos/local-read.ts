@@ -1,4 +1,4 @@
-// The reader's side of read leases: when its own row may answer a linearizable read (docs/internals/registers.md).
+// The lease holder's side of read leases: decides when the local row may serve a linearizable read (docs/internals/registers.md).
 
 import { type Ballot, compareBallots } from './ballot.ts';
 import type { AcceptReply, Member, QueryReply } from './messages.ts';
@@ -6,9 +6,9 @@ import type { RegisterState } from './register.ts';
 import { replyAt, type Tally } from './tally.ts';
 
 /**
- * After a quorum read, selects the replicas whose read leases can make later reads of the key local. These are the replicas that had
- * accepted no ballot above `answer`, the ballot that the read returned. When one of them accepts a newer value, it tells the proposer
- * about the lease holder, so the holder gets that value too.
+ * After a quorum read, selects the replicas whose read leases can make later reads of the key local. These are the
+ * replicas that had accepted no ballot above `readBallot`, the ballot that the read returned. When one of them accepts a
+ * newer value, it reports the lease holder to the proposer, so the holder gets that value too.
  */
 export function witnessesOf(queries: Tally<QueryReply>, readBallot: Ballot | undefined): readonly Member[] {
   return queries.members.filter((_member, at) => {
@@ -18,15 +18,15 @@ export function witnessesOf(queries: Tally<QueryReply>, readBallot: Ballot | und
   });
 }
 
-/** The same after a write: a replica that accepts a proposal holds nothing above it at that moment (rule 5). */
+/** Like `witnessesOf`, but after a write: a replica that accepts a proposal holds no higher ballot at that moment (rule 5). */
 export function witnessesOfWrite(accepts: Tally<AcceptReply>): readonly Member[] {
   return accepts.members.filter((_member, at) => replyAt(accepts, at)?.kind === 'accepted');
 }
 
 /**
- * Whether a row may answer a read, given leases that cover its value and have lasted since the key was confirmed at `ballot`. The value must
- * be known to be chosen, and must be at least as new as that. A value that has expired by `wallMs` is not served, because only a majority
- * can decide that it has expired.
+ * Whether a row may serve a read, given leases that cover its value and have been held continuously since the key was
+ * confirmed at `ballot`. The value must be known to be chosen, and must be at least as new as `ballot`. A value that has
+ * expired by `wallMs` is not served, because only a majority can decide that it has expired.
  */
 export function canServeRead(
   { accepted, committed }: RegisterState,

@@ -5,17 +5,15 @@ import { type Floor, isBelowFloor, mayBeRemoved, stateAbove, withMissed } from '
 import type { RegisterState } from './register.ts';
 import { assertFollows } from './register-invariants.ts';
 
-/** Flags a register's accepted value as chosen, if the node knows that in memory and the stored row does not say so yet. */
+/** Marks a register's accepted value as chosen, if the node knows this in memory but the stored row does not record it yet. */
 export type AddChosen = (key: RecordKey, state: RegisterState) => RegisterState;
 
 /**
  * Merges another replica's row of a register into the local row. Returns the new bytes, or `undefined` if nothing changes.
- *
- * Normally the merge respects this store's promises (`replay`). While the store is bootstrapped to replace a lost disk (`isBootstrap`), it
- * takes the highest ballots regardless of promises (`recover`).
- *
- * A row that could bring back a deleted and removed value is not merged. Only its ballot is noted, for a later quorum read. A bootstrap
- * or the repair of a damaged row skips this check (`takesAll`).
+ * Normally the merge respects this store's promises (`replay`). While the store is bootstrapping to replace a lost
+ * disk (`isBootstrap`), the merge takes the highest ballots regardless of promises (`recover`).
+ * A row that could resurrect a deleted and removed value is not merged. Only its ballot is recorded, for a later
+ * quorum read. A bootstrap or the repair of a corrupt row skips this check (`skipsFloorCheck`).
  */
 export function mergeRegister(
   key: RecordKey,
@@ -26,8 +24,8 @@ export function mergeRegister(
   floor: Floor,
   skipsFloorCheck: boolean,
 ): Uint8Array | undefined {
-  // First mark the local value as chosen, if the node knows that only in memory so far. Otherwise an incoming proposal that is never
-  // chosen could overwrite the value, and the row would lose the latest chosen one.
+  // First mark the local value as chosen, if the node so far knows this only in memory. Otherwise an incoming proposal
+  // that is never chosen could overwrite the value, and the row would lose the latest chosen value.
   const local = stored && addChosen(key, decodeRegister(stored));
   const other = decodeRegister(incoming);
   const before = stateAbove(floor, local);

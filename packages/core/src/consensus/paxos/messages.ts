@@ -16,9 +16,9 @@ export interface Member {
 }
 
 /**
- * The replicas of the key with their store ids, as the proposer knows them. The list keeps the votes of a lost disk out of quorums. Every
- * prepare, accept and query carries it, and an acceptor refuses the message if it knows a different id for one of the replicas. An
- * acceptor knows the new id at the latest when it helps to bootstrap the replacement disk (`recover`).
+ * The replicas of the key with their store ids, as known to the proposer. The list keeps the votes of a lost disk out of quorums.
+ * Every prepare, accept and query carries it, and an acceptor rejects the message if it knows a different id for one of the
+ * replicas. An acceptor learns the new id at the latest when it helps to bootstrap the replacement disk (`recover`).
  */
 export type Members = readonly Member[];
 
@@ -40,19 +40,24 @@ export interface Accept {
   readonly members: Members;
   /** An earlier ballot that the proposer knows to be chosen. Sending it here saves a separate `PaxosCommit`. */
   readonly chosen: Ballot | null;
-  /** Makes this an *offer*, for which the replica has given no promise yet (`offer.ts`). It must be delivered at most once. */
+  /**
+   * Makes this message an *offer*: an accept for a ballot that the replica has not promised yet
+   * (`offer.ts`). It must be delivered at most once.
+   */
   readonly base?: OfferBase | undefined;
-  /** The home of the value that this one replaces, if that is known to be chosen. Without it, the reply names all readers. */
+  /** The home of the value being replaced, if that value is known to be chosen. If unset, the reply lists all readers. */
   readonly baseHome?: Home | undefined;
 }
 
-/** What the value of an offer was computed from. A replica refuses the offer if its own promise would have led to another value. */
+/**
+ * The state from which an offer's value was computed. A replica rejects the offer if its own promise would have led to a different value.
+ */
 export interface OfferBase {
-  /** The ballot of the proposal that the value builds on, or `null` if the key seemed to have none. */
+  /** The ballot of the proposal that the value builds on, or `null` if the key appeared to have no proposal. */
   readonly ballot: Ballot | null;
-  /** Without such a proposal, the highest version of a removed register that the proposer has allowed for. */
+  /** If there is no such proposal: the highest version of a removed register that the proposer has accounted for. */
   readonly floorVersion: number;
-  /** The proposer has taken this time to be past, for an expiry or for forgetting idempotency keys. */
+  /** The proposer has assumed that this time has passed, when expiring a value or dropping idempotency keys. */
   readonly pastMs: number;
 }
 
@@ -61,7 +66,7 @@ export interface Query {
   readonly members: Members;
 }
 
-/** Tells a replica that the proposal with this ballot was chosen. It gets no reply. */
+/** Notifies a replica that the proposal with this ballot was chosen. There is no reply. */
 export interface PaxosCommit {
   readonly kind: 'commit';
   readonly ballot: Ballot;
@@ -71,13 +76,13 @@ export type Question = Prepare | Accept | Query;
 
 export interface ListsReaders {
   /**
-   * The stores that may show an earlier value, under a read lease from the replying replica. The reply counts toward a quorum only once
-   * those stores have accepted the value too (`readers.ts`).
+   * The stores that may serve an earlier value under a read lease granted by the replying replica. The reply
+   * counts toward a quorum only once those stores have accepted the value too (`readers.ts`).
    */
   readonly readers?: readonly StoreId[] | undefined;
 }
 
-/** What one acceptor holds of a register, as it reports to a proposer. */
+/** One acceptor's state of a register, as reported to a proposer. */
 export interface Holding extends ListsReaders {
   readonly accepted: Proposal | undefined;
   /**
@@ -91,7 +96,7 @@ export interface Holding extends ListsReaders {
    * (`floorBallot`).
    */
   readonly committed: Ballot | null;
-  /** The time by the replica's clock. */
+  /** The replica's wall-clock time. */
   readonly wallMs: number;
 }
 
@@ -103,13 +108,13 @@ export interface Promised extends Holding {
 export interface Accepted extends ListsReaders {
   readonly kind: 'accepted';
   readonly ballot: Ballot;
-  /** The ballot that the replica has promised after accepting. If the accept message asked for a promise of `next`, it is at least that. */
+  /** The ballot that the replica has promised after accepting. At least `next`, if the accept message requested that promise. */
   readonly promised: Ballot;
 }
 
 /**
- * The reply to a prepare or accept whose `ballot` is below the one that the replica has `promised`, or to an offer whose base does not fit.
- * If the replica's floor is the reason, `promised` is that floor.
+ * The reply to a prepare or accept whose `ballot` is below the replica's `promised` ballot, or to an offer whose base
+ * does not match. If the rejection is due to the replica's floor, `promised` is that floor.
  */
 export interface Rejected {
   readonly kind: 'refused';
@@ -117,15 +122,15 @@ export interface Rejected {
   readonly promised: Ballot;
 }
 
-/** The reply to a query: what the replica holds of the register. */
+/** The reply to a query: the replica's state of the register. */
 export interface Held extends Holding {
   readonly kind: 'held';
   readonly promised: Ballot;
 }
 
 /**
- * A refusal because the proposer's message lists a replica under a different store id than the acceptor knows. That replica's disk was
- * replaced, and either the proposer or the acceptor has not learned it yet.
+ * A rejection because the proposer's message lists a replica under a different store id than the acceptor knows. That
+ * replica's disk was replaced, and either the proposer or the acceptor has not learned of it yet.
  */
 export interface StaleMember {
   readonly kind: 'stale-member';
@@ -133,7 +138,7 @@ export interface StaleMember {
   readonly member: Member;
 }
 
-/** The answer of one replica to a question. */
+/** One replica's reply to a question. */
 export interface ReplicaReply {
   readonly member: Member;
   /** `undefined` if the question could not be sent, or no reply will come. The replica may still have acted on the question. */

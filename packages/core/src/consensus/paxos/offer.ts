@@ -1,29 +1,30 @@
-// A write in one round trip. The *near* replicas are in the proposer's region, and lack one vote for a majority. They promise first. The
-// proposer computes its value from what they hold, and *offers* it to the others, each of which can promise and accept in one step. This is
-// still Paxos: a majority has promised the ballot when the first replica accepts. docs/internals/registers.md has the lettered rules.
+// Writes in one round trip. The *near* replicas are in the proposer's region, and are one vote short of a majority.
+// They promise first. The proposer computes its value from their state, and *offers* it to the other replicas, each
+// of which can promise and accept in one step. This is still Paxos: a majority has promised the ballot when the first
+// replica accepts. docs/internals/registers.md has the lettered rules.
 
 import { type Ballot, sameBallot } from './ballot.ts';
 import { type Floor, floorIn } from './floor.ts';
 import type { AcceptReply, Members, OfferBase, Promised } from './messages.ts';
 import { isOpen, repliesOf, type Tally } from './tally.ts';
 
-/** An offer takes the time this long before that of the near replicas to be past, so that other right clocks agree. */
+/** An offer treats a time as past only if it is this far behind the near replicas' clocks, so that other correct clocks agree. */
 const CLOCK_MARGIN_MS = 5_000;
 
-/** Lets an attempt make an offer. */
+/** The near replicas, whose presence lets an attempt make an offer. */
 export interface NearReplicas {
   readonly members: Members;
-  /** The highest floor that other replicas have reported. They may have removed keys that the near ones never held. */
+  /** The highest floor that other replicas have reported. They may have removed keys that the near replicas never held. */
   readonly floor: Floor;
 }
 
-/** The terms on which a ballot can be used that only the near replicas have promised. */
+/** The conditions for using a ballot that only the near replicas have promised. */
 export interface Offer {
   readonly near: Members;
   readonly base: OfferBase;
 }
 
-/** Whether the near replicas hold the same proposal, and one knows that it is chosen. Otherwise a change is under way. */
+/** Whether the near replicas hold the same proposal, and at least one knows that it is chosen. Otherwise a change is in progress. */
 export function areQuiescent(promises: readonly Promised[]): boolean {
   const ballot = promises[0]?.accepted?.ballot;
   if (!ballot) return promises.every(({ accepted }) => !accepted);
@@ -33,7 +34,7 @@ export function areQuiescent(promises: readonly Promised[]): boolean {
   );
 }
 
-/** The terms for a value that is computed from these promises, by whose clocks it is `nowMs`. */
+/** Builds the offer for a value computed from these promises. `nowMs` is the time according to the promising replicas' clocks. */
 export function offerAfter(near: Members, promises: readonly Promised[], floor: Floor, nowMs: number): Offer {
   const found = promises[0]?.accepted;
   let pastMs = Math.max(0, Math.floor(nowMs - CLOCK_MARGIN_MS));
@@ -42,17 +43,17 @@ export function offerAfter(near: Members, promises: readonly Promised[], floor: 
   return { near, base: { ballot: found?.ballot ?? null, floorVersion: floor.version, pastMs } };
 }
 
-/** Whether a replica that got the offer has yet to answer. */
+/** Whether any replica that was sent the offer has yet to reply. */
 export function isOfferOpen(accepts: Tally<AcceptReply>, { near }: Offer): boolean {
   return accepts.members.some((member, at) => isOpen(accepts, at) && !near.includes(member));
 }
 
-/** Whether all who got the offer have refused it. No replica has its value then, and none ever will. */
+/** Whether all recipients of the offer have rejected it. In that case no replica has its value, and none ever will. */
 export function isDeclined(accepts: Tally<AcceptReply>, { near }: Offer): boolean {
   return promisesOfRejections(accepts).length === accepts.members.length - near.length;
 }
 
-/** Whether a replica has refused because of its floor, which is no conflict with another proposer. */
+/** Whether a replica has rejected the proposal because of its floor, which is not a conflict with another proposer. */
 export function isRejectedByFloor(accepts: Tally<AcceptReply>): boolean {
   return promisesOfRejections(accepts).some((promised) => floorIn(promised).round > 0);
 }

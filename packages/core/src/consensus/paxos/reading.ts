@@ -42,9 +42,9 @@ export function afterQuery(operation: Operation, phase: Phase & { kind: 'query' 
 }
 
 /**
- * Starts the write-back of a read whose replies disagree. Replicas that lack the highest proposal seen are asked to accept it. Once it is
- * chosen, it is the read's answer. No higher proposal can have been chosen before the read began, because a majority has replied and none
- * of them reported one.
+ * Starts the write-back of a read whose replies disagree. Replicas that lack the highest proposal seen are asked to
+ * accept it. Once that proposal is chosen, it is the read's result. No higher proposal can have been chosen before
+ * the read began, because a majority has replied and none of them reported one.
  */
 export function startSettle(operation: Operation, queries: Tally<QueryReply>): Transition {
   const proposal = highestAccepted(heldOf(queries));
@@ -76,13 +76,13 @@ export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle
   if (isQuorum(accepts, counts)) return found(operation, queries, proposal);
   const chosen = chosenBy(queries);
   if (chosen) return found(operation, queries, chosen.proposal);
-  // A replica whose floor is above the proposal would refuse it again. It can only take the value under a new ballot.
+  // A replica whose floor is above the proposal would reject it again. It can accept the value only under a new ballot.
   return whileUndecided(isRejectedByFloor(accepts) ? { ...operation, mustPrepare: true } : operation, accepts);
 }
 
 /**
- * Ends a read with the chosen proposal. If the value has expired, the read instead goes on to propose a tombstone, because a key may be
- * reported as absent only once its tombstone is chosen.
+ * Ends a read with the chosen proposal. If the value has expired, the read proposes a tombstone
+ * instead, because a key may be reported as absent only once its tombstone is chosen.
  */
 function found(operation: Operation, queries: Tally<QueryReply>, proposal: Proposal | undefined): Transition {
   const held = heldOf(queries);
@@ -105,14 +105,14 @@ function found(operation: Operation, queries: Tally<QueryReply>, proposal: Propo
   );
 }
 
-/** A value with an intent does not expire, because its tombstone would pass the intent. */
+/** Whether a value has expired. A value with an intent does not expire, because the intent blocks all changes, including the tombstone. */
 function hasExpired(held: readonly Held[], { body, expiresAtMs, markers }: RegisterValue): boolean {
   return body !== null && isExpiredBy(held, expiresAtMs) && !markers?.intent;
 }
 
 /**
- * Whether a replica that replied does not know yet that this proposal is chosen. A tombstone is no news for one without a value. That one
- * would take it for missed, and read it again, and so tell the others.
+ * Whether any replica that replied does not yet know that this proposal is chosen. For a tombstone, replicas without a value are
+ * ignored: such a replica would treat the tombstone as a missed value, read it again, and so notify the others in turn.
  */
 function needsCommitNotice(held: readonly Held[], { ballot, value }: Proposal): boolean {
   const isNothing = isAbsent(value) && !hasMarkers(value);

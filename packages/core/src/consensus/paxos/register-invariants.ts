@@ -2,7 +2,7 @@ import { invariant } from '../../base/invariant.ts';
 import { compareBallots, ZERO_BALLOT } from './ballot.ts';
 import { EMPTY_REGISTER, type RegisterState } from './register.ts';
 
-/** Checks a new state of a register before it is stored. A replica that broke one of these rules could let two values be chosen. */
+/** Validates a register's new state before it is stored. A replica that violated one of these invariants could let two values be chosen. */
 export function assertFollows(held: RegisterState | undefined, after: RegisterState): void {
   const before = held ?? EMPTY_REGISTER;
   const accepted = after.accepted?.ballot ?? ZERO_BALLOT;

@@ -1,3 +1,5 @@
+// Evaluates the acceptors' replies about a register: which proposal is chosen, the replicas' floors, and whether the value has expired.
+
 import type { StoreName } from '../../base/ids.ts';
 import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
 import { type Floor, floorIn, highestFloor } from './floor.ts';
@@ -12,11 +14,11 @@ export interface Chosen {
 }
 
 /**
- * The answer of a linearizable read, if the replies so far decide it. The replies must come from distinct stores, and must have been
- * made after the read began. They decide the read in two cases:
- * - A majority has accepted the same ballot, or a majority has accepted nothing. Then no higher ballot was chosen before the read
- *   began, because any two majorities overlap, and so a store would have reported it. Promises do not matter, nor do higher ballots
- *   that only a minority has accepted.
+ * The result of a linearizable read, if the replies so far decide it. The replies must come from distinct
+ * stores, and must have been produced after the read began. They decide the read in two cases:
+ * - A majority has accepted the same ballot, or a majority has accepted nothing. Then no higher ballot was
+ * chosen before the read began, because any two majorities overlap, and so a store would have reported it.
+ * Promises do not matter, nor do higher ballots that only a minority has accepted.
  * - One store knows that a ballot is chosen, and a majority has accepted no higher ballot.
  */
 export function chosenBy(queries: Tally<QueryReply>): Chosen | undefined {
@@ -48,8 +50,8 @@ export function isKnownChosen({ ballot }: Proposal, replies: Tally<PaxosReply>):
 }
 
 /**
- * Replies come from different moments. A replica without a value may have accepted a tombstone, and removed it after another replica had
- * answered with the old value. Only its floor can rule that out.
+ * Replies are produced at different times. A replica without a value may have accepted a tombstone, and removed it
+ * after another replica had replied with the old value. Only the replica's floor can rule that out.
  */
 function hasAcceptedNoneAbove(ballot: Ballot, { accepted, committed }: Holding): boolean {
   return accepted ? compareBallots(accepted.ballot, ballot) <= 0 : floorIn(committed).round < ballot.round;
@@ -63,13 +65,16 @@ function hasNothing(reply: PaxosReply): boolean {
   return isHolding(reply) && reply.accepted === undefined;
 }
 
-/** Whether a replica shows that it has accepted this ballot or a later one. */
+/** Whether a reply shows that the replica has accepted this ballot or a later one. */
 export function hasReached(reply: PaxosReply | null | undefined, ballot: Ballot): boolean {
   const accepted = reply && isHolding(reply) ? reply.accepted : undefined;
   return accepted !== undefined && compareBallots(accepted.ballot, ballot) >= 0;
 }
 
-/** The replicas that may lack `ballot`. That includes those that show nothing, because their disk is full or their database is away. */
+/**
+ * The replicas that may lack `ballot`. This includes replicas that report nothing because their disk
+ * is full or their database is unavailable.
+ */
 export function storesBehind(replies: Tally<PaxosReply>, ballot: Ballot): readonly StoreName[] {
   return replies.members.filter((_member, at) => !hasReached(replyAt(replies, at), ballot)).map(({ name }) => name);
 }
@@ -91,9 +96,9 @@ export function floorAmong(holdings: readonly Holding[]): Floor {
 }
 
 /**
- * The floor with the lowest version among the promises of a majority. If these replicas hold no value, none above this floor was ever chosen.
- * All replicas raise their floors before any removes a key, and one that has removed it refuses what another had promised before that
- * (`floorAfterRemoval`).
+ * The floor with the lowest version among the promises of a majority. If these replicas hold no value, no value above this
+ * floor was ever chosen. All replicas raise their floors before any of them removes a key, and a replica that has removed the
+ * key rejects ballots that another replica had promised before then (`floorAfterRemoval`).
  */
 export function lowestFloorAmong(holdings: readonly Holding[]): Floor {
   return holdings
@@ -106,8 +111,8 @@ export function heldOf(round: Tally<QueryReply>): readonly Held[] {
 }
 
 /**
- * Whether the value has expired by the clocks of most of these replicas, so that one wrong clock decides nothing. A tombstone must
- * then be chosen before anybody gets the answer that the value is gone.
+ * Whether the value has expired according to the clocks of most of these replicas, so that one wrong clock
+ * decides nothing. A tombstone must then be chosen before any client sees the value as absent.
  */
 export function isExpiredBy(holdings: readonly Holding[], expiresAtMs: number | null): boolean {
   if (expiresAtMs === null) return false;

@@ -1,14 +1,16 @@
+// The data model of a register, a replica's Paxos state for one strong key: its values, proposals and transaction markers.
+
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import type { VersionVector } from '../../record/causality/version-vector.ts';
 import type { VersionedRecord } from '../../record/entries/record.ts';
 import type { ProposerId } from './ballot.ts';
 import { type Ballot, ZERO_BALLOT } from './ballot.ts';
 
-/** A change that the register has applied. If the same request comes again, it gets the same answer and is not applied twice. */
+/** A change that the register has applied. A retry of the same request gets the same result and is not applied twice. */
 export interface AppliedRequest {
   /**
-   * Identifies the request, in up to 32 characters. With an idempotency key, it is a hash of that key and a hash of the request.
-   * Otherwise the proposer makes it up.
+   * Identifies the request, in up to 32 characters. With an idempotency key, it is a hash of that key
+   * and a hash of the request. Otherwise the proposer generates it.
    */
   readonly id: string;
   /**
@@ -16,7 +18,7 @@ export interface AppliedRequest {
    * while its proposer may retry.
    */
   readonly hasIdempotencyKey: boolean;
-  /** The version that the change created. This field and those below are the answer that a retry gets. */
+  /** The version that the change created. This field and the following fields form the result that a retry gets. */
   readonly version: number;
   readonly timeMs: number;
   readonly expiresAtMs: number | null;
@@ -44,17 +46,17 @@ export interface RegisterValue {
   readonly body: Uint8Array | null;
   readonly contentType: string;
   /**
-   * When the value expires, in milliseconds of the wall clock; `null` if it never does. Clients are told that an expired value is gone
-   * only once a tombstone has been chosen in its place.
+   * When the value expires, in wall-clock milliseconds; `null` if it never does. Clients see an expired
+   * value as absent only once a tombstone has been chosen in its place.
    */
   readonly expiresAtMs: number | null;
   /** The session token of the client that wrote this value. A session that reads the value merges this token into its own token. */
   readonly session: VersionVector;
   /** The recent changes that the register remembers in order to recognize retries, oldest first. */
   readonly requests: readonly AppliedRequest[];
-  /** The results of recent writes by their clients' ids, encoded by `client-writes-codec.ts`. Only proposers decode them. */
+  /** The results of recent writes, keyed by client write id and encoded by `client-writes-codec.ts`. Only proposers decode them. */
   readonly clientWrites?: Uint8Array | undefined;
-  /** Set from the key's first transaction on, also when nothing is left of it. A restore treats such keys with more care. */
+  /** Set from the key's first transaction on, even when no marker remains. A restore handles such keys with extra care. */
   readonly markers?: Markers | undefined;
 }
 
@@ -85,9 +87,9 @@ export interface RegisterState {
    */
   readonly isHearsay: boolean;
   /**
-   * The ballot of a chosen value that this replica may have missed. Another replica sent the value, but it was not merged, because it may
-   * also be an old value of a key that was since deleted and removed here (`floor.ts`). No replica removes the key until a quorum read
-   * has found out which is true.
+   * The ballot of a chosen value that this replica may have missed. Another replica sent the value, but it was not
+   * merged, because it may instead be an old value of a key that was since deleted and removed here (`floor.ts`). No
+   * replica removes the key until a quorum read has determined which case applies.
    */
   readonly missed?: Ballot | undefined;
 }
@@ -114,12 +116,12 @@ export function registerRecord(committed: Proposal | undefined): VersionedRecord
   return { vector: new Map([[writer, sequence]]), siblings: [sibling], ledger: [] };
 }
 
-/** One try to commit a transaction. It is committed once the intents of all its keys are chosen. */
+/** One attempt to commit a transaction. It is committed once the intents of all its keys are chosen. */
 export interface TransactionAttempt {
-  /** Also the id under which the keys that it writes remember the request (`ownRequestId`). */
+  /** Also the id under which the written keys remember the request (`ownRequestId`). */
   readonly id: string;
   readonly proposer: ProposerId;
-  /** Without the id of their namespace. */
+  /** The transaction's keys, without their namespace id. */
   readonly keys: readonly string[];
   /** For each key, the round of the only ballot under which its intent is proposed. */
   readonly rounds: readonly number[];
@@ -133,11 +135,11 @@ export interface Intent {
 
 export interface Markers {
   readonly intent: Intent | undefined;
-  /** Committed attempts whose intents other keys may still have. */
+  /** Committed attempts that may still have intents on other keys. */
   readonly commitMarkers: readonly TransactionAttempt[];
 }
 
-/** Whether this is the tombstone that stands for a key without a value (`blank` in transactions/markers.ts). */
+/** Whether this is the placeholder tombstone that represents a key without a value (`blank` in transactions/markers.ts). */
 export function isBlank(value: RegisterValue | null): boolean {
   return value?.markers !== undefined && value.writer === '';
 }

@@ -4,10 +4,10 @@ import { type Floor, floorFor, highestFloor, stateAbove } from './floor.ts';
 import { isAbsent, type Proposal, type RegisterState } from './register.ts';
 
 /**
- * The rules for removing the row of a deleted register. A store asks all replicas of the key whether they agree (`agreesToRemove`).
- * Before it answers, each replica raises its floor, the ballot up to which it refuses proposals for keys without a row (`floor.ts`). So
- * it can never again accept anything older than the tombstone. If all agree, the asking store removes its own row only. Every replica
- * runs these steps for itself, so one that fails half-way blocks no other.
+ * The rules for removing the row of a deleted register. A store asks all replicas of the key whether they agree
+ * (`agreesToRemove`). Before replying, each replica raises its floor, the ballot up to which it rejects proposals for keys
+ * without a row (`floor.ts`). So the replica can never again accept anything older than the tombstone. If all agree, the asking
+ * store removes only its own row. Every replica runs these steps independently, so a replica that fails halfway blocks no other.
  */
 
 /** The register's tombstone, if it is ready for removal: it is known to be chosen, has no markers, and nothing was accepted since. */
@@ -21,9 +21,8 @@ export function removableProposal(state: RegisterState): Proposal | undefined {
 /**
  * Whether a replica agrees to the removal of a tombstone. It agrees in two cases:
  * - It holds that tombstone, and knows it to be chosen.
- * - It has accepted nothing for the key, and its row has no note of a value that it may have missed.
- *
- * A majority is not enough for a removal, because one replica with an older value would bring that value back.
+ * - It has accepted nothing for the key, and its row records no possibly missed value.
+ * A majority is not enough for a removal, because one replica with an older value would resurrect that value.
  */
 export function agreesToRemove(state: RegisterState | undefined, tombstone: Ballot): boolean {
   if (!state?.accepted) return state?.missed === undefined;
@@ -36,9 +35,9 @@ export function promisedRoundOf(state: RegisterState | undefined, floor: Floor):
 }
 
 /**
- * The floor that a store must reach as it removes a row. It also covers what the others had promised when they agreed. One of them may have
- * given its promise together with the old value, before it got the tombstone. If this store promised that ballot too, and reported no row, the
- * proposer would build on the deleted value.
+ * The floor that a store must reach when it removes a row. The floor also covers the rounds that the other replicas had promised
+ * when they agreed. One of them may have sent its promise together with the old value, before it got the tombstone. If this store
+ * promised that ballot too, and reported no row, the proposer would build on the deleted value.
  */
 export function floorAfterRemoval(state: RegisterState, promisedElsewhere: number): Floor {
   return highestFloor([floorFor(state), { round: promisedElsewhere, version: 0 }]);

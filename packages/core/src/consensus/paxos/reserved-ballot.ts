@@ -16,8 +16,9 @@ export function reservationFrom({ ballot, proposal, members, floor }: BallotCach
 }
 
 /**
- * Has the proposal under a cached ballot reach `store` only after another replica has accepted it, as an offer does. A reader's row then
- * stays decided, and so readable, for that round trip. The ballot has its promises already, so this changes only the order of the accepts.
+ * Makes a proposal under a cached ballot reach `store` only after another replica has accepted it, as with
+ * an offer. A lease holder's row then stays decided, and so readable, during that round trip. The ballot
+ * is already promised, so this changes only the order of the accepts.
  */
 export function acceptedLastBy(store: StoreName, reservation: ReservedBallot): ReservedBallot {
   const { members, proposal } = reservation;
@@ -31,9 +32,9 @@ export function chosenIn({ proposal, isSettled }: ReservedBallot): Ballot | null
 }
 
 /**
- * Lets the promises of a reservation double as a linearizable read. Returns the register's value if the promises prove that it is chosen,
- * as the replies to a query would have to, and the value has not expired. Otherwise returns `undefined`, and the key must be read as usual.
- * A ballot from the cache comes without promises, so its value may be outdated and is never returned.
+ * Lets the promises for a reserved ballot double as a linearizable read. Returns the register's value if the promises prove that
+ * it is chosen, by the same rules as replies to a query, and the value has not expired. Otherwise returns `undefined`, and the
+ * key must be read as usual. A ballot from the cache comes without promises, so its value may be stale and is never returned.
  */
 export function valueReadBy({
   proposal,

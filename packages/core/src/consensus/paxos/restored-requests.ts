@@ -1,5 +1,5 @@
-// A restore writes each value anew. What keeps a register's requests from being applied twice, and its versions from falling, comes with
-// the value as its *past*.
+// A restore writes each value as a new write. The value is accompanied by its *past*: the metadata that keeps
+// the register's requests from being applied twice and its version from decreasing.
 
 import { versionByClock } from '../../cluster/definitions/namespace-changes.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
@@ -8,18 +8,18 @@ import { isMark } from './overflowed-requests.ts';
 import { type AppliedRequest, isBlank, type RegisterValue } from './register.ts';
 
 /**
- * A restore may fill a register beyond `REQUESTS_MAX`, so that a full past fits beside a full present. The encoding has room for
- * `OWN_REQUEST_VERSIONS` more requests, of which each proposer takes only one.
+ * A restore may fill a register beyond `REQUESTS_MAX`, so that a full restored request list fits alongside a full current list.
+ * The encoding has room for `OWN_REQUEST_VERSIONS` more requests, of which each proposer uses only one.
  */
 export const RESTORED_REQUESTS_MAX = 2_000;
 
 /**
- * The version of a register in a backup, and the requests with idempotency keys that it remembered. It has the form of a tombstone, so that
- * it is encoded and checked like any value.
+ * A register's version in a backup, and the requests with idempotency keys that the register had stored. It
+ * has the form of a tombstone, so that it is encoded and validated like any value.
  */
 export type RegisterPast = RegisterValue;
 
-/** The past of a value that was copied at `atMs`. `undefined` if the key had never been written. */
+/** The past of a value that was backed up at `atMs`. `undefined` if the key had never been written. */
 export function pastOf(value: RegisterValue | null, atMs: number): RegisterPast | undefined {
   if (!value || isBlank(value)) return undefined;
   const { version, writer, timeMs, expiresAtMs } = value;
@@ -27,7 +27,7 @@ export function pastOf(value: RegisterValue | null, atMs: number): RegisterPast 
   return { version, writer, timeMs, expiresAtMs, requests, body: null, contentType: '', session: EMPTY_VECTOR };
 }
 
-/** The requests of the past that are not among those kept. An idempotency record stands for one transaction, so it takes no second one. */
+/** The requests in `past` that are not in `kept`. An idempotency record represents one transaction, so no second request is added to it. */
 function missingRequests(kept: readonly AppliedRequest[], past: RegisterPast): readonly AppliedRequest[] {
   if (kept.some(({ answer }) => answer)) return [];
   const keyOf = ({ id }: AppliedRequest): string => id.slice(0, IDEMPOTENCY_KEY_LENGTH);
@@ -36,8 +36,8 @@ function missingRequests(kept: readonly AppliedRequest[], past: RegisterPast): r
 }
 
 /**
- * Adds restored requests to those that a register keeps, the newest ones if there is no room for all. However old the backup is, each is
- * remembered for `REQUEST_KEEP_MS` from now on, because applications repeat their requests after the restore.
+ * Adds restored requests to a register's `kept` requests, preferring the newest if not all fit. Regardless of the backup's age,
+ * each is retained for `REQUEST_KEEP_MS` from now, because applications retry their requests after the restore.
  */
 export function withRestored(
   kept: readonly AppliedRequest[],
@@ -54,10 +54,10 @@ export function withRestored(
     return timeMs === undefined ? request : { ...request, timeMs: Math.max(request.timeMs, timeMs, earliestMs) };
   };
   const renewed = kept.map(renew);
-  // The mark stands for all requests that have records of their own, so it takes no room, and is never left out.
+  // The overflow mark represents all requests that have separate records, so it does not count toward the limit and is never omitted.
   const added = [...listed.slice(Math.max(0, listed.length - room)), ...missing.filter(isMark)].map(renew);
   let version = 0;
-  // No two requests may have one version. They can if the namespace was created anew, and has counted from 1 again.
+  // Each request needs a distinct version. Versions can collide if the namespace was re-created and has counted from 1 again.
   return [...renewed, ...added]
     .sort((left, right) => left.version - right.version)
     .map((request) => {
@@ -67,8 +67,9 @@ export function withRestored(
 }
 
 /**
- * The version that a restored value must be above, if the register has reached `reached`. One that is behind its own past belongs to a
- * namespace that was created anew. The former one may have given out more versions than its backup shows, so the clock has to tell.
+ * The version that a restored value must exceed, given the register's current version `reached`. A register
+ * whose version is below that of its past belongs to a re-created namespace. The former namespace may have
+ * issued more versions than its backup shows, so the bound is derived from the clock.
  */
 export function restoredBase(reached: number, past: RegisterPast, wallMs: number): number {
   return reached >= past.version ? reached : Math.max(past.version, versionByClock(wallMs));

@@ -5,15 +5,15 @@ import type { Members } from './messages.ts';
 const FAILED = Symbol('failed');
 
 /**
- * The answers of the replicas to one Paxos message. Invariant: each store counts at most once, and only under the id by which it
- * was asked. Immutable.
+ * The replicas' responses to one Paxos message. Invariant: each store counts at most once, and only
+ * under the id to which the message was addressed. Immutable.
  */
 export interface Tally<Reply> {
   /** The replicas that were asked. */
   readonly members: Members;
   /** The quorum among all replicas of the key, including those that could not be asked because their ids are unknown. */
   readonly quorum: Quorum;
-  /** The answer of each of `members`, in the same order. `undefined` while the replica has not answered. */
+  /** The response (a reply or a failure) of each of `members`, in the same order. `undefined` while the response is pending. */
   readonly answers: readonly (Reply | typeof FAILED | undefined)[];
 }
 
@@ -22,8 +22,8 @@ export function startTally<Reply>(members: Members, quorum: Quorum): Tally<Reply
 }
 
 /**
- * Counts a reply, if `from` is the id of a store that was asked. Only a store's first reply counts, so that a quorum always consists of
- * distinct stores. A late reply still counts if the store was already noted as failed.
+ * Counts a reply, if `from` is the id of a store that was asked. Only a store's first reply counts, so that a quorum always
+ * consists of distinct stores. A late reply still counts if the store was already recorded as failed.
  */
 export function addReply<Reply>(tally: Tally<Reply>, from: StoreId, reply: Reply): Tally<Reply> {
   const at = tally.members.findIndex(({ id }) => id === from);
@@ -31,7 +31,7 @@ export function addReply<Reply>(tally: Tally<Reply>, from: StoreId, reply: Reply
   return withResponse(tally, at, reply);
 }
 
-/** Notes that a replica failed to answer. It may still have acted on the message: a failure never proves that nothing happened. */
+/** Records that a replica failed to reply. It may still have acted on the message: a failure never proves that nothing happened. */
 export function addFailure<Reply>(tally: Tally<Reply>, name: StoreName): Tally<Reply> {
   const at = tally.members.findIndex((member) => member.name === name);
   if (at < 0 || tally.answers[at] !== undefined) return tally;

@@ -1,9 +1,11 @@
+// The result (verdict) of applying a client's change to a register.
+
 import type { StoreId } from '../../base/ids.ts';
 import type { VersionVector } from '../../record/causality/version-vector.ts';
 import type { EditRejection } from '../../record/edits/edit-rejections.ts';
 
 export type VerdictKind =
-  /** The change was applied, and made a new version. */
+  /** The change was applied, and created a new version. */
   | 'changed'
   /** A delete found no live value. */
   | 'unchanged'
@@ -16,9 +18,9 @@ export type VerdictKind =
   | 'key-reused'
   /** Only a transaction can apply this request: see `overflowed-requests.ts`. */
   | 'too-many-requests'
-  /** A later write has taken the lane of this one: see `client-writes.ts`. This copy is not applied. */
+  /** A later write has taken over this write's lane (write slot): see `client-writes.ts`. This write is not applied. */
   | 'superseded'
-  /** The register cannot tell whether another copy of this write was applied. This copy is not applied. */
+  /** The register cannot determine whether a duplicate of this write was applied. This write is not applied. */
   | 'forgotten'
   | EditRejection;
 
@@ -31,13 +33,13 @@ export interface Verdict {
   readonly expiresAtMs: number | null;
   /** Whether there was a live value before. */
   readonly existed: boolean;
-  /** The store that made this version; `null` for a register never written. */
+  /** The store that created this version; `null` for a register that was never written. */
   readonly writer: StoreId | null;
   /**
-   * The session token stored with the current value, if that value caused the write to be refused (by a failed condition, say). The
-   * client's session must merge this token, because the refusal reveals the value just as a read does.
+   * The session token stored with the current value, if that value caused the write to be rejected (for example by a failed
+   * condition). The client's session must merge this token, because the rejection reveals the value just as a read does.
    */
   readonly seen: VersionVector;
-  /** The numbers after an increment (`Edited.counter`). If the increment was refused as out of bounds, the unchanged number. */
+  /** The resulting numbers of an increment (`Edited.counter`). If the increment was rejected as out of bounds, the unchanged number. */
   readonly counter?: string | undefined;
 }

@@ -5,8 +5,9 @@ import type { Values } from './evaluate.ts';
 import { ballotOf } from './markers.ts';
 
 /**
- * Checks an attempt before its first intent is sent, because afterwards any node may commit it. `ballots` are those under which the intents
- * will be proposed, in the order of the attempt's keys. The rules are those of docs/internals/transactions.md.
+ * Validates a transaction attempt before its first intent is sent, because afterwards any node may
+ * commit it. `ballots` are the ballots under which the intents will be proposed, in the order of the
+ * attempt's keys. The rule numbers refer to docs/internals/transactions.md.
  */
 export function assertProposable(
   attempt: TransactionAttempt,

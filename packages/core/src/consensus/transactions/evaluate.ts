@@ -22,9 +22,12 @@ import {
   type TransactionOutcome,
 } from './transaction.ts';
 
-/** An idempotency record keeps the values that its transaction has read and then replaced, if they fit in this size. */
+/** An idempotency record stores the values that its transaction read and then replaced, if they fit in this size. */
 export const IDEMPOTENCY_RECORD_BYTES_MAX = 64 * 1024;
-/** It keeps the values that were only read if all fit in this size. Otherwise a repeat gets those that their keys still have. */
+/**
+ * An idempotency record also stores the values that were only read, if all values fit in this size.
+ * Otherwise a retry gets only the values that are still unchanged.
+ */
 export const READ_VALUES_KEPT_BYTES_MAX = 1024;
 
 /** The values by key, none of which has an intent. A key without a row has a blank value, and an expired key has a tombstone. */
@@ -141,7 +144,10 @@ function resultsToStore(
   return bytesOf(kept) <= IDEMPOTENCY_RECORD_BYTES_MAX ? kept : results.map(bare);
 }
 
-/** No two values of a key have the same version, so a key that still has the version that was read has the value that was read. */
+/**
+ * Fills in the bodies that the idempotency record omitted. No two values of a key have the same version, so
+ * a key that still has the version that was read still has the value that was read.
+ */
 function withUnchangedValues(
   outcome: TransactionOutcome,
   { steps }: Transaction,

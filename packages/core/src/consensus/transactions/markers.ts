@@ -44,7 +44,10 @@ export function hasMarkers(value: RegisterValue | null): boolean {
   return markers !== undefined && (markers.intent !== undefined || markers.commitMarkers.length > 0);
 }
 
-/** Whether this value may be the first without the intent of a committed attempt. A backup holds such values back for a moment (rule 11). */
+/**
+ * Whether this value may be the key's first value without the intent of a committed attempt. A backup
+ * briefly delays such values (rule 11).
+ */
 export function mayResolveIntent(key: RecordKey, value: RegisterValue | null): boolean {
   if (!value?.markers) return false;
   return value.markers.commitMarkers.length > 0 || (isIdempotencyRecordKey(key) && !isBlank(value));

@@ -1,15 +1,20 @@
+// Binary codec for the causal metadata of a sibling (`causal-metadata.ts`).
+
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { type CausalMetadata, type Incarnation, NO_PATHS } from './causal-metadata.ts';
 import { readTime, readVector, writeTime, writeVector } from './vector-codec.ts';
 import { EMPTY_VECTOR } from './version-vector.ts';
 
-/** `CausalMetadata.wins` follow `CausalMetadata.disputed` in one list, above all digests. */
+/**
+ * `CausalMetadata.wins` are stored after `CausalMetadata.disputed` in one list, offset by this amount so that they are above all digests.
+ */
 const WINS_FROM = 2 ** 43;
 
 /**
- * Most causal metadata has only an incarnation with one beginning. It is one number: twice the age of that incarnation at `timeMs`, the
- * time of their sibling, which takes one byte for a new key. If the number is odd, the rest follows.
- * @throws RangeError if the incarnation begins after `timeMs`
+ * Most causal metadata consists only of an incarnation with a single start time. This short form is one
+ * number: twice the age of the incarnation at `timeMs`, the sibling's timestamp. It takes one byte for
+ * a new key. An odd number means that the remaining fields follow.
+ * @throws RangeError if the incarnation starts after `timeMs`
  */
 export function writeCausalMetadata(target: ByteWriter, causal: CausalMetadata, timeMs: number): void {
   const { incarnation, seen, disputed, wins, foldedMs } = causal;
@@ -35,7 +40,7 @@ export function readCausalMetadata(reader: ByteReader, timeMs: number): CausalMe
   return readLongCausalMetadata(reader, incarnation);
 }
 
-/** Checks causal metadata as `readCausalMetadata` does, without building the usual short form. */
+/** Validates causal metadata as `readCausalMetadata` does, without allocating an object for the common short form. */
 export function skipCausalMetadata(reader: ByteReader, timeMs: number): void {
   const { at } = reader;
   const head = reader.varint();

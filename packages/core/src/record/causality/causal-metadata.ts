@@ -1,10 +1,12 @@
-// What a write records of the key as it found it, so that a merge need not guess. Releases before 0.5.0 have written no causal metadata.
+// Causal metadata records the state in which a write found its key, so that a merge need not infer it.
+// Releases before 0.5.0 wrote no causal metadata.
 
 import type { VersionVector } from './version-vector.ts';
 
 /**
- * A key begins a new incarnation whenever a write finds it absent. An incarnation is named by the time of that write. The two times differ
- * if the writer saw several incarnations as one key, because regions had created it concurrently.
+ * One lifetime of a key. A new incarnation starts whenever a write finds the key absent, and is identified by the time of that
+ * write. The two times differ if the writer saw several incarnations as one key, because regions had created the key
+ * concurrently.
  */
 export interface Incarnation {
   readonly firstMs: number;
@@ -17,20 +19,24 @@ export const EARLIEST_INCARNATION: Incarnation = { firstMs: 0, lastMs: 0 };
 /** The causal metadata of a value or a tombstone. A change records only its incarnation. */
 export interface CausalMetadata {
   readonly incarnation: Incarnation;
-  /** The vector of the put's context, and what it has inherited from other siblings. It is empty if the key surely never had changes. */
+  /**
+   * The vector of the put's context, plus what the put inherited from other siblings. Empty if the key
+   * is known never to have had changes (CRDT entries).
+   */
   readonly seen: VersionVector;
   /**
-   * The digests of the paths that the replaced value had changed, in conflict with a change that the put has not seen. If the put sets such
-   * a field back, it has not left it alone.
+   * The digests of the paths that the replaced value had changed, in conflict with a change that the put has not seen. If the
+   * put sets such a field back to its earlier content, the field counts as changed rather than untouched.
    */
   readonly disputed: readonly number[];
   /**
-   * The last few fields that earlier puts had won against a change, as `digestOfWin` names them. A put that still holds such a value has only
-   * carried it along. So it loses to the successors of that change, as the earlier put would have. `UNKNOWN_DIGEST` says that its
-   * store lacked some of what the client had read, or that it hides changes which the client had not read. Any field may then be such a win.
+   * The last few fields in which earlier puts won against a change, identified by `digestOfWin`. A put that still holds
+   * such a value has merely carried it over. So it loses to the successors of that change, as the earlier put would
+   * have. `UNKNOWN_DIGEST` means that the put's store lacked some of what the client had read, or that the put hides
+   * changes which the client had not read. Any field may then be such a win.
    */
   readonly wins: readonly number[];
-  /** The time of the last write that has folded changes into this value, or 0. */
+  /** The time of the last write that folded changes into this value, or 0. */
   readonly foldedMs: number;
 }
 
@@ -48,7 +54,7 @@ export function sameIncarnation(one: Incarnation | undefined, other: Incarnation
   return one?.firstMs === other?.firstMs && one?.lastMs === other?.lastMs;
 }
 
-/** The times at which separate incarnations began, the earliest first. Incarnations that a writer has seen together are one. */
+/** The start times of the distinct incarnations, earliest first. Incarnations that a writer has seen together count as one. */
 export function startTimesOf(incarnations: readonly Incarnation[]): readonly number[] {
   const beginnings: number[] = [];
   let joinedUntilMs = -1;

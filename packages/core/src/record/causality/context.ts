@@ -17,41 +17,42 @@ export interface Context {
    * increments still count.
    */
   readonly totals?: Totals | undefined;
-  /** The same for the counters in fields, by the digests of their paths. It is empty if the client saw more than a context can hold. */
+  /** Like `totals`, for counters in fields, keyed by the digests of their paths. Empty if the client saw more than a context can hold. */
   readonly fieldTotals?: ReadonlyMap<number, Totals> | undefined;
   /**
-   * Set if the client replaces only one of the values of an object with changes. It is `BY_DOT`, or the digest of that value beside an empty
-   * vector.
+   * Set if the client replaces only one of the values of an object with changes. Either `BY_DOT`, or the
+   * digest of that value, in which case `vector` is empty.
    */
   readonly shownAs?: number | undefined;
-  /** Beside `BY_DOT`, if fields of the value were in conflict: the digest of the version that the client replaces (`Version.digest`). */
+  /** Set with `BY_DOT` if fields of the value were in conflict: the digest of the version that the client replaces (`Version.digest`). */
   readonly version?: number | undefined;
   /**
-   * What the writers of the values had seen, if `vector` lacks some of it. A write records that (`CausalMetadata.seen`), but
-   * neither waits for it nor replaces it. Beside `BY_DOT` it is also set if they had seen more than the writer of the client's value, which
-   * may then lack changes that they have replaced.
+   * The writes that the writers of the values had seen, if `vector` lacks some of them. A write records these
+   * (`CausalMetadata.seen`), but neither waits for them nor replaces them. With `BY_DOT`, this is also set if those writers had
+   * seen more than the writer of the client's value. That value may then lack changes that they have replaced.
    */
   readonly inherited?: VersionVector | undefined;
   /**
-   * The incarnation of the key that the client read, if the record had causal metadata. A store that lacks the record goes on with that
-   * incarnation.
+   * The incarnation of the key that the client read, if the record had causal metadata. A store that
+   * lacks the record continues that incarnation.
    */
   readonly incarnation?: SeenIncarnation | undefined;
 }
 
 export interface SeenIncarnation {
-  /** As `Incarnation.firstMs`. */
+  /** See `Incarnation.firstMs`. */
   readonly firstMs: number;
-  /** From when the key shows nothing: 0 if it is deleted, and infinite if it has no end. */
+  /** The time from which the key has no visible value: 0 if it is deleted, and infinity if it never expires. */
   readonly endMs: number;
 }
 
-/** As `shownAs`: the context is that of the whole read, and `own` names the value, unless only changes make it. */
+/** A value of `shownAs`: the context covers the whole read, and `own` identifies the value, unless the value consists only of changes. */
 export const BY_DOT = 1;
 
 /**
- * Added to the digest of a path in `fieldTotals` for the counts that the client's value does not include, because it is of another type, or
- * a sibling has taken them over. A store that lacks such a count must not mark it, because no value would keep its increments.
+ * Added to the digest of a path in `fieldTotals` for counts that the client's value does not include,
+ * because the value has another type or a sibling has taken over the counts. A store that lacks such a count
+ * must not mark it as replaced, because no value would keep its increments.
  */
 export const OF_OTHER_VALUE = 2 ** 42;
 

@@ -1,6 +1,6 @@
 import type { Sequence, StoreId } from '../../base/ids.ts';
 
-/** The unique name of one write: the store that accepted it from a client, and the sequence number that this store gave it. */
+/** The unique id of one write: the store that accepted it from a client, and the sequence number that this store assigned to it. */
 export interface Dot {
   readonly store: StoreId;
   readonly sequence: Sequence;
@@ -20,7 +20,7 @@ export function dotText(dot: Dot): string {
   return `${dot.store}:${dot.sequence}`;
 }
 
-/** The dot that comes so many sequences later at the same store. */
+/** The dot that is `count` sequence numbers later at the same store. */
 export function dotAfter(dot: Dot, count: number): Dot {
   return count === 0 ? dot : { store: dot.store, sequence: (dot.sequence + count) as Sequence };
 }

@@ -1,4 +1,4 @@
-/** The times in a record. */
+/** The timestamps in a record. */
 interface Timed {
   readonly siblings: readonly { readonly timeMs: number }[];
   readonly ledger: readonly { readonly sibling: { readonly timeMs: number } }[];
@@ -6,8 +6,8 @@ interface Timed {
 }
 
 /**
- * The highest timestamp: 48 bits of milliseconds, enough until the year 10889. Decoders refuse larger ones. Otherwise one bad
- * timestamp could leave no higher one for later writes of the record.
+ * The highest timestamp: 48 bits of milliseconds, enough until the year 10889. Decoders reject larger timestamps.
+ * Otherwise one bad timestamp could leave no higher value for later writes of the record.
  */
 export const TIME_MS_MAX = 2 ** 48 - 1;
 
@@ -21,7 +21,7 @@ export function nextTimeMs(wallMs: number, record: Timed | undefined): number {
   if (record) {
     for (const sibling of record.siblings) timeMs = Math.max(timeMs, sibling.timeMs + 1);
     for (const entry of record.ledger) timeMs = Math.max(timeMs, entry.sibling.timeMs + 1);
-    // Every edit leaves a change of the key itself, and the latest comes first.
+    // Every edit leaves a key-level change, and the latest such change is listed first.
     timeMs = Math.max(timeMs, (record.changes?.ofKey[0]?.timeMs ?? -1) + 1);
   }
   return Math.min(timeMs, TIME_MS_MAX);

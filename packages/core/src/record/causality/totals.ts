@@ -3,13 +3,13 @@ import type { Sequence, StoreId } from '../../base/ids.ts';
 import type { Amount } from '../values/amount.ts';
 import { readAmount, writeAmount } from './vector-codec.ts';
 
-/** How much of one store's share of a counter somebody has seen: the share was `total` after that store's write `sequence`. */
+/** An observation of one store's share of a counter: the share was `total` after that store's write `sequence`. */
 export interface Total {
   readonly sequence: Sequence;
   readonly total: Amount;
 }
 
-/** For each store, how much of its share of one counter somebody has seen. */
+/** The observed share of one counter, per store. */
 export type Totals = ReadonlyMap<StoreId, Total>;
 
 export const NO_TOTALS: Totals = new Map();

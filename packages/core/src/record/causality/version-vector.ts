@@ -8,7 +8,7 @@ import type { Dot } from './dot.ts';
  */
 export type VersionVector = ReadonlyMap<StoreId, Sequence>;
 
-/** A vector of which only single entries are read, so that it need not be built. */
+/** A vector that only supports looking up single entries, so that it need not be materialized. */
 export type VectorLookup = Pick<VersionVector, 'get'>;
 
 export const EMPTY_VECTOR: VersionVector = new Map();

@@ -1,3 +1,6 @@
+// Binary codec for a record (a replica's state for one eventual key), with helpers that inspect an
+// encoded record without fully decoding it.
+
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { NO_SEQUENCE, type Sequence, type StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -25,13 +28,13 @@ import { lastEndOf } from '../view/key-parts.ts';
  * encoding is canonical: equal records have equal bytes.
  */
 const RECORD_FORMAT = 1;
-/** The first byte of a record that has changes. Their pages follow the ledger. */
+/** The first byte of a record that has changes (CRDT entries). Their pages follow the ledger. */
 const FORMAT_WITH_CHANGES = 3;
 
 const FLAG_TOMBSTONE = 1;
 const FLAG_EXPIRES = 2;
 const FLAG_SESSION = 4;
-/** Nodes before protocol version 13 refuse a sibling with this flag, as one of an unknown type. */
+/** Nodes before protocol version 13 reject a sibling with this flag as having an unknown type. */
 const FLAG_CAUSAL_METADATA = 128;
 const TYPE_SHIFT = 3;
 /**
@@ -55,9 +58,8 @@ const LAST_COMPOSED = KNOWN_TYPES.indexOf(LIFETIME);
 const writer = new ByteWriter();
 
 /**
- * Encodes a record for disk and network. It refuses what `decodeRecord` would refuse, because a failed write is better than a
- * record that nobody can read.
- *
+ * Encodes a record for disk and network. Rejects anything that `decodeRecord` would reject, because a
+ * failed write is better than an unreadable record.
  * @throws RangeError if a time, sequence or text is out of range, or the vector does not include a dot
  */
 export function encodeRecord(record: VersionedRecord): Uint8Array {
@@ -166,7 +168,10 @@ function readLedger(reader: ByteReader, vector: VersionVector): readonly LedgerE
   return ledger;
 }
 
-/** Like `decodeRecord`, but also decodes all changes, and so finds damage in any of them. @throws MalformedBytes */
+/**
+ * Like `decodeRecord`, but also decodes all changes, and so detects corruption in any of them.
+ * @throws MalformedBytes
+ */
 export function decodeInFull(bytes: Uint8Array): VersionedRecord {
   const record = decodeRecord(bytes);
   if (record.changes && !coversAll(record.vector, changesIn(record.changes.pages)))
@@ -182,7 +187,7 @@ function hasRepeatedDots(siblings: readonly Sibling[], ledger: readonly LedgerEn
   return dots.size < siblings.length + ledger.length;
 }
 
-/** A sibling names its store by its place in the record's vector. */
+/** A sibling identifies its store by the store's index in the record's vector. */
 function storeAt(vector: VersionVector, place: number): StoreId | undefined {
   let at = 0;
   for (const store of vector.keys()) if (at++ === place) return store;
@@ -211,7 +216,10 @@ function readSibling(reader: ByteReader, vector: VersionVector): Sibling {
   return sibling;
 }
 
-/** Reads one entry of a record's vector. Replication needs no more to decide whether to send the record. @throws MalformedBytes */
+/**
+ * Reads one entry of a record's vector, which is all that replication needs to decide whether to send the record.
+ * @throws MalformedBytes
+ */
 export function decodeSequence(bytes: Uint8Array, store: StoreId): Sequence {
   const reader = new ByteReader(bytes);
   readFormat(reader);
@@ -274,7 +282,7 @@ export function mayHaveInternalTypes(bytes: Uint8Array): boolean {
     if (typeIn(bytes[reader.at] as number) >= FIRST_KIND) return true;
     skipSibling(reader);
   }
-  // Few records have a ledger, so answer `true` for any ledger instead of reading it.
+  // Few records have a ledger, so return `true` for any ledger instead of reading it.
   return reader.count() > 0;
 }
 

@@ -1,19 +1,21 @@
+// The reasons why an edit (a partial update) can be rejected, and the corresponding client errors.
+
 import { MeridianError } from '../../base/errors.ts';
 import { AMOUNT_DIGITS_MAX } from '../values/amount.ts';
 import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '../values/merge-json.ts';
 
-/** The most entries to which an edit lets a hash or set grow. Regions that add at the same time can leave more. */
+/** The maximum number of entries to which an edit may grow a hash or set. Concurrent additions in several regions can exceed it. */
 export const COLLECTION_ENTRIES_MAX = 10_000;
 
 /**
- * The reasons to refuse an edit:
+ * The reasons to reject an edit:
  * - `absent`: the key has no value to touch or merge into.
  * - `no-number`, `no-object`: an increment needs a number, and a change of fields needs a JSON object.
- * - `no-entry`: a hash takes only strings, and a set only `true`.
+ * - `no-entry`: a hash accepts only strings, and a set only `true`.
  * - `out-of-bounds`: the result of an increment would be outside the requested bounds.
  * - `out-of-range`: the step or the result of an increment has too many digits.
  * - `too-large`: a merge exceeds `MERGE_BYTES_MAX` or `PATCH_FIELDS_MAX`.
- * - `too-deep`: a field lies too deep in a large value (`SCANNED_BYTES_MAX`).
+ * - `too-deep`: a field is nested too deeply in a large value (`SCANNED_BYTES_MAX`).
  * - `too-many-entries`: a hash or set would exceed `COLLECTION_ENTRIES_MAX`.
  */
 const EDIT_REJECTIONS = [
@@ -33,7 +35,7 @@ export function isEditRejection(kind: string): kind is EditRejection {
   return (EDIT_REJECTIONS as readonly string[]).includes(kind);
 }
 
-/** The client's error for a refused edit. `value` is the current number, if an increment was out of bounds. */
+/** The client error for a rejected edit. `value` is the current number, if an increment was out of bounds. */
 export function editRejectionError(rejection: EditRejection, key: string, value?: string): MeridianError {
   switch (rejection) {
     case 'absent':

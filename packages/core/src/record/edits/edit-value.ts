@@ -1,4 +1,5 @@
-// Applies an edit to a single value, and gives the new value. Strong namespaces do that, because consensus puts their writes in order.
+// Applies an edit (a partial update) to a single value, and returns the new value. Used by strong
+// namespaces, where consensus orders the writes.
 
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { JSON_MEDIA } from '../../base/media-types.ts';
@@ -42,13 +43,16 @@ export interface PlainValue {
 }
 
 export interface Edited {
-  /** The new value. It is missing if the edit has taken the last entry of a hash or set. */
+  /** The new value. `undefined` if the edit has removed the last entry of a hash or set. */
   readonly value: PlainValue | undefined;
-  /** The number after an increment. After an increment of fields: their numbers in the order of its steps, separated by commas. */
+  /** The resulting number of an increment. For a field increment: the resulting numbers in the order of its steps, separated by commas. */
   readonly counter?: string | undefined;
 }
 
-/** Applies an edit at the time `wallMs` to `current`, the key's live value (`undefined` if it has none), or says why it is refused. */
+/**
+ * Applies an edit at the time `wallMs` to `current`, the key's live value (`undefined` if it has
+ * none), or returns the reason for rejecting it.
+ */
 export function editValue(
   current: PlainValue | undefined,
   edit: Edit,
@@ -63,7 +67,7 @@ export function editValue(
   return { value: { body, contentType, expiresAtMs } };
 }
 
-/** Applies several edits, one after another. If one is refused, so are all. */
+/** Applies several edits in order. If one edit is rejected, all are. */
 export function applyEditsInOrder(
   current: PlainValue | undefined,
   edits: readonly Edit[],
@@ -90,7 +94,7 @@ function increment(
   return { value, counter: amountText(after) };
 }
 
-/** The step of an increment. `undefined` if it or the sum with `before` has too many digits. */
+/** The step of an increment. `undefined` if the step or its sum with `before` has too many digits. */
 export function stepOf({ by }: Increment, before: Amount): Amount | undefined {
   const step = amountOf(String(by));
   return step !== undefined && isInRange(step) && isInRange(before + step) ? step : undefined;
@@ -135,7 +139,7 @@ function editJson(current: PlainValue | undefined, edit: Merge | FieldIncrement,
   return { body: mergeJson(json, patch) as Uint8Array, counter: counterOf(plan) };
 }
 
-/** A single value has no rivals, so the write that made it does not matter. */
+/** A placeholder write id. A single value has no concurrent versions, so the write that created it does not matter. */
 const ANY_WRITE = { dot: { store: '' as StoreId, sequence: 0 as Sequence }, timeMs: 0 };
 
 function editCollection(
@@ -156,7 +160,7 @@ function editCollection(
   return { body: base.with(new Map(changes)), counter: counterOf(plan) };
 }
 
-/** Names the fields one by one, because the argument may have further fields, or getters. */
+/** Copies field by field, because the argument may have additional fields, or getters. */
 function plainCopyOf({ body, contentType, expiresAtMs }: PlainValue): PlainValue {
   return { body, contentType, expiresAtMs };
 }
@@ -166,20 +170,23 @@ export function counterOf(plan: FieldPlan): string | undefined {
   return sumsOf(plan).map(amountText).join() || undefined;
 }
 
-/** Turns `Edited.counter` into what the client is told: the number, or an object with the counted fields. It is JSON in ASCII. */
+/** Converts `Edited.counter` to the result for the client: the number, or an object with the incremented fields, as ASCII-only JSON. */
 export function countedJsonOf(edit: Edit, counter: string | undefined): string | undefined {
   if (edit.kind !== 'increment-fields' || counter === undefined) return counter;
   const json = textOfUtf8(withLeaves(readFieldPatch(edit.steps), counter.split(',').map(asciiBytesOf).values()));
   return json.replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** The TTL that an edit names for a key, as an expiry time. `undefined` if it leaves the TTL as it is, or to the default. */
+/**
+ * The TTL that an edit explicitly sets on a key, as an expiry time. `undefined` if the edit keeps the
+ * current TTL or leaves it to the default.
+ */
 export function explicitExpiryOf(edit: Edit, isNew: boolean, wallMs: number): number | null | undefined {
   if (edit.kind === 'touch') return expiryOfTouch(edit, wallMs);
   return edit.ttlMs !== undefined && (isNew || edit.kind === 'merge') ? endOf(edit.ttlMs, wallMs) : undefined;
 }
 
-/** When a key expires after an edit. `current` is its value before, if it had one. */
+/** A key's expiry time after an edit. `current` is its previous value, if any. */
 export function expiryAfter(
   edit: Edit,
   current: Pick<PlainValue, 'expiresAtMs'> | undefined,
@@ -194,7 +201,7 @@ function expiryOfTouch({ ttlMs, expiresAtMs }: Touch, wallMs: number): number | 
   return expiresAtMs === undefined ? endOf(ttlMs, wallMs) : Math.min(expiresAtMs, TIME_MS_MAX);
 }
 
-/** The expiry time of a value that lives for `ttlMs` from `wallMs`. `null`, in and out, means that it never expires. */
+/** The expiry time of a value with a TTL of `ttlMs` from `wallMs`. `null`, as argument and as result, means no expiry. */
 export function endOf(ttlMs: number | null, wallMs: number): number | null {
   return ttlMs === null ? null : Math.min(Math.floor(wallMs) + ttlMs, TIME_MS_MAX);
 }

@@ -1,23 +1,26 @@
 import type { ObjectType } from '../values/object-types.ts';
 
 /**
- * A change of a key's value in place. The client need not read the value first, so it cannot overwrite what others write
- * meanwhile. TTLs are in milliseconds from the time of the edit, and `null` means for ever.
+ * A partial update of a key's value. The client need not read the value first, so it cannot overwrite concurrent
+ * writes. TTLs are in milliseconds from the time of the edit, and `null` means no expiry.
  */
 export type Edit = Increment | FieldIncrement | Touch | Merge;
 
-/** What the edits that can create a key have in common. */
+/** The fields shared by all edits that can create a key. */
 interface CreatingEdit {
   /** The namespace's default TTL, for a key that this edit creates without a `ttlMs`. The node fills it in. */
   readonly defaultTtlMs?: number | null | undefined;
 }
 
-/** Whether an edit gives a key a value if it has none. */
+/** Whether an edit creates the key if it has no value. */
 export function createsKey(edit: Edit): boolean {
   return edit.kind === 'merge' ? edit.create === true : edit.kind !== 'touch';
 }
 
-/** Whether release 0.3.0 knew the edit. The ids of such requests are stored in registers, so they are still made as it made them. */
+/**
+ * Whether release 0.3.0 supported this edit. The ids of such requests are stored in registers, so they
+ * must still be computed as that release computed them.
+ */
 export function isLegacyEdit(edit: Edit): boolean {
   if (edit.kind === 'merge')
     return !edit.create && edit.ttlMs === undefined && edit.type === undefined && edit.removeWith === undefined;
@@ -31,9 +34,12 @@ export interface Increment extends CreatingEdit {
   readonly kind: 'increment';
   /** The step, which may have a fraction. A string holds it as a JSON number, for more digits than a double has. */
   readonly by: number | string;
-  /** Refuses a value that has a fraction, as Redis's `INCR` does. */
+  /** Rejects a value that is not an integer, as Redis's `INCR` does. */
   readonly needsWhole?: boolean | undefined;
-  /** The lowest allowed result: below it, the increment is refused. `max` is the highest. Both are only for strong namespaces. */
+  /**
+   * The lowest allowed result: an increment that would go below it is rejected. `max` is the highest.
+   * Both apply only to strong namespaces.
+   */
   readonly min?: number | undefined;
   readonly max?: number | undefined;
   /** The TTL of the counter if this increment creates it. An existing counter keeps its expiry time. */
@@ -47,11 +53,11 @@ export interface FieldIncrement extends CreatingEdit {
   readonly steps: Uint8Array;
   /** The TTL of the key if this increment creates it. An existing key keeps its expiry time. */
   readonly ttlMs?: number | null | undefined;
-  /** The type that the object must have. Without it, any object will do, and a new one is a JSON object. */
+  /** The required type of the object. If unset, any object type is accepted, and a new object is a JSON object. */
   readonly type?: ObjectType | undefined;
 }
 
-/** Changes only how long the value lives. */
+/** Changes only the value's TTL. */
 export interface Touch {
   readonly kind: 'touch';
   readonly ttlMs: number | null;
@@ -64,12 +70,12 @@ export interface Merge extends CreatingEdit {
   readonly kind: 'merge';
   /** The merge patch, as the bytes of a JSON object. */
   readonly patch: Uint8Array;
-  /** The string that removes a field in this patch. With it, `null` is a value like any other. */
+  /** The string that removes a field in this patch. If set, `null` is an ordinary value. */
   readonly removeWith?: string | undefined;
-  /** Creates the key if it has no value. Such a merge also outlives a concurrent delete. */
+  /** Creates the key if it has no value. Such a merge also survives a concurrent delete. */
   readonly create?: boolean | undefined;
-  /** Gives the key a new TTL. Without it, the key keeps its expiry time. */
+  /** Gives the key a new TTL. If unset, the key keeps its expiry time. */
   readonly ttlMs?: number | null | undefined;
-  /** The type that the object must have. Without it, any object will do, and a new one is a JSON object. */
+  /** The required type of the object. If unset, any object type is accepted, and a new object is a JSON object. */
   readonly type?: ObjectType | undefined;
 }

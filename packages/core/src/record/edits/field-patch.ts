@@ -1,4 +1,4 @@
-// The fields that a merge or an increment of fields names, as a tree.
+// Parses the fields that a merge or a field increment addresses into a tree.
 
 import { JSON_DEPTH_MAX, JsonError, JsonScanner } from '../../base/json/scanner.ts';
 import { objectOfMembers, readObject, readQuotedName, readValue } from '../values/json-members.ts';
@@ -34,7 +34,7 @@ export function readFieldPatch(
   return patch;
 }
 
-/** A JSON object with the shape of `patch`, and with `leaves` in the order of its own leaves. */
+/** Builds a JSON object with the structure of `patch`, whose leaves are replaced, in order, by `leaves`. */
 export function withLeaves(patch: FieldPatch, leaves: Iterator<Uint8Array>): Uint8Array {
   const members = [...patch].map(
     ([name, member]) => [name, member instanceof Map ? withLeaves(member, leaves) : leaves.next().value] as const,

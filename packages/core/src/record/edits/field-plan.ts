@@ -1,3 +1,5 @@
+// Plans a merge or a field increment: computes the per-field steps that the edit applies to an object.
+
 import { textOfUtf8 } from '../../base/texts.ts';
 import { hasMoreThan } from '../objects/collection-size.ts';
 import type { FieldValue, ObjectNode, ShownObject } from '../objects/shown-object.ts';
@@ -10,10 +12,13 @@ import type { FieldIncrement, Merge } from './edit.ts';
 import { COLLECTION_ENTRIES_MAX, type EditRejection } from './edit-rejections.ts';
 import { type FieldPatch, readFieldPatch } from './field-patch.ts';
 
-/** Each field of an edit is stored with its whole path, so a long name counts once for every field below it. */
+/**
+ * Limits the total length of an edit's paths. Each field is stored with its full path, so a long name
+ * counts once for every field below it.
+ */
 export const PLAN_PATHS_LENGTH_MAX = 4 * 1024 * 1024;
 
-/** What an edit does to one field. `before` is what the field showed. */
+/** The effect of an edit on one field. `before` is the field's previously visible value. */
 export type FieldStep =
   | { readonly kind: 'set'; readonly path: Path; readonly value: Uint8Array | null; readonly before: FieldValue }
   | { readonly kind: 'count'; readonly path: Path; readonly by: Amount; readonly sum: Amount };
@@ -22,9 +27,9 @@ export interface FieldPlan {
   readonly patch: FieldPatch;
   /** Parents come before their members. No path occurs twice. */
   readonly steps: readonly FieldStep[];
-  /** How many levels of objects the patch has. */
+  /** The nesting depth of the patch. */
   readonly depth: number;
-  /** Whether the object may be longer afterwards, by more than the digits that a count gains. */
+  /** Whether the object may grow by more than the digits that a counter gains. */
   readonly mayGrow: boolean;
 }
 
@@ -32,8 +37,8 @@ const QUOTE = 0x22;
 const LETTER_T = 0x74;
 
 /**
- * Works out what a merge or an increment of fields does to an object, or why it is refused. An edit that names a type comes from the
- * Redis port, which has limits of its own.
+ * Computes what a merge or a field increment does to an object, or why it is rejected. An edit that
+ * specifies a type comes from the Redis port, which has its own limits.
  * @throws JsonError if the edit's JSON is not an object
  */
 export function planFields(object: ShownObject, edit: Merge | FieldIncrement): FieldPlan | EditRejection {
@@ -51,7 +56,7 @@ export function planFields(object: ShownObject, edit: Merge | FieldIncrement): F
   }
 }
 
-/** The new numbers of the fields in which a plan counts, in the order of its patch. */
+/** The new values of the fields that a plan increments, in the order of its patch. */
 export function sumsOf({ steps }: FieldPlan): readonly Amount[] {
   return steps.flatMap((step) => (step.kind === 'count' ? step.sum : []));
 }
@@ -68,7 +73,7 @@ class Planner {
   readonly #object: ShownObject;
   readonly #isCounting: boolean;
   #pathsLength = 0;
-  /** How many more fields the object has afterwards. It is used only for collections, which are flat. */
+  /** The net number of fields that the edit adds. Used only for collections (hashes and sets), which are flat. */
   #growth = 0;
 
   constructor(object: ShownObject, isCounting: boolean) {

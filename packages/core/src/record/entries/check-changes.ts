@@ -9,7 +9,8 @@ import { CrdtTable, changesIn } from './crdt-table.ts';
 import { isEarlyPath } from './early-marks.ts';
 
 /**
- * Checks every change of a record that comes from outside the cluster. Decoding checks much less, because nodes trust each other.
+ * Validates every change (CRDT entry) of a record that comes from outside the cluster. Decoding
+ * validates much less, because nodes trust each other.
  * @throws MalformedBytes unless a node could have written the table
  */
 export function checkChanges(table: CrdtTable, vector: VersionVector): void {

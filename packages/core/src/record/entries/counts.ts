@@ -1,10 +1,11 @@
-// How counts and marks add up. Each function takes the changes of one path.
+// Counter arithmetic. A *count* is one store's share of a counter, and a *mark* records how much of a count
+// a write has replaced. Each function takes the changes (CRDT entries) of one path.
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Amount } from '../values/amount.ts';
 import type { Count, CrdtEntry, Mark } from './crdt-entry.ts';
 
-/** The mark that has seen the most of a store's increments. */
+/** The mark that covers the most of a store's increments. */
 export function lastMarkOf(store: StoreId, changes: readonly CrdtEntry[]): Mark | undefined {
   let last: Mark | undefined;
   for (const change of changes)
@@ -12,7 +13,7 @@ export function lastMarkOf(store: StoreId, changes: readonly CrdtEntry[]): Mark 
   return last;
 }
 
-/** The counts with increments that no write has replaced, the latest first. */
+/** The counts that have increments which no write has replaced, latest first. */
 export function liveCounts(changes: readonly CrdtEntry[]): readonly Count[] {
   return changes.filter(
     (change): change is Count =>
@@ -31,14 +32,14 @@ export function sumOf(counts: readonly Count[], changes: readonly CrdtEntry[]): 
 }
 
 /**
- * Whether a mark has nothing left to subtract from. Only the marked store may drop it then, because only that store knows that it has not
- * counted on.
+ * Whether a mark has no count left to subtract from. Even then only the marked store may drop the
+ * mark, because only that store knows that it has made no further increments.
  */
 export function isFinished(mark: Mark, changes: readonly CrdtEntry[]): boolean {
   return !liveCounts(changes).some(({ dot, start }) => dot.store === mark.of && start <= mark.upTo);
 }
 
-/** What a store no longer needs of one path: its finished marks, and its counts that they hide. */
+/** The changes of one path that a store no longer needs: its finished marks, and its counts that these marks hide. */
 export function finishedBy(store: StoreId, changes: readonly CrdtEntry[]): readonly CrdtEntry[] {
   if (!lastMarkOf(store, changes)) return [];
   const standing = liveCounts(changes);
@@ -49,7 +50,7 @@ export function finishedBy(store: StoreId, changes: readonly CrdtEntry[]): reado
   );
 }
 
-/** Whether the changes of a field give it a value by themselves. */
+/** Whether a field's changes alone give it a value. */
 export function givesValue(changes: readonly CrdtEntry[]): boolean {
   return changes.some((one) => one.kind === 'field' && one.value !== null) || liveCounts(changes).length > 0;
 }

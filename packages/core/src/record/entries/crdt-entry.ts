@@ -1,5 +1,5 @@
-// What edits add to a record of an eventual namespace. docs/internals/changes.md has the rules. An end is a time in milliseconds since
-// 1970, or `NEVER`.
+// A CRDT entry, also called a *change*: what an edit (partial update) adds to a record of an eventual namespace.
+// docs/internals/changes.md has the rules. An *end* (`endMs`) is an expiry time in milliseconds since 1970, or `NEVER`.
 
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import type { Incarnation } from '../causality/causal-metadata.ts';
@@ -16,70 +16,76 @@ interface EntryBase {
   readonly path: Path;
   readonly dot: Dot;
   readonly timeMs: number;
-  /** Marks have none, because they outlast the incarnations of a key. Neither have the changes of release 0.4.0. */
+  /** Unset for marks, because they outlive the incarnations of a key. Also unset for changes written by release 0.4.0. */
   readonly incarnation?: Incarnation | undefined;
 }
 
 /** Sets a field, or removes it. */
 export interface FieldEntry extends EntryBase {
   readonly kind: 'field';
-  /** JSON, or `null` for a removal. The only object is `{}`: the members of an object are changes of their own. */
+  /** JSON, or `null` for a removal. The only object stored here is `{}`: an object's members are separate changes. */
   readonly value: Uint8Array | null;
-  /** Fields that no value has are shown in the order of their places, which is the order in which they were added. */
+  /** The field's position in insertion order. Fields that are in no stored value are shown in this order. */
   readonly place: number;
-  /** The digest of what the writer saw in the field. If a concurrent put has the same there, that put has left the field alone. */
+  /**
+   * The digest of the field's content as the writer saw it. A concurrent put that has the same content
+   * in this field has left the field unchanged.
+   */
   readonly was: number;
-  /** The changes that this field had before, each with its `was`, the oldest first. A put may have read the field before any of them. */
+  /** The field's previous changes, each with its `was`, oldest first. A put may have read the field before any of them. */
   readonly earlier: readonly { readonly dot: Dot; readonly was: number }[];
-  /** The values that the writer had seen. */
+  /** The dots of the values that the writer had seen. */
   readonly over: readonly Dot[];
-  /** Whether this removes a field that none of those values has. It then matters only to a concurrent put, and is not kept for long. */
+  /**
+   * Whether this removes a field that none of the values in `over` has. Such a removal matters only to a
+   * concurrent put, and is not kept for long.
+   */
   readonly isSpare: boolean;
 }
 
-/** One store's share of a counter. Each increment replaces it by one with a new dot. */
+/** One store's share of a counter. Each increment replaces it with a count that has a new dot. */
 export interface Count extends EntryBase {
   readonly kind: 'count';
   /** The sequence of the first increment. A store starts a new count after its previous one was replaced. */
   readonly start: Sequence;
   /** The sum of the store's increments since `start`. */
   readonly total: Amount;
-  /** The totals before the last few increments, the oldest first. Only an object that has had more counts than a context can carry has them. */
+  /** The totals before the last few increments, oldest first. Present only if the object has had more counts than a context can carry. */
   readonly earlier: readonly Total[];
   readonly place: number;
-  /** When the key would have ended as the writer saw it. Only a count of the key itself has an end and a session. */
+  /** The key's expiry time as the writer saw it. Only a key-level count has an expiry time and a session. */
   readonly endMs: number;
   readonly session: VersionVector;
 }
 
-/** Says that a write has replaced the count of the store `of`, which was `total` after that store's write `upTo`. */
+/** Records that a write has replaced the count of the store `of`, which was `total` after that store's write `upTo`. */
 export interface Mark extends EntryBase {
   readonly kind: 'mark';
   readonly of: StoreId;
   readonly upTo: Sequence;
   readonly total: Amount;
-  /** Set if nobody knew that total, so that `total` is a later one. The field then shows the count as a conflict. */
+  /** Set if the exact total was unknown, so that `total` is a later total. The field then shows the count as a conflict. */
   readonly isInexact?: boolean | undefined;
 }
 
-/** Says when the whole key ends. It holds no value, so it cannot bring back one that was replaced. */
+/** Sets the expiry time of the whole key. It holds no value, so it cannot resurrect a replaced value. */
 export interface TtlEntry extends EntryBase {
   readonly kind: 'ttl';
   readonly endMs: number;
-  /** Whether the edit that created the key named no TTL. Such a TTL gives way to any other. */
+  /** Whether the edit that created the key specified no TTL. Any other TTL overrides an implied TTL. */
   readonly isImplied: boolean;
-  /** The values that the writer had seen. They end with the TTL even if their own was longer. */
+  /** The dots of the values that the writer had seen. They expire with this TTL even if their own TTL was longer. */
   readonly over: readonly Dot[];
   readonly session: VersionVector;
 }
 
-/** Stands for the last edit of an object's fields. A creation also makes the object exist without a value. */
+/** Represents the last edit of an object's fields. A `creation` also makes the object exist without a stored value. */
 export interface Stamp extends EntryBase {
   readonly kind: 'creation' | 'stamp';
   readonly type: ObjectType;
-  /** When the key would have ended as the writer saw it. */
+  /** The key's expiry time as the writer saw it. */
   readonly endMs: number;
-  /** What the sessions of this edit and of those before it had seen. */
+  /** The merged session tokens of this edit and the edits before it. */
   readonly session: VersionVector;
 }
 
@@ -93,7 +99,7 @@ export function expiryOfEnd(endMs: number): number | null {
   return endMs === NEVER ? null : endMs;
 }
 
-/** Orders changes by path, and those of one path with the latest first. It returns 0 only for copies of one change. */
+/** Orders changes by path, and latest first within a path. Returns 0 only for copies of the same change. */
 export function compareChanges(left: CrdtEntry, right: CrdtEntry): number {
   if (left.path !== right.path) return left.path < right.path ? -1 : 1;
   return right.timeMs - left.timeMs || compareDots(right.dot, left.dot) || compareTexts(rankOf(left), rankOf(right));
@@ -107,7 +113,7 @@ function compareTexts(left: string, right: string): number {
   return left === right ? 0 : left < right ? -1 : 1;
 }
 
-/** Divides sorted changes into those of each path. */
+/** Groups sorted changes by path. */
 export function* byPath(changes: Iterable<CrdtEntry>): Generator<readonly CrdtEntry[]> {
   let group: CrdtEntry[] = [];
   for (const change of changes) {

@@ -1,3 +1,5 @@
+// A page of a record's changes (CRDT entries), and its binary codec. Pages are decoded lazily.
+
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { textOfUtf8, utf8BytesOf } from '../../base/texts.ts';
@@ -9,26 +11,25 @@ import { KEY_PATH, OBJECT_TYPES, type Path } from '../values/paths.ts';
 import { givesValue, isFinished } from './counts.ts';
 import { byPath, type CrdtEntry, NEVER } from './crdt-entry.ts';
 
-/** What a page says about its changes at its start, so that most questions about a large object need not decode them. */
+/** The summary at the start of a page, which lets most queries about a large object avoid decoding the page's changes. */
 export interface PageSummary {
   readonly changes: number;
-  /** How many paths have a value by these changes alone. */
+  /** The number of paths that these changes alone give a value. */
   readonly names: number;
   /** The highest `place` of a change. */
   readonly lastPlace: number;
   readonly spareRemovals: number;
-  /** How many counts and marks of fields there are. */
+  /** The number of field-level counts and marks. */
   readonly tallies: number;
-  /** The stores that have finished marks of fields here (`isFinished`). */
+  /** The stores that have finished field-level marks in this page (`isFinished`). */
   readonly finished: readonly StoreId[];
 }
 
 /**
- * A run of sorted changes, in the form in which records store them. It is decoded only when somebody asks for its changes, and equal
- * changes have equal bytes.
- *
- * The bytes are: the summary, the first path, the ids of the stores that the changes name, the other paths as one text, and the changes.
- * Each getter throws `MalformedBytes` if they are damaged.
+ * A run of sorted changes, in the form in which records store them. It is decoded only when its
+ * changes are accessed, and equal changes have equal bytes.
+ * The layout is: the summary, the first path, the ids of the stores that the changes refer to, the other paths as
+ * one string, and the changes. Each getter throws `MalformedBytes` if the bytes are corrupt.
  */
 export class CrdtPage {
   readonly bytes: Uint8Array;
@@ -67,18 +68,18 @@ export class CrdtPage {
   }
 }
 
-/** The first byte of a change has its index in this list, and the flags below. */
+/** The first byte of a change holds the index of its kind in this list, and the flags below. */
 const KINDS = ['field', 'count', 'mark', 'ttl', 'creation', 'stamp'] as const;
 const KIND_MASK = 7;
-/** These bytes stand between changes. They give an incarnation to all changes after them, or take it away. */
+/** These tag bytes appear between changes. They set or clear the incarnation of all following changes. */
 const INCARNATION = 7;
 const NO_INCARNATION = 6;
 const REMOVES = 8;
-/** A removal is spare, a TTL is implied, or a mark is inexact. */
+/** Set if a removal is spare (`isSpare`), a TTL is implied, or a mark is inexact. */
 const IS_WEAK = 16;
 const ENDS = 32;
 const HAS_SESSION = 64;
-/** The path differs from that of the change before, and its length follows. */
+/** The path differs from the previous change's path, and its length follows. */
 const NEW_PATH = 128;
 
 const NO_STORES: readonly StoreId[] = [];
@@ -186,7 +187,7 @@ function readSummary(reader: ByteReader): PageSummary {
   };
 }
 
-/** The stores that the changes name, in the order in which they first occur. */
+/** The stores that the changes refer to, in order of first occurrence. */
 function storesIn(changes: readonly CrdtEntry[]): readonly StoreId[] {
   const stores: StoreId[] = [];
   const add = (store: StoreId): unknown => stores.includes(store) || stores.push(store);
@@ -215,7 +216,7 @@ function writeText(text: string): void {
 
 function readText(reader: ByteReader): string {
   const from = reader.at;
-  // The paths in the page of the key itself are empty, and every increment reads that page.
+  // Fast path: the paths in the key-level page are empty, and every increment reads that page.
   if (reader.uint8() === 0) return '';
   reader.rewind(from);
   return textOfUtf8(reader.blob());

@@ -1,20 +1,21 @@
+// The paged, immutable table that holds a record's changes (CRDT entries).
+
 import { KEY_PATH, type Path } from '../values/paths.ts';
 import { type CrdtEntry, compareChanges } from './crdt-entry.ts';
 import { CrdtPage, type PageSummary } from './crdt-page.ts';
 
-/** A page has this many paths on average. Records depend on the number, so it must never change. */
+/** The average number of paths per page. Stored records depend on this number, so it must never change. */
 const PAGE_PATHS = 32;
 
-/** A stretch of a table that is being built: a page that stays as it is, or sorted changes. */
+/** A section of a table under construction: a page that stays unchanged, or sorted changes. */
 export type Piece = CrdtPage | readonly CrdtEntry[];
 
 const NONE: readonly CrdtEntry[] = [];
 
 /**
- * The changes of a record, sorted by `compareChanges` and cut into pages. It is immutable.
- *
- * Invariant: only the paths decide where a page begins (`startsPage`), not the history of the table. So equal changes make equal pages on
- * every replica, and a write or a merge leaves the pages alone that it does not touch.
+ * The changes of a record, sorted by `compareChanges` and split into pages. Immutable.
+ * Invariant: page boundaries depend only on the paths (`startsPage`), not on the table's history. So equal changes
+ * produce equal pages on every replica, and a write or a merge reuses the pages that it does not touch.
  */
 export class CrdtTable {
   static readonly EMPTY = new CrdtTable([]);
@@ -25,7 +26,7 @@ export class CrdtTable {
     this.pages = pages;
   }
 
-  /** Builds a table from pieces that follow each other in the order of their paths. */
+  /** Builds a table from consecutive pieces, ordered by path. */
   static of(given: readonly Piece[]): CrdtTable {
     const pieces = given.filter((piece) => piece instanceof CrdtPage || piece.length > 0);
     const pages: CrdtPage[] = [];
@@ -58,13 +59,13 @@ export class CrdtTable {
     return this.pages.reduce((sum, { bytes }) => sum + bytes.length, 0);
   }
 
-  /** The changes of the key itself. They fill the first page. */
+  /** The key-level changes. They make up the first page. */
   get ofKey(): readonly CrdtEntry[] {
     const [first] = this.pages;
     return first?.firstPath === KEY_PATH ? first.changes : NONE;
   }
 
-  /** The pages with the changes of all fields, or of those that begin with `root`. */
+  /** The pages with the changes of all fields, or of the fields whose paths start with `root`. */
   pagesOfFields(root?: Path): readonly CrdtPage[] {
     if (root === undefined) return this.ofKey.length > 0 ? this.pages.slice(1) : this.pages;
     const after = String.fromCharCode(root.charCodeAt(0) + 1);
@@ -87,7 +88,7 @@ export class CrdtTable {
       }
   }
 
-  /** A table without `removed`, which must be objects that this table has given out, and with `added`. */
+  /** Returns a table without `removed` and with `added`. The `removed` changes must be objects obtained from this table. */
   with(removed: ReadonlySet<CrdtEntry>, added: readonly CrdtEntry[]): CrdtTable {
     if (removed.size === 0 && added.length === 0) return this;
     const touched = new Map<number, CrdtEntry[]>();
@@ -104,12 +105,12 @@ export class CrdtTable {
     return CrdtTable.of(pieces);
   }
 
-  /** A table with the changes that pass `isKept`. It is this table if all do. */
+  /** Returns a table with the changes that pass `isKept`, or this same table if all pass. */
   filter(isKept: (change: CrdtEntry) => boolean): CrdtTable {
     return this.with(new Set(changesIn(this.pages).filter((change) => !isKept(change))), NONE);
   }
 
-  /** How many pages begin at `path` or before it. */
+  /** The number of pages that start at or before `path`. */
   #pagesUpTo(path: Path): number {
     let [low, high] = [0, this.pages.length];
     while (low < high) {
@@ -127,18 +128,20 @@ export function changesIn(pages: readonly CrdtPage[]): readonly CrdtEntry[] {
   return changes;
 }
 
-/** Adds up one figure of the pages' summaries. */
+/** Sums one statistic over the pages' summaries. */
 export function totalOf(pages: readonly CrdtPage[], stat: Exclude<keyof PageSummary, 'finished'>): number {
   return pages.reduce((sum, { summary }) => sum + summary[stat], 0);
 }
 
-/** Whether a page can stay as it is between the changes before it and the next piece. Two pages always have a border between them. */
+/**
+ * Whether a page can be reused unchanged between the changes before it and the next piece. Two pages always have a boundary between them.
+ */
 function canReusePage(before: readonly CrdtEntry[], page: CrdtPage, next: Piece | undefined): boolean {
   if (before.length > 0 && !startsPage(before.at(-1)?.path, page.firstPath)) return false;
   return !next || next instanceof CrdtPage || startsPage(page.firstPath, (next[0] as CrdtEntry).path);
 }
 
-/** A page begins where the type of object changes, and at paths whose hash says so. */
+/** A new page starts where the object type changes, and at paths selected by their hash. */
 function startsPage(previous: Path | undefined, path: Path): boolean {
   if (previous === undefined || previous[0] !== path[0]) return true;
   if (previous === path) return false;

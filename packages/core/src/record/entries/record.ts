@@ -1,3 +1,5 @@
+// The data model of a record, a replica's state for one eventual key: its version vector, siblings, ledger and changes (CRDT entries).
+
 import type { CausalMetadata } from '../causality/causal-metadata.ts';
 import { compareDots, type Dot } from '../causality/dot.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
@@ -16,8 +18,8 @@ export interface Sibling {
    */
   readonly contentType: string;
   /**
-   * When the value expires, in milliseconds since 1970 by the cluster's clock. `null` if it never does. A tombstone that replaced changes
-   * says here when the deleted key would have ended.
+   * When the value expires, in milliseconds since 1970 on the cluster clock. `null` if it never does. For a
+   * tombstone that replaced changes, the time at which the deleted key would have expired.
    */
   readonly expiresAtMs: number | null;
   /**
@@ -35,7 +37,7 @@ export interface Sibling {
 export interface LedgerEntry {
   readonly sibling: Sibling;
   readonly hiddenAtMs: number;
-  /** The entry expires once a write of the record has at least this timestamp. No local clock decides, so all replicas agree. */
+  /** The entry expires once a write of the record has at least this timestamp. No local clock is involved, so all replicas agree. */
   readonly keepUntilMs: number;
 }
 
@@ -51,7 +53,7 @@ export interface VersionedRecord {
   readonly vector: VersionVector;
   readonly siblings: readonly Sibling[];
   readonly ledger: readonly LedgerEntry[];
-  /** What edits have changed in place. It is missing if there are no such changes, and never empty. */
+  /** The CRDT entries written by partial updates. Unset if there are none, and never empty. */
   readonly changes?: CrdtTable | undefined;
 }
 
@@ -67,14 +69,17 @@ export function isLive(sibling: Pick<Sibling, 'body' | 'expiresAtMs'>, wallMs: n
   return sibling.body !== null && (sibling.expiresAtMs === null || sibling.expiresAtMs > wallMs);
 }
 
-/** The highest time of the record's values, tombstones and changes. Every edit leaves a change of the key itself, so those suffice. */
+/**
+ * The highest timestamp among the record's values, tombstones and changes. Every edit leaves a
+ * key-level change, so checking key-level changes is enough.
+ */
 export function lastTimeOf({ siblings, changes }: Pick<VersionedRecord, 'siblings' | 'changes'>): number | undefined {
   const ofSibling = siblings[0]?.timeMs;
   const ofChange = changes?.ofKey[0]?.timeMs;
   return ofChange === undefined ? ofSibling : Math.max(ofChange, ofSibling ?? 0);
 }
 
-/** Sets the changes of a record, and leaves them out if there are none. */
+/** Returns the record with these changes, omitting the field if there are none. */
 export function withChanges(
   { vector, siblings, ledger }: VersionedRecord,
   changes: CrdtTable | undefined,
@@ -82,7 +87,10 @@ export function withChanges(
   return changes && !changes.isEmpty ? { vector, siblings, ledger, changes } : { vector, siblings, ledger };
 }
 
-/** Whether any write of the record has left causal metadata. Every edit leaves a change of the key itself, so those suffice. */
+/**
+ * Whether any write of the record has left causal metadata. Every edit leaves a key-level change, so
+ * checking key-level changes is enough.
+ */
 export function hasCausalMetadata({ siblings, changes }: VersionedRecord): boolean {
   return siblings.some(({ causal }) => causal) || (changes?.ofKey.some(({ incarnation }) => incarnation) ?? false);
 }

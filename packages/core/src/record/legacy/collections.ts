@@ -11,7 +11,7 @@ import { FieldMap } from './field-map.ts';
 
 /**
  * Merges the concurrent versions of a collection.
- * @throws as `FieldMap.merged`
+ * @throws the same errors as `FieldMap.merged`
  */
 export function fieldMapOf(
   versions: readonly (TypedBytes & { readonly dot: Dot; readonly timeMs: number })[],

@@ -13,20 +13,18 @@ const ENTRIES_OF_FIELD_MAX = 1_000;
 const SEEN_STORES_MAX = 10_000;
 
 /**
- * A hash or set as release 0.3.0 stored it, whose concurrent versions are merged field by field. It is an observed-remove map without
- * tombstones (Bieniusa et al., *An optimized conflict-free replicated set*, 2012).
- *
- * Invariant: each field names the write that set it, and each version lists the writes that its writer had seen. So if a version lacks a
- * field whose write its writer had seen, that writer removed the field.
- *
- * Stores keep concurrent versions side by side, as for any other key. Readers merge them.
+ * A hash or set as release 0.3.0 stored it, whose concurrent versions are merged field by field. It is an
+ * observed-remove map without tombstones (Bieniusa et al., *An optimized conflict-free replicated set*, 2012).
+ * Invariant: each field identifies the write that set it, and each version lists the writes that its writer had seen.
+ * So if a version lacks a field whose write its writer had seen, that writer removed the field.
+ * Stores keep concurrent versions as siblings, as for any other key. Readers merge them.
  */
 export class FieldMap {
   #fields = new Map<string, readonly Entry[]>();
 
   /**
    * Merges the concurrent versions of a key.
-   * @throws SyntaxError, TypeError for a damaged version; RangeError for too many entries
+   * @throws SyntaxError, TypeError for a corrupt version; RangeError for too many entries
    */
   static *merged(versions: Iterable<FieldVersion>): Coroutine<FieldMap> {
     const found = new FoundEntries();
@@ -153,7 +151,7 @@ class FoundEntries {
   }
 }
 
-/** A store id longer than this shows that a version is damaged. Real ids are far shorter. */
+/** A store id longer than this indicates a corrupt version. Real ids are far shorter. */
 const STORE_LENGTH_MAX = 256;
 
 function isCorrupt(write: LegacyFieldWrite | undefined): boolean {

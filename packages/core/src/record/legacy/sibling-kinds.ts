@@ -105,7 +105,7 @@ export function plainOf(sibling: Sibling): Sibling {
   return { ...sibling, body, contentType };
 }
 
-/** Whether the value of a sibling is compressed, that is, stored compressed (`record/values/compressed-value.ts`). */
+/** Whether a sibling's value is stored compressed (`record/values/compressed-value.ts`). */
 export function isCompressed(sibling: Sibling): boolean {
   return (sibling.contentType === OVERWRITE ? overwriteIn(sibling) : sibling).contentType === COMPRESSED;
 }

@@ -7,13 +7,13 @@ import { plainBytesOf } from '../values/compressed-value.ts';
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Orders the forms of one write, the better first, so that all replicas keep the same one. It returns 0 only for equal forms. Forms differ
- * for these reasons:
- * - A write folds changes into a value that it keeps. The later form is better.
- * - An import has lost the causal metadata of a value. The form with causal metadata is better.
- * - An edit blanks the fields of a value that it removes. The shorter form is better.
- * - An import brings a value uncompressed that others hold compressed. The compressed form is better.
- * - Two stores move a value to the ledger, each with the changes and the TTL that it knows. Either will do.
+ * Orders the forms (stored variants) of one write, preferred form first, so that all replicas keep the
+ * same form. Returns 0 only for equal forms. Forms differ for these reasons:
+ * - A write folds changes into a value that it keeps. The later form is preferred.
+ * - An import has lost the causal metadata of a value. The form with causal metadata is preferred.
+ * - An edit blanks the fields that it removes from a value. The shorter form is preferred.
+ * - An import supplies an uncompressed value that other replicas hold compressed. The compressed form is preferred.
+ * - Two stores move a value to the ledger, each with the changes and the TTL that it knows. Either form is acceptable.
  */
 export function compareForms(one: Sibling, other: Sibling): number {
   if (one === other) return 0;
@@ -31,7 +31,7 @@ export function compareForms(one: Sibling, other: Sibling): number {
 
 const writer = new ByteWriter();
 
-/** Two stores can fold a value in the same millisecond. */
+/** The final tie-breaker, because two stores can fold a value in the same millisecond. */
 function compareCausalMetadata(one: Sibling, other: Sibling): number {
   if (!one.causal?.foldedMs || !other.causal) return 0;
   writeCausalMetadata(writer, one.causal, one.timeMs);

@@ -8,7 +8,7 @@ import { compareSiblings, type LedgerEntry, type Sibling } from '../entries/reco
 import { plainBytesOf } from '../values/compressed-value.ts';
 import { compareForms } from './forms.ts';
 
-/** The most hidden values (losers of last-writer-wins conflicts) that a key keeps. Beyond that, the oldest are dropped. */
+/** The maximum number of hidden values (losers of last-writer-wins conflicts) per key. Beyond that, the oldest are dropped. */
 export const LEDGER_ENTRIES_MAX = 100;
 /** Limits the hidden values of one key, so that they cannot make its record too large to send. */
 export const LEDGER_BYTES_MAX = 16 * 1024 * 1024;
@@ -18,7 +18,7 @@ export interface LedgerPolicy {
   readonly keepMs: number;
 }
 
-/** The entry for a value that a write with the timestamp `timeMs` moves to the ledger, when the wall clock says `wallMs`. */
+/** Builds the entry for a value that a write with the timestamp `timeMs` moves to the ledger, at wall-clock time `wallMs`. */
 export function ledgerEntryOf(
   { causal: _causal, ...sibling }: Sibling,
   timeMs: number,
@@ -70,8 +70,8 @@ export function ledgerOf(entries: readonly LedgerEntry[], lastTimeMs: number | u
 }
 
 /**
- * Chooses between two ledger entries for the same write. The earlier one stays: a later version of an object may lack a field that this
- * write had lost.
+ * Chooses between two ledger entries for the same write. The earlier entry is kept, because a later
+ * version of an object may lack a field in which this write lost.
  */
 function preferredEntry(one: LedgerEntry, other: LedgerEntry): LedgerEntry {
   const order =

@@ -1,3 +1,5 @@
+// Merges the changes (CRDT entries) of two records, skipping the pages that both have in common.
+
 import { sameBytes } from '../../base/bytes.ts';
 import { invariant } from '../../base/invariant.ts';
 import { type CrdtEntry, compareChanges } from '../entries/crdt-entry.ts';
@@ -7,7 +9,7 @@ import { CrdtTable, changesIn, type Piece } from '../entries/crdt-table.ts';
 /** One side of a merge. */
 export interface MergeSide {
   readonly changes: CrdtTable | undefined;
-  /** Whether this side has seen the write that made a change. If it lacks the change then, that was replaced. */
+  /** Whether this side has seen the write that made a change. If it has, but lacks the change, the change was replaced. */
   readonly hasSeen: (change: CrdtEntry) => boolean;
 }
 
@@ -16,11 +18,13 @@ export interface MergedChanges {
   /** Whether the result equals the local changes. */
   readonly isLocal: boolean;
   readonly isIncoming: boolean;
-  /** Whether the merge has brought together changes that set one field to different values. */
+  /** Whether the merge combined conflicting changes, which set one field to different values. */
   readonly hasRivals: boolean;
 }
 
-/** Merges the changes of two records as siblings are merged: one stays if the other side has it too, or has not seen its dot. */
+/**
+ * Merges the changes of two records by the same rule as siblings: a change is kept if the other side has it too, or has not seen its dot.
+ */
 export function mergeChanges(local: MergeSide, incoming: MergeSide): MergedChanges {
   const outcome = { isLocal: true, isIncoming: true, hasRivals: false };
   const pieces = alignedPages(local.changes?.pages ?? [], incoming.changes?.pages ?? []).map((stretch): Piece => {
@@ -46,7 +50,7 @@ export function mergeChanges(local: MergeSide, incoming: MergeSide): MergedChang
   return { ...outcome, changes: changes?.isEmpty ? undefined : changes };
 }
 
-/** The pages in which two tables differ, between two pages that they share. */
+/** A run of pages in which two tables differ, between two pages that they share. */
 interface Difference {
   readonly own: CrdtPage[];
   readonly theirs: CrdtPage[];
@@ -78,7 +82,10 @@ function alignedPages(own: readonly CrdtPage[], theirs: readonly CrdtPage[]): re
   return stretches;
 }
 
-/** Walks through two sorted lists, and yields each change once: on both sides if both have it. */
+/**
+ * Walks two sorted lists in step, and yields each change once, as an (own, theirs) pair. Both elements
+ * are set if both lists have the change.
+ */
 function* paired(
   own: readonly CrdtEntry[],
   theirs: readonly CrdtEntry[],

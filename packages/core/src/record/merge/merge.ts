@@ -1,3 +1,5 @@
+// Merges two replicas' records of an eventual key.
+
 import { sameDot } from '../causality/dot.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VectorLookup } from '../causality/version-vector.ts';
 import {
@@ -17,21 +19,21 @@ export interface MergeOutcome {
   readonly record: VersionedRecord;
   /** Whether the merge changed the local record, so that `record` must be stored. */
   readonly changed: boolean;
-  /** Whether `record` equals the incoming one, so that its bytes can be stored as they are. */
+  /** Whether `record` equals the incoming record, so that the incoming bytes can be stored unchanged. */
   readonly isIncoming: boolean;
-  /** Whether the merge has brought together changes that set one field to different values. */
+  /** Whether the merge combined conflicting changes, which set one field to different values. */
   readonly hasRivals: boolean;
 }
 
 const NO_CHANGES: MergedChanges = { changes: undefined, isLocal: true, isIncoming: true, hasRivals: false };
 
 /**
- * Merges another store's record into the local one. A sibling or a change is kept if the other side has it too, or has not seen its dot.
- * The vectors are joined by maximum. The merge is commutative, associative and idempotent.
- *
- * `applied` keeps late and repeated messages from reviving old values, even after the record was removed (Gonçalves et al., *DottedDB*,
- * 2017). It holds this store's claims. An incoming sibling that they cover was merged here before. If the local record lacks it now, it has
- * been replaced, so it is not added again. Pass an empty vector to merge only the two records.
+ * Merges another store's record into the local record. A sibling or a change is kept if the other side has it too, or has not
+ * seen its dot. The vectors are joined by maximum. The merge is commutative, associative and idempotent.
+ * `applied` keeps late and duplicate messages from resurrecting old values, even after the record was removed
+ * (Gonçalves et al., *DottedDB*, 2017). It holds this store's claims (replication watermarks). An incoming sibling
+ * that they cover was merged here before. If the local record lacks that sibling, it has been replaced, so it is
+ * not added again. Pass an empty vector to merge only the two records.
  */
 export function mergeRecords(
   local: VersionedRecord | undefined,
@@ -43,7 +45,10 @@ export function mergeRecords(
   return mergeEntries(local, incoming, applied);
 }
 
-/** The usual case, which needs no new record: the incoming one is a single new write that has seen all that the local one has. */
+/**
+ * Detects the common case, which needs no new record: the incoming record is a single new write that
+ * has seen everything in the local record.
+ */
 function replacesAllOf(local: VersionedRecord, incoming: VersionedRecord, applied: VectorLookup): boolean {
   if (incoming.siblings.length !== 1 || !hasOnlySiblings(local) || !hasOnlySiblings(incoming)) return false;
   const { dot } = incoming.siblings[0] as Sibling;
@@ -70,8 +75,9 @@ function mergeEntries(
     if (kept) keptLocal.push(kept);
     if (kept !== sibling) isLocalKept = false;
   }
-  // A write on a dead record keeps its marks, and an edit its tombstones too. They show nothing, so a store that has removed that record
-  // takes them back with the write. Otherwise the replicas would hold different bytes under one vector.
+  // A write to a dead (deleted or expired) record keeps the record's marks, and an edit also keeps its
+  // tombstones. Neither is visible, so a store that has already removed that record accepts them again with the
+  // write. Otherwise the replicas would hold different bytes under the same vector.
   const takesTombstones = !local && hasChanges && !descends(applied, incoming.vector);
   const taken = incoming.siblings.filter(
     ({ dot, body }) => !covers(before.vector, dot) && (!covers(applied, dot) || (takesTombstones && body === null)),
@@ -110,7 +116,7 @@ function mergedChangesOf(
   );
 }
 
-/** Orders the forms of one sibling, the better first. */
+/** Orders the forms (stored variants) of one sibling, preferred form first. */
 type CompareForms = (one: Sibling, other: Sibling) => number;
 
 /**
@@ -123,8 +129,8 @@ function compareCompression(one: Sibling, other: Sibling): number {
 }
 
 /**
- * Decides about a local sibling whose dot the other record has seen. Returns `undefined` if the other record has replaced it, and
- * otherwise the better of its two forms.
+ * Decides the fate of a local sibling whose dot the other record has seen. Returns `undefined` if the
+ * other record has replaced it, and otherwise the preferred of its two forms.
  */
 function keptOf(own: Sibling, others: readonly Sibling[], compare: CompareForms): Sibling | undefined {
   const other = others.find(({ dot }) => sameDot(dot, own.dot));

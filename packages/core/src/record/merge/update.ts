@@ -1,3 +1,5 @@
+// Applies a put or a delete to a record: decides which siblings the write replaces, keeps or moves to the ledger.
+
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { CausalMetadata, Incarnation } from '../causality/causal-metadata.ts';
@@ -16,12 +18,12 @@ import {
 import { isValue } from '../legacy/sibling-kinds.ts';
 import { type LedgerPolicy, ledgerEntryOf, mergeLedgers } from './ledger.ts';
 
-/** The circumstances of a write: its dot, the wall-clock time, and what the writer's session had seen. */
+/** The parameters of a write: its dot, the wall-clock time, and the writer's session token. */
 export interface WriteStamp {
   readonly dot: Dot;
   readonly wallMs: number;
   readonly session: VersionVector;
-  /** The incarnation of the key that it belongs to. */
+  /** The incarnation of the key that the write belongs to. */
   readonly incarnation: Incarnation;
 }
 
@@ -35,12 +37,11 @@ export interface NewValue {
 }
 
 /**
- * The most siblings (concurrent values) that a client's write may leave at a key. A client that sends the same old context with
- * every write adds a sibling each time, and each write stores them all again. Clients that merge what they read never get near
- * the limit.
- *
- * Merges between replicas ignore the limit: every sibling is an acknowledged write, and regions that are cut off from each other
- * may each have added this many.
+ * The maximum number of siblings (concurrent values) that a client's write may leave at a key. A client
+ * that sends the same old context with every write adds a sibling each time, and each write stores them
+ * all again. Clients that merge what they read never get near the limit.
+ * Merges between replicas ignore the limit: every sibling is an acknowledged write, and regions
+ * separated by a network partition may each have added this many.
  */
 export const SIBLINGS_MAX = 100;
 
@@ -79,9 +80,9 @@ export function updateRecord(
 }
 
 /**
- * The siblings that a write leaves in place. Tombstones are dropped even if the context has not seen them, because the vector still covers
- * the writes that they deleted. Another replica may have removed them already, and keeping them here would make the two records differ. The
- * same holds for the values of a record that has expired as a whole.
+ * The siblings that a write leaves in place. Tombstones are dropped even if the context has not seen them, because the vector
+ * still covers the writes that they deleted. Another replica may have removed them already, and keeping them here would make the
+ * two records differ. The same applies to the values of a record whose values have all expired.
  */
 function keptSiblings(before: VersionedRecord, seen: Context, wallMs: number): readonly Sibling[] {
   const unseen = before.siblings.filter(({ dot: written, body }) => body !== null && !hasSeen(seen, written));
@@ -89,8 +90,9 @@ function keptSiblings(before: VersionedRecord, seen: Context, wallMs: number): r
 }
 
 /**
- * Whether a write must be refused because it adds a value to a key, and leaves more than `SIBLINGS_MAX` values. A key that is already above
- * the limit still accepts writes that do not raise the number. Tombstones are not counted, because the next write drops them.
+ * Whether a write must be rejected because it adds a value to a key, and leaves more than
+ * `SIBLINGS_MAX` values. A key that is already above the limit still accepts writes that do not
+ * increase the number. Tombstones are not counted, because the next write drops them.
  */
 export function addsTooManySiblings(before: VersionedRecord | undefined, { siblings }: VersionedRecord): boolean {
   if (siblings.length <= SIBLINGS_MAX) return false;
@@ -121,11 +123,10 @@ export function seenOf(
 }
 
 /**
- * Returns the values that a write moves to the ledger, in a last-writer-wins namespace. The ledger is for values that readers never saw, so
- * it gets the replaced values that had lost a conflict.
- *
- * If the write replaces this replica's winner, that goes to the ledger too in two cases: the writer had not seen it, or had seen writes
- * that this replica lacks. The writer may then have read another winner, at another replica.
+ * Returns the values that a write moves to the ledger, in a last-writer-wins namespace. The ledger is for
+ * values that readers never saw, so it gets the replaced values that had lost a conflict.
+ * If the write replaces this replica's winner, the winner goes to the ledger too in two cases: the writer had not seen it, or had
+ * seen writes that this replica lacks. The writer may then have read a different winner, at another replica.
  */
 export function hiddenBy(
   before: VersionedRecord,
@@ -145,20 +146,22 @@ export function hiddenBy(
 }
 
 /**
- * Whether `store` has written the key since the client read it, and the key has a value or a tombstone that the client has not seen. That
- * may be another store's, which has built on the write. Writes of other stores alone do not count: they may be concurrent anyway, and
- * waiting for a pause in them could starve the client. Neither do changes in place alone, which a put keeps.
+ * Whether `store` has written the key since the client read it, and the key has a value or a tombstone that the
+ * client has not seen. That value may come from another store that built on the write. Writes of other stores
+ * alone do not count: they may be concurrent anyway, and waiting for them to pause could starve the client.
+ * Partial updates alone do not count either, because a put preserves them.
  */
 export function hasNewerWriteAt(store: StoreId, record: VersionedRecord, context: Context, wallMs: number): boolean {
   const { vector, own, shownAs } = context;
   const seen = coveringVector(context);
   if (sequenceIn(record.vector, store) <= sequenceIn(seen, store)) return false;
   const unseen = record.siblings.filter((one) => isValue(one) && !covers(seen, one.dot));
-  // Replacing one unchanged sibling adds no conflict. So other siblings are no reason to refuse: the client's own writes may have left them.
+  // Replacing one unchanged sibling adds no conflict. So other siblings are no reason to reject the
+  // write: the client's own writes may have created them.
   const isIntact = (one: Sibling): boolean => own !== undefined && sameDot(one.dot, own) && !one.causal?.foldedMs;
   if (shownAs === BY_DOT && record.siblings.some(isIntact)) return false;
   if (vector.size > 0) return unseen.length > 0;
-  // The context of a single value does not say which others its client has read.
+  // The context of a single value does not show which other values its client has read.
   if (own) return unseen.length > 0 && !record.siblings.some(({ dot }) => sameDot(dot, own));
   return shownAs === undefined && unseen.some((one) => isLive(one, wallMs));
 }

@@ -28,7 +28,7 @@ export interface StoredCollection extends TypedBytes {
 /** Why a value with the content type of a hash or set cannot be read as one. A client can write any bytes under any type. */
 export type Unreadable = 'damaged' | 'too-large';
 
-/** What an entry of a parsed collection takes in memory besides its bytes, about. */
+/** The approximate memory overhead per entry of a parsed collection, excluding its bytes. */
 const MEMBER_BYTES = 160;
 const parsedCache = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024, (base) => {
   if (base instanceof IndexedBase) return 2 * (base.size * MEMBER_BYTES + base.json.length);
@@ -38,7 +38,10 @@ const parsedCache = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024, (base) 
   return bytes;
 });
 
-/** Parses a collection. Only one in the format of 0.3.0 can have several `versions`, which are then merged field by field. */
+/**
+ * Parses a collection. Only a collection in the format of release 0.3.0 can have several `versions`,
+ * which are then merged field by field.
+ */
 export function collectionBaseOf(
   versions: readonly StoredCollection[],
   decompress: Decompress,
@@ -71,16 +74,17 @@ function parsed(versions: readonly StoredCollection[], decompress: Decompress): 
 }
 
 /**
- * A large collection that is searched and changed as bytes. In a strong namespace each change makes a new one, and a string for each of its
- * names would cost several times as much as the change. So only a reader of all members pays for those.
+ * A large collection that is searched and modified as bytes. In a strong namespace each change creates
+ * a new collection, and allocating a string per member name would cost several times as much as the
+ * change. So only a reader of all members pays for those strings.
  */
 class IndexedBase extends MembersBase {
   readonly json: Uint8Array;
-  /** Where the value of each member begins. */
+  /** The offset at which each member's value starts. */
   readonly #offsets = new MemberTable<number>();
   #members: ObjectMembers | undefined;
 
-  /** @throws like `membersOfCollection` */
+  /** @throws the same errors as `membersOfCollection` */
   constructor(json: Uint8Array) {
     super(new Map());
     this.json = json;
@@ -110,7 +114,7 @@ class IndexedBase extends MembersBase {
   }
 
   override with(changes: MemberChanges): Uint8Array {
-    // Callers recognize an empty collection by its bytes, which only the map gives for sure.
+    // Callers recognize an empty collection by its exact bytes, which only the map-based implementation guarantees.
     return changes.size < this.size ? new JsonBase(this.json).with(changes) : super.with(changes);
   }
 }

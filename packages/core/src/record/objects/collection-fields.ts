@@ -11,7 +11,7 @@ import type { ShownObject } from './shown-object.ts';
 export class CollectionFields {
   readonly type: Collection;
   readonly #object: ShownObject;
-  /** The stored values. There are none if only changes make the collection. */
+  /** The stored values. Empty if the collection consists only of changes (CRDT entries). */
   readonly #versions: readonly StoredCollection[];
 
   constructor(object: ShownObject, versions: readonly StoredCollection[]) {
@@ -28,7 +28,7 @@ export class CollectionFields {
     return hasMoreThan(this.#object, count);
   }
 
-  /** The size in a store, uncompressed. It is at least the length of `whole`, except for collections in the format of 0.3.0. */
+  /** The uncompressed size in a store. At least the length of `whole`, except for collections in the format of release 0.3.0. */
   get storedBytes(): number {
     return this.#versions.reduce((sum, version) => sum + plainBytesOf(version), this.#object.changes.bytes);
   }

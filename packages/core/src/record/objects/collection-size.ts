@@ -1,4 +1,4 @@
-// The number of entries in a hash or set. The summaries of its pages give it, unless changes lie on top of a stored value.
+// The number of entries in a hash or set. Computed from the page summaries alone, unless changes are applied on top of a stored value.
 
 import { totalOf } from '../entries/crdt-table.ts';
 import type { MembersBase } from '../values/object-base.ts';
@@ -14,7 +14,10 @@ export function sizeOf(collection: ShownObject): number {
   return size;
 }
 
-/** Whether `sizeOf` is above `count`. The summaries give bounds on the size, and changes are decoded only if `count` lies between them. */
+/**
+ * Whether `sizeOf` exceeds `count`. The page summaries give bounds on the size, and changes are
+ * decoded only if `count` is between the bounds.
+ */
 export function hasMoreThan(collection: ShownObject, count: number): boolean {
   if (collection.mayHaveSeenChanges) return sizeOf(collection) > count;
   const { path, base } = collection.root;

@@ -7,15 +7,15 @@ interface Entry<Result> {
   readonly result: Result;
 }
 
-/** What an entry takes in memory besides its bytes, about. */
+/** The approximate memory overhead per entry, excluding its bytes. */
 const ENTRY_BYTES = 1024;
 
 /**
- * Remembers the results of a costly function of some bytes, and forgets the least recently used. A result is found by the content of its
- * inputs, so remembering it changes nothing but the time that it takes.
+ * An LRU cache for the results of an expensive function of byte arrays. A result is matched by the
+ * content of its inputs, so caching affects only performance.
  */
 export class Memo<Result> {
-  /** In the order of their last use. */
+  /** Ordered by last use. */
   readonly #entries = new Map<string, Entry<Result>>();
   readonly #bytesMax: number;
   readonly #bytesOf: (result: Result) => number;
@@ -28,8 +28,9 @@ export class Memo<Result> {
   }
 
   /**
-   * `label` must hold all that the result depends on besides `inputs`, and should differ for inputs that are in use at the same time.
-   * The result must not be a view into anything larger, which it would keep in memory.
+   * Returns the cached result, or computes it. `label` must include everything that the result depends on
+   * besides `inputs`, and should differ for inputs that are in use at the same time. The result must not
+   * be a view into a larger buffer, which it would keep in memory.
    */
   get(label: string, inputs: readonly Uint8Array[], compute: () => Result): Result {
     if (this.#limits !== memoLimits) this.#reset();

@@ -1,3 +1,6 @@
+// Computes the object that readers see: a stored base value with the field changes (CRDT entries)
+// applied and per-field conflicts resolved.
+
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import { compareDots, type Dot, dotText, sameDot } from '../causality/dot.ts';
@@ -18,54 +21,63 @@ import { nameBelow, type Path, type QuotedName, rootOf } from '../values/paths.t
 /** The put that wrote the base of an object. */
 export type BaseWrite = Pick<Sibling, 'dot' | 'timeMs' | 'causal'>;
 
-/** An object that has changes below it, and has not been written out as JSON yet. */
+/** An object that has changes below its path, and has not been serialized to JSON yet. */
 export interface ObjectNode {
   readonly path: Path;
   readonly base: ObjectBase;
-  /** The changes below it, in order. They can be walked more than once. */
+  /** The changes below the object's path, in order. They can be iterated more than once. */
   readonly below: Iterable<CrdtEntry>;
 }
 
-/** What a field shows: JSON, an object with changes, or nothing. */
+/** A field's visible value: JSON, an object with changes, or nothing. */
 export type FieldValue = Uint8Array | ObjectNode | undefined;
 
 /** One of the writes that compete for a field. */
 export interface Rival {
   readonly value: FieldValue;
-  /** Rivals with the same party are shown together in one version of the object. It names the put, or the store that made a change. */
+  /**
+   * Rivals with the same party are shown together in one version of the object. The party identifies the
+   * put, or the store that made a change.
+   */
   readonly party: string;
   readonly writer: StoreId;
   readonly timeMs: number;
-  /** The dot of a change that is part of the conflict. For the put it is that of its rival, because its own names the winner. */
+  /**
+   * The dot of a change that is part of the conflict. For the put, this is the competing change's dot,
+   * because the put's own dot identifies the winning version.
+   */
   readonly dot: Dot;
 }
 
 /** A write that has removed the field at `path`, or deleted the key. */
 export type Removal = Pick<CrdtEntry, 'path' | 'dot' | 'timeMs'>;
 
-/** Decides the conflict at a field. `rivals` have different values, and the winner comes first. */
+/** Resolves the conflict at a field. `rivals` have different values, and the winner comes first. */
 export type Choose = (path: Path, rivals: readonly Rival[]) => Rival;
 
 const WINNER: Choose = (_path, rivals) => rivals[0] as Rival;
 export const PUT_PARTY = '';
-/** Chooses what the put has written, where it competes. */
+/** Chooses the put's value wherever the put is one of the rivals. */
 export const AS_PUT: Choose = (path, rivals) => rivals.find(({ party }) => party === PUT_PARTY) ?? WINNER(path, rivals);
 const NO_DOT = { store: '', sequence: 0 } as Dot;
 const NONE: readonly CrdtEntry[] = [];
 
 /**
- * An object with the changes of its fields applied, by rule 7 of docs/internals/changes.md. A field depends only on the changes above, at
- * and below its path, so looking one up decodes few of them.
+ * An object with the changes of its fields applied, by rule 7 of docs/internals/changes.md. A field depends only
+ * on the changes above, at and below its path, so looking up one field decodes few changes.
  */
 export class ShownObject {
   readonly type: ObjectType;
   readonly root: ObjectNode;
   readonly changes: CrdtTable;
-  /** Whether changes may be left that the client of the put had seen, itself or through a value that it has replaced, even an expired one. */
+  /**
+   * Whether the table may still contain changes that the put's client had seen, either directly or
+   * through a value that the put replaced, even an expired value.
+   */
   readonly mayHaveSeenChanges: boolean;
   readonly #put: BaseWrite | undefined;
 
-  /** `put` is missing if only changes make the object. Its base is empty then. */
+  /** `put` is `undefined` if the object consists only of changes. Its base is then empty. */
   constructor(type: ObjectType, base: ObjectBase, put: BaseWrite | undefined, changes: CrdtTable) {
     this.type = type;
     this.changes = changes;
@@ -74,7 +86,7 @@ export class ShownObject {
     this.root = { path: rootOf(type), base, below: new ChangesBelow(changes, rootOf(type)) };
   }
 
-  /** What some members of an object show. */
+  /** The visible values of the named members of an object. */
   members(object: ObjectNode, names: readonly QuotedName[]): readonly FieldValue[] {
     const held = object.base.find(names);
     return names.map((name) => {
@@ -89,13 +101,13 @@ export class ShownObject {
     });
   }
 
-  /** The object that a field shows, or `undefined` if it shows something else. */
+  /** The object that a field holds, or `undefined` if its visible value is not an object. */
   objectAt(path: Path, value: FieldValue): ObjectNode | undefined {
     if (!(value instanceof Uint8Array)) return value;
     return isObject(value) ? { path, base: new JsonBase(value), below: [] } : undefined;
   }
 
-  /** Whether the field at this path shows an object. */
+  /** Whether the visible value of the field at this path is an object. */
   hasObjectAt(path: Path): boolean {
     let object: ObjectNode | undefined = this.root;
     while (object && object.path !== path) {
@@ -109,7 +121,7 @@ export class ShownObject {
     return value === undefined || value instanceof Uint8Array ? value : this.json(choose, value, lost);
   }
 
-  /** `lost` gets the removals of fields that the result has nevertheless. */
+  /** Serializes the object. `lost` collects the removals that lost, because their fields are still in the result. */
   json(choose = WINNER, object = this.root, lost?: Removal[]): Uint8Array {
     return object.base.with(this.changedMembers(object, choose, lost));
   }
@@ -131,7 +143,10 @@ export class ShownObject {
     return changed;
   }
 
-  /** Adds the removals of a field that is shown nevertheless. An increment of it defeats none, because it is added to their result. */
+  /**
+   * Adds to `lost` the removals of a field that is still visible. An increment of the field does not
+   * defeat a removal, because the increment is applied on top of the removal.
+   */
   #addLostRemovals(lost: Removal[], parent: ObjectNode, member: MemberGroup, held: Uint8Array | undefined): void {
     const { name, here, deeper = NONE } = member;
     const put = held || parent.base === MembersBase.EMPTY ? undefined : this.#put;
@@ -152,7 +167,7 @@ export class ShownObject {
       const read = this.#isConcurrentWithPut(one) ? this.#readByPut(one) : NO_DIGEST;
       if (read !== NO_DIGEST && read !== UNKNOWN_DIGEST) return true;
     }
-    // An edit that finds no object around its field writes one.
+    // An edit that finds no parent object for its field creates one.
     return !isWritten && below.some((one) => one.kind === 'field' && this.#isConcurrentWithPut(one));
   }
 
@@ -160,7 +175,10 @@ export class ShownObject {
     return !this.#hasSeenPut(change) && !this.#isSeenByPut(change);
   }
 
-  /** Decides one field. `held` is what the base has there, `here` are the changes at its path, and `below` those further down. */
+  /**
+   * Resolves one field. `held` is the base's value for the field, `here` are the changes at its path,
+   * and `below` are the changes at deeper paths.
+   */
   #field(
     path: Path,
     held: Uint8Array | undefined,
@@ -191,14 +209,14 @@ export class ShownObject {
       const alone = inexact.map((count) => rivalOf(count, fieldOfAmount(this.type, count.total)));
       return this.#chosen(path, [{ ...rivalOf(latest, total), party: PUT_PARTY }, ...alone], choose);
     }
-    // Counts that were added to the winner have not lost, and must not take the place of a value that has.
+    // Counts that were added to the winner have not lost, and must not displace a value that has lost.
     if (choose !== WINNER && this.#amountOf(this.#withoutCounts(path, held, here, below, WINNER)) !== undefined)
       return value;
     const counted = rivalOf(latest, fieldOfAmount(this.type, sum));
     return choose(path, [{ ...counted, party: PUT_PARTY, value }, counted]).value;
   }
 
-  /** What counts are added to, or `undefined` if the field shows no number. */
+  /** The number that counts are added to, or `undefined` if the field's value is not a number. */
   #amountOf(value: FieldValue): Amount | undefined {
     if (value === undefined) return 0n;
     return value instanceof Uint8Array ? amountInField(this.type, value) : undefined;
@@ -218,8 +236,8 @@ export class ShownObject {
   }
 
   /**
-   * A store cannot replace changes that it lacks, though the client of a put has read them. They never win when they arrive. But they stay
-   * as losers, because that client may have read a version in which they had lost.
+   * A store cannot replace changes that it lacks, even if a put's client has read them. Such changes never win when they
+   * arrive. But they are kept as losers, because that client may have read a version in which they had lost.
    */
   #replacedRivals(
     path: Path,
@@ -235,7 +253,7 @@ export class ShownObject {
     return makesObject ? [...rivals, rivalOf(makesObject, { path, base: MembersBase.EMPTY, below })] : rivals;
   }
 
-  /** The winner comes first. */
+  /** Lists the writes that compete for a field, winner first. */
   #rivals(
     path: Path,
     held: Uint8Array | undefined,
@@ -255,7 +273,7 @@ export class ShownObject {
     const putDigest =
       held && !fields.some((field) => this.#hasSeenPut(field)) ? this.#digestOfPut(held, heldObject) : undefined;
     const isPutChanged = putDigest !== undefined && !fields.some((field) => this.#agreesWithPut(field, putDigest));
-    // A merge and a put that each made an object where there was none have no quarrel: the object has the members of both.
+    // A merge and a put that each created an object where there was none do not conflict: the object has the members of both.
     const isShared =
       isPutChanged &&
       heldObject &&
@@ -273,8 +291,8 @@ export class ShownObject {
     if (isPutChanged && !isShared) {
       const { dot, timeMs, causal } = this.#put as BaseWrite;
       const put = { value: heldObject ?? held, party: PUT_PARTY, writer: dot.store, timeMs, dot: latest.dot };
-      // A put that has missed several changes of the field does not win, however late it is. Without causal metadata, its content has to
-      // tell.
+      // A put that has missed several changes of the field does not win, however late its timestamp. Without
+      // causal metadata, this is inferred from the put's content.
       const isStale = fields.some(({ earlier }) =>
         earlier.some((one) => (causal ? !covers(causal.seen, one.dot) : one.was === putDigest)),
       );
@@ -288,14 +306,16 @@ export class ShownObject {
     return rivals;
   }
 
-  /** Whether the put has left the field alone, or has written the same as the change. `digest` is that of the put's field. */
+  /**
+   * Whether the put has left the field unchanged, or has written the same value as the change. `digest` is the digest of the put's field.
+   */
   #agreesWithPut(change: FieldEntry, digest: number): boolean {
     const isUnchanged =
       this.#readByPut(change) === digest && !this.#put?.causal?.disputed.includes(digestOfText(change.path));
     return isUnchanged || digestOfJson(change.value ?? undefined) === digest;
   }
 
-  /** The digest of what the client of the put had read in the field of this change. */
+  /** The digest of the content that the put's client had read in this change's field. */
   #readByPut(change: FieldEntry): number | undefined {
     const seen = this.#put?.causal?.seen;
     return seen ? firstUnseen(change, seen)?.was : estimatedReadDigest(change);
@@ -339,12 +359,12 @@ class ChangesBelow implements Iterable<CrdtEntry> {
   }
 }
 
-/** The first change of a field that a put has not seen. It has found what the client of that put had read. */
+/** The first change of a field that a put has not seen. Its `was` is the content that the put's client had read. */
 export function firstUnseen(change: FieldEntry, seen: VersionVector): FieldEntry['earlier'][number] | undefined {
   return [...change.earlier, change].find(({ dot }) => !covers(seen, dot));
 }
 
-/** Says that a put has won the field at `path`, with the content that has `digest`, against the change `loser`. */
+/** The digest that records that a put has won the field at `path`, with the content that has `digest`, against the change `loser`. */
 export function digestOfWin(path: Path, digest: number, loser: Dot): number {
   return digestOfText(`${path} ${digest} ${dotText(loser)}`);
 }
@@ -367,7 +387,10 @@ function rivalOf({ dot, timeMs }: CrdtEntry, value: FieldValue): Rival {
   return { value, party: dot.store, writer: dot.store, timeMs, dot };
 }
 
-/** The latest of the changes that give a field a value. Unless its time matters (`isExact`), any will do, and fewer pages are read. */
+/**
+ * The latest of the changes that give a field a value. If its time does not matter (`isExact` is
+ * false), returns any such change, which reads fewer pages.
+ */
 function latestWithValue(changes: Iterable<CrdtEntry>, isExact: boolean): CrdtEntry | undefined {
   let latest: CrdtEntry | undefined;
   for (const group of byPath(changes)) {
@@ -385,12 +408,12 @@ interface MemberGroup {
   place: number;
 }
 
-/** Divides the changes below an object by the member that they concern. */
+/** Groups the changes below an object by the member that they belong to. */
 function* byMember(parent: Path, changes: Iterable<CrdtEntry>): Generator<MemberGroup> {
   let group: MemberGroup | undefined;
   let path = parent;
   for (const change of changes) {
-    // All paths begin with `parent`. To compare that again on each level would take time in the square of the depth.
+    // All paths start with `parent`. Comparing that prefix again at each level would take time quadratic in the depth.
     if (!group || !change.path.startsWith(group.name, parent.length)) {
       if (group) yield group;
       group = { name: nameBelow(parent, change.path), here: [], deeper: undefined, place: 0 };

@@ -1,15 +1,15 @@
 import { asciiBytesOf } from '../../base/texts.ts';
 
 /**
- * A decimal number as counters hold it: a whole multiple of 10^-17, which is as many places as Redis keeps. Sums of such numbers are exact,
- * so they do not depend on the order in which replicas add them.
+ * A counter's fixed-point decimal number: an integer multiple of 10^-17, the same number of decimal places as Redis keeps.
+ * Sums of such numbers are exact, so they do not depend on the order in which replicas add them.
  */
 export type Amount = bigint;
 
 export const AMOUNT_PLACES = 17;
-/** The most digits before the point of a number that can be incremented. This leaves room for sums beyond 64 bits. */
+/** The maximum number of digits before the decimal point in a number that can be incremented. This leaves room for sums beyond 64 bits. */
 export const AMOUNT_DIGITS_MAX = 30;
-/** The longest text that is read as an amount. */
+/** The maximum length of a string that is parsed as an amount. */
 export const AMOUNT_LENGTH_MAX = 64;
 
 const ONE = 10n ** BigInt(AMOUNT_PLACES);
@@ -52,7 +52,7 @@ export function isInRange(amount: Amount): boolean {
   return amount < LIMIT && amount > -LIMIT;
 }
 
-/** The number in a value that can be incremented, whatever its content type. `undefined` for any other value. */
+/** Parses a value as a number that can be incremented, regardless of its content type. `undefined` for any other value. */
 export function amountIn(body: Uint8Array): Amount | undefined {
   const amount = body.length > AMOUNT_LENGTH_MAX ? undefined : amountOf(textOf(body));
   return amount !== undefined && isInRange(amount) ? amount : undefined;

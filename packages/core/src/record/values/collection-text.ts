@@ -1,5 +1,5 @@
-// The names and values in Redis's hashes and sets are any bytes, but those of a JSON object are text. Bytes that are readable text in UTF-8
-// stand as that text. All others stand as a data URL: `data:;base64,AAEC`.
+// The names and values in Redis hashes and sets are arbitrary bytes, but JSON objects hold only text. Bytes that are readable
+// UTF-8 are represented as that text. All other bytes are represented as a data URL: `data:;base64,AAEC`.
 
 import {
   asciiBytesOf,
@@ -15,14 +15,14 @@ import type { QuotedName } from './paths.ts';
 
 const PREFIX = 'data:;base64,';
 const BEYOND_ASCII = /[\u0080-\uffff]/;
-/** JSON would write each of these control characters as six. */
+/** JSON would escape each of these control characters as six characters. */
 // oxlint-disable-next-line no-control-regex -- finding these is the purpose
 const UNREADABLE = /[\x00-\x08\x0b\x0c\x0e-\x1f]/;
 const QUOTE = 0x22;
 
 export const SET_MEMBER = utf8BytesOf('true');
 
-/** The JSON string that stands for a binary string. */
+/** The JSON string that represents a binary string. */
 export function quotedOfBinary(binary: string): QuotedName {
   const isText = !UNREADABLE.test(binary) && decodedUrl(binary) === undefined;
   const text = isText && BEYOND_ASCII.test(binary) ? textIfUtf8(asciiBytesOf(binary)) : binary;
@@ -34,12 +34,15 @@ export function binaryOfQuoted(quoted: QuotedName): string {
   return decodedUrl(text) ?? binaryOfText(text);
 }
 
-/** The JSON of an entry's value. The members of a set have none, so theirs is `true`. */
+/** The JSON of an entry's value. Set members have no value, so their JSON is `true`. */
 export function jsonOfEntry(type: Collection, binary: string): Uint8Array {
   return type === 'set' ? SET_MEMBER : utf8BytesOf(quotedOfBinary(binary));
 }
 
-/** The value of an entry. A client may have written a whole hash over HTTP with values other than strings. These stand as their JSON. */
+/**
+ * The value of an entry. A client may have written a whole hash over HTTP with non-string values. Such
+ * values are returned as their JSON text.
+ */
 export function entryOfJson(type: Collection, json: Uint8Array): string {
   if (type === 'set') return '';
   return json[0] === QUOTE ? binaryOfQuoted(textOfUtf8(json)) : binaryOfBytes(json);
@@ -49,7 +52,10 @@ function binaryOfText(text: string): string {
   return BEYOND_ASCII.test(text) ? binaryOfBytes(utf8BytesOf(text)) : text;
 }
 
-/** Only the URL that Meridian would write stands for bytes. Any other is just text, so that no two names stand for the same entry. */
+/**
+ * Decodes a data URL, but only in the exact form that Meridian would write. Any other URL is plain
+ * text, so that no two names refer to the same entry.
+ */
 function decodedUrl(text: string): string | undefined {
   const binary = text.startsWith(PREFIX) ? binaryOfBase64(text.slice(PREFIX.length)) : undefined;
   return binary !== undefined && quotedOfBinary(binary) === `"${text}"` ? binary : undefined;

@@ -1,12 +1,12 @@
 import { ByteReader, ByteWriter, MalformedBytes, viewOf } from '../../base/bytes.ts';
 
 /**
- * The internal content type of a compressed value. No client can send it. A large value is compressed once, at the
- * node where its request arrives, and keeps these bytes on disks, between nodes and in backups. No replica may compress it again,
- * because versions of zstd give different bytes, and replicas compare bytes.
- *
- * The body has a checksum of the rest, the value's real content type, its uncompressed size, and one zstd frame. The checksum
- * reveals damage without decompressing, so a record with a damaged value is refused like any other that cannot be decoded.
+ * The internal content type of a compressed value. No client can send it. A large value is compressed once, at the node
+ * where its request arrives, and keeps these bytes on disks, between nodes and in backups. No replica may compress it
+ * again, because different zstd versions produce different bytes, and replicas compare bytes.
+ * The body has a checksum of the rest, the value's real content type, its uncompressed size, and one
+ * zstd frame. The checksum detects corruption without decompressing, so a record with a corrupt value
+ * is rejected like any other record that cannot be decoded.
  */
 export const COMPRESSED = '\x01packed';
 
@@ -15,7 +15,7 @@ export interface TypedBytes {
   readonly contentType: string;
 }
 
-/** A frame of zstd, and the size of what it contains. */
+/** A zstd frame, and the uncompressed size of its content. */
 export interface Frame {
   readonly frame: Uint8Array;
   readonly plainBytes: number;
@@ -64,7 +64,7 @@ export function decompressed<Value extends MaybeValue>(value: Value, decompress:
   return compressed ? { ...value, body: decompress(compressed), contentType: compressed.contentType } : value;
 }
 
-/** The content type with which a value was written, also if it is compressed. */
+/** The content type with which a value was written, even if it is stored compressed. */
 export function typeOfValue(value: MaybeValue): string {
   return compressedIn(value)?.contentType ?? value.contentType;
 }
@@ -74,7 +74,7 @@ export function plainBytesOf(value: MaybeValue): number {
   return compressedIn(value)?.plainBytes ?? value.body?.length ?? 0;
 }
 
-/** @throws MalformedBytes if the value is compressed, and damaged */
+/** @throws MalformedBytes if the value is compressed and corrupt */
 export function checkCompressed({ body, contentType }: MaybeValue): void {
   if (contentType !== COMPRESSED) return;
   const view = body && body.length > CHECKSUM_BYTES ? viewOf(body) : undefined;
@@ -82,8 +82,8 @@ export function checkCompressed({ body, contentType }: MaybeValue): void {
 }
 
 /**
- * The checksum of all bytes after the checksum field. Each mixing step is a bijection, so damage that is confined to one aligned word of
- * four bytes always changes the checksum.
+ * The checksum of all bytes after the checksum field. Each mixing step is a bijection, so corruption
+ * that is confined to one aligned four-byte word always changes the checksum.
  */
 function checksumOf(view: DataView): number {
   const end = view.byteLength;

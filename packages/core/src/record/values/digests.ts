@@ -1,11 +1,12 @@
-// Short hashes, by which changes and contexts recognize a value or a path without holding it. Records and tokens store them, so they must
-// never change. They are not cryptographic: a client that forges a collision only confuses writes of a key that it may write anyway.
+// Short hashes that let changes and contexts identify a value or a path without storing it. Records and tokens
+// store these digests, so the hash functions must never change. They are not cryptographic: a client that
+// forges a collision only disturbs writes to a key that it may write anyway.
 
 import { utf8BytesOf } from '../../base/texts.ts';
 
-/** What a change records as the former content of a field that was missing. No value has this digest. */
+/** The digest that a change records as the previous content of a missing field. No value has this digest. */
 export const NO_DIGEST = 0;
-/** Stands for contents that a field has had, and that its change does not remember. No value has this digest. */
+/** Represents earlier contents of a field that the field's change has not retained. No value has this digest. */
 export const UNKNOWN_DIGEST = 2 ** 42;
 
 const QUOTE = 0x22;
@@ -32,8 +33,8 @@ class Digest {
   }
 
   /**
-   * For digests that are added up. `value` changes almost in step with the last byte, so that two members could make up for each other:
-   * `{"x":2,"y":0}` would have the sum of `{"x":3,"y":1}`.
+   * A well-mixed variant, for digests that are summed. `value` changes almost linearly with the last byte, so differences
+   * in two members could cancel out: `{"x":2,"y":0}` would have the same sum as `{"x":3,"y":1}`.
    */
   get mixed(): number {
     const low = scrambled(this.#low ^ scrambled(this.#high));
@@ -59,13 +60,13 @@ export function digestOfText(text: string): number {
 }
 
 /**
- * The digest of a JSON value, whatever white space it has between its tokens, and in whatever order the members of its objects are. Clients
- * rarely keep either when they write a value back.
+ * The digest of a JSON value, ignoring whitespace between tokens and the order of object members.
+ * Clients rarely preserve either when they write a value back.
  */
 export function digestOfJson(json: Uint8Array | undefined): number {
   if (!json) return NO_DIGEST;
   let digest = new Digest();
-  /** For each open object, the digest around it and the sum of those of its members. An open array has `undefined`. */
+  /** For each open object, the enclosing digest and the sum of its members' digests. `undefined` for an open array. */
   const open: ({ readonly outer: Digest; sum: number } | undefined)[] = [];
   let isInString = false;
   for (let at = 0; at < json.length; at++) {

@@ -1,4 +1,4 @@
-// Reads and writes the members of JSON objects as bytes, so that values keep their digits and their form.
+// Reads and writes the members of JSON objects as bytes, so that values keep their exact digits and formatting.
 
 import { ByteWriter } from '../../base/bytes.ts';
 import { JsonError, JsonScanner } from '../../base/json/scanner.ts';
@@ -21,7 +21,7 @@ export function isObject(json: Uint8Array): boolean {
   return json[0] === BRACE_OPEN || new JsonScanner(json).peek() === BRACE_OPEN;
 }
 
-/** Whether any bytes are a valid JSON object. */
+/** Whether arbitrary bytes are a valid JSON object. */
 export function isValidObject(bytes: Uint8Array): boolean {
   return isObject(bytes) && isValidJson(bytes);
 }
@@ -50,7 +50,7 @@ export function readValue(scanner: JsonScanner): Uint8Array {
   return scanner.bytes.subarray(from, scanner.at);
 }
 
-/** Reads the name of a member and the colon behind it. */
+/** Reads a member's name and the colon after it. */
 export function readName(scanner: JsonScanner): Name {
   if (scanner.peek() !== QUOTE) scanner.take(QUOTE, 'a member name');
   const { bytes, at } = scanner;
@@ -61,7 +61,7 @@ export function readName(scanner: JsonScanner): Name {
   return hasEscapes ? unescaped(name) : name;
 }
 
-/** Like `readName`, but returns the name as a text, which is the same however the name was escaped. */
+/** Like `readName`, but returns the name as a string, which is the same regardless of how the name was escaped. */
 export function readQuotedName(scanner: JsonScanner): QuotedName {
   if (scanner.peek() !== QUOTE) scanner.take(QUOTE, 'a member name');
   const written = textOfUtf8(readValue(scanner));
@@ -85,7 +85,10 @@ export function nameOfQuoted(quoted: QuotedName): Name {
   return bytes.includes(BACKSLASH) ? unescaped(inner) : inner;
 }
 
-/** Finds some members of an object in one pass. Of a name that occurs twice, the last counts, as in `JSON.parse`. @throws JsonError */
+/**
+ * Finds the named members of an object in one pass. If a name occurs twice, the last occurrence wins, as in `JSON.parse`.
+ * @throws JsonError
+ */
 export function membersNamed(object: Uint8Array, names: Iterable<QuotedName>): ReadonlyMap<QuotedName, Uint8Array> {
   const wanted = new MemberTable<QuotedName>();
   for (const name of names) wanted.set(nameOfQuoted(name), name);
@@ -103,7 +106,7 @@ const writer = new ByteWriter();
 
 export function objectOfMembers(members: Iterable<readonly [QuotedName, Uint8Array]>): Uint8Array {
   let separator = BRACE_OPEN;
-  // The members are taken first, because making one may use the writer too.
+  // The members are collected first, because producing a member may also use the shared writer.
   for (const [name, value] of [...members]) {
     writer.uint8(separator);
     writer.raw(utf8BytesOf(name));

@@ -1,14 +1,16 @@
+// Applies JSON merge patches (RFC 7396) directly to bytes, without parsing values.
+
 import { JSON_DEPTH_MAX, JsonError, JsonScanner } from '../../base/json/scanner.ts';
 import { textOfUtf8 } from '../../base/texts.ts';
 import { readName, skipValue } from './json-members.ts';
 import { MemberTable } from './member-table.ts';
 
 /**
- * The largest value, patch and result of a JSON merge. A merge blocks all other requests. At this size it takes about 10 ms of
- * processor time if the value has only tiny fields, and 2 ms otherwise.
+ * The maximum size of the value, the patch and the result of a JSON merge. A merge blocks all other requests. At this
+ * size it takes about 10 ms of CPU time if the value has only tiny fields, and 2 ms otherwise.
  */
 export const MERGE_BYTES_MAX = 1024 * 1024;
-/** The most fields that a patch may have, counting nested ones. Each takes about a microsecond to merge. */
+/** The maximum number of fields in a patch, including nested fields. Each takes about a microsecond to merge. */
 export const PATCH_FIELDS_MAX = 10_000;
 
 const QUOTE = 0x22;
@@ -35,10 +37,13 @@ interface Member {
   foundIn: number;
 }
 type Members = MemberTable<Member>;
-/** Gets the JSON of a member, and how many members of the patch come before it. */
+/** Whether a patch member is a removal, given its JSON and its index among the patch's members. */
 type IsRemoval = (json: Uint8Array, at: number) => boolean;
 
-/** Whether a member of a merge patch removes its field: `null` does, unless the merge names a string for that. */
+/**
+ * Whether a member of a merge patch removes its field. The removal value is `null`, or the string
+ * `removeWith` if the merge specifies one.
+ */
 export function removesField(json: Uint8Array, removeWith: string | undefined): boolean {
   if (removeWith === undefined) return json[0] === LETTER_N;
   // An escaped character takes six bytes.
@@ -46,10 +51,9 @@ export function removesField(json: Uint8Array, removeWith: string | undefined): 
 }
 
 /**
- * Applies a JSON merge patch (RFC 7396), and returns `undefined` if `target` is not a JSON object. Members that the patch does
- * not name keep their bytes, so numbers beyond double precision stay exact. If an object has a name twice, both members are
- * changed, because parsers disagree about which one counts.
- *
+ * Applies a JSON merge patch (RFC 7396), and returns `undefined` if `target` is not a JSON object. Members that the
+ * patch does not mention keep their bytes, so numbers beyond double precision stay exact. If an object has a duplicate
+ * name, both members are changed, because parsers disagree about which one counts.
  * @throws JsonError if the patch is not a JSON object, RangeError if the patch or the result is too large
  */
 export function mergeJson(target: Uint8Array, patch: Uint8Array, removeWith?: string): Uint8Array | undefined {
@@ -59,8 +63,9 @@ export function mergeJson(target: Uint8Array, patch: Uint8Array, removeWith?: st
 }
 
 /**
- * Like `mergeJson`, but a member of the patch that is an object replaces the target's member instead of being merged into it. Nothing is
- * too large, because readers use this to show changes that were accepted already. `removals` says of each member whether it is one.
+ * Like `mergeJson`, but a patch member that is an object replaces the target's member instead of being
+ * merged into it. There is no size limit, because readers use this to apply changes that were already
+ * accepted. `removals` flags which members of the patch are removals.
  */
 export function replaceMembers(
   target: Uint8Array,

@@ -1,3 +1,5 @@
+// The stored base of an object, to which field changes (CRDT entries) are applied: either raw JSON or a map of members.
+
 import { invariant } from '../../base/invariant.ts';
 import { JSON_NULL, membersNamed, objectOfMembers } from './json-members.ts';
 import { replaceMembers } from './merge-json.ts';
@@ -11,13 +13,13 @@ export type MemberChanges = ReadonlyMap<QuotedName, Uint8Array | undefined>;
 
 /** An object as it was written, before changes are applied to it. */
 export interface ObjectBase {
-  /** Looks up members. The result has at least those of `names` that the object has. */
+  /** Looks up members. The result contains at least every member in `names` that the object has. */
   find(names: Iterable<QuotedName>): ObjectMembers;
   /** The object as JSON, with some members changed. */
   with(changes: MemberChanges): Uint8Array;
 }
 
-/** An object that is kept as its JSON. Each lookup scans it, and members that are not changed keep their bytes. */
+/** An object held as raw JSON. Each lookup scans the JSON, and unchanged members keep their bytes. */
 export class JsonBase implements ObjectBase {
   readonly #json: Uint8Array;
 
@@ -40,7 +42,7 @@ export class JsonBase implements ObjectBase {
   }
 }
 
-/** An object that is kept as a map, as hashes and sets are. */
+/** An object held as a map, as hashes and sets are. */
 export class MembersBase implements ObjectBase {
   static readonly EMPTY = new MembersBase(new Map());
 

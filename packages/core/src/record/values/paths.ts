@@ -1,7 +1,7 @@
-// A path names the key itself, or a field of the object that it holds. The path of the key is empty. That of a field is a letter for the
-// type of the object, followed by the names that lead to the field, each as a JSON string: `j"items""tea"`.
-//
-// No JSON string begins with another one. So a path is below another exactly if it begins with it, and sorting keeps such paths together.
+// A path identifies the key itself, or a field of the object that the key holds. The key's path is empty. A field's path is a
+// letter for the object's type, followed by the names that lead to the field, each as a JSON string: `j"items""tea"`.
+// No JSON string is a prefix of another. So a path is below another path exactly if it has that path
+// as a prefix, and sorting keeps such paths together.
 
 import type { ObjectType } from './object-types.ts';
 
@@ -16,7 +16,7 @@ const ROOTS: Readonly<Record<ObjectType, Path>> = { json: 'j', hash: 'h', set: '
 
 export const OBJECT_TYPES = Object.keys(ROOTS) as readonly ObjectType[];
 
-/** The path with which all fields of this type of object begin. */
+/** The prefix shared by all field paths of this object type. */
 export function rootOf(type: ObjectType): Path {
   return ROOTS[type];
 }
@@ -31,7 +31,10 @@ export function nameBelow(parent: Path, path: Path): QuotedName {
   return path.slice(parent.length, at + 1);
 }
 
-/** The names that lead to a field. @throws SyntaxError if the path is damaged */
+/**
+ * The names that lead to a field.
+ * @throws SyntaxError if the path is corrupt
+ */
 export function namesIn(path: Path): readonly string[] {
   const names: string[] = [];
   for (let parent = path.slice(0, 1); parent.length < path.length; ) {
@@ -46,7 +49,7 @@ export function pathOf(type: ObjectType, names: readonly string[]): Path {
   return ROOTS[type] + names.map((name) => JSON.stringify(name)).join('');
 }
 
-/** Whether `path` is the one that Meridian would write for some field. */
+/** Whether `path` is a field path in the exact form that Meridian would write. */
 export function isFieldPath(path: Path): boolean {
   const type = OBJECT_TYPES.find((one) => path.startsWith(ROOTS[one]));
   try {

@@ -1,18 +1,18 @@
-// Looks at the fields of an object as it is stored, without the changes that lie on top of it.
+// Reads and blanks the fields of an object as it is stored, without the changes (CRDT entries) that apply on top of it.
 
 import { isObject } from './json-members.ts';
 import { JsonBase, type ObjectBase } from './object-base.ts';
 import { nameBelow, type Path, type QuotedName } from './paths.ts';
 
-/** An object, as far as these functions need it. */
+/** The part of an object that these functions need. */
 interface Rooted {
   readonly root: { readonly path: Path; readonly base: ObjectBase };
 }
 
-/** What stands in the place of a blanked field. The name stays, so that a removal still knows that it hides something. */
+/** The placeholder value of a blanked field. The field's name is kept, so that a removal can still detect that it hides a stored field. */
 export const BLANK = Uint8Array.of(0x30);
 
-/** The stored JSON at those of `paths` that the stored value has. */
+/** The stored JSON of each of `paths` that exists in the stored value. */
 export function storedAt({ root }: Rooted, paths: readonly Path[]): ReadonlyMap<Path, Uint8Array> {
   const found = new Map<Path, Uint8Array>();
   const search = (base: ObjectBase, parent: Path, wanted: readonly Path[]): void => {
@@ -26,8 +26,8 @@ export function storedAt({ root }: Rooted, paths: readonly Path[]): ReadonlyMap<
 }
 
 /**
- * The stored value with `fields` blanked, which come from `storedAt`. `undefined` if that would make it no shorter. Fields of up to
- * `keptBytes` stay, by default so that the members of a set do, which have no bytes worth taking out.
+ * Returns the stored value with `fields` (from `storedAt`) blanked, or `undefined` if that would not make it shorter. Fields of
+ * up to `keptBytes` are kept. The default keeps the members of a set, which are too short to be worth blanking.
  */
 export function blanked(
   object: Rooted,
@@ -38,7 +38,10 @@ export function blanked(
   return blanks.length > 0 ? withStored(object, new Map(blanks)) : undefined;
 }
 
-/** The stored value with some of its fields replaced, or removed by `undefined`. It must have all of them. */
+/**
+ * Returns the stored value with some fields replaced, or removed if their new value is `undefined`.
+ * The stored value must contain all of these fields.
+ */
 function withStored({ root }: Rooted, fields: ReadonlyMap<Path, Uint8Array | undefined>): Uint8Array {
   const rewritten = (base: ObjectBase, parent: Path, paths: readonly Path[]): Uint8Array => {
     const members = membersAlong(base, parent, paths).map(

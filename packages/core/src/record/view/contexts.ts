@@ -1,4 +1,4 @@
-// The contexts that clients get with the values that they are shown.
+// Builds the causal contexts that clients receive along with the values that they read.
 
 import type { StoreId } from '../../base/ids.ts';
 import {
@@ -27,12 +27,12 @@ import { KEY_PATH, type Path, rootOf } from '../values/paths.ts';
 import { isPlainRecord, KeyParts } from './key-parts.ts';
 import type { WholeValue } from './whole-values.ts';
 
-/** The most counts and marks of fields whose totals a context carries. Each takes about 40 characters of a header. */
+/** The maximum number of field-level counts and marks whose totals a context carries. Each takes about 40 characters of a header. */
 export const CONTEXT_TALLIES_MAX = 48;
 
 /**
- * The context of a client that was shown the whole record. Anybody can read a context, so it has the totals of fields only for a client
- * that `mayRead` the key. Few clients ask for it, so its totals are computed when they are read.
+ * The context of a client that was shown the whole record. Anyone can decode a context, so it includes field totals only for a
+ * client that `mayRead` the key. Few clients request the context, so its totals are computed lazily.
  */
 export function contextOfAll(record: VersionedRecord | undefined, mayRead = true): Context {
   if (!record) return NOTHING_SEEN;
@@ -71,7 +71,7 @@ class ContextOfChanges implements Context {
 
 function incarnationIn(record: VersionedRecord): SeenIncarnation | undefined {
   const only = record.siblings[0];
-  // A shortcut for the usual record, because this runs for every read.
+  // A fast path for the common single-sibling record, because this runs for every read.
   if (only && record.siblings.length === 1 && isPlainRecord(record))
     return (
       only.causal && { firstMs: only.causal.incarnation.firstMs, endMs: only.body ? endOfExpiry(only.expiresAtMs) : 0 }
@@ -81,7 +81,7 @@ function incarnationIn(record: VersionedRecord): SeenIncarnation | undefined {
   return { firstMs: incarnation.firstMs, endMs: Math.max(0, ...ends) };
 }
 
-/** All that those siblings have seen which have seen more than `vector`. */
+/** The union of the writes seen by every sibling that has seen more than `vector`. */
 export function inheritedIn(record: VersionedRecord, vector = record.vector): Context['inherited'] {
   let inherited: Context['inherited'];
   for (const { causal } of record.siblings)
@@ -97,7 +97,8 @@ export function contextOfValue(record: VersionedRecord, value: WholeValue, decom
 
 function contextNaming(record: VersionedRecord, value: WholeValue, decompress: Decompress): Context {
   const { dot: own, causal } = record.siblings.find(({ dot }) => sameDot(dot, value.version?.of ?? value.dot)) ?? {};
-  // Another store may still have the changes that were folded into an object. Its dot alone would not replace them, so they would apply twice.
+  // Another store may still have the changes that were folded into an object. The object's dot alone
+  // would not replace them, so they would apply twice.
   const isFolded = Boolean(causal?.foldedMs) && isObject(decompressed(value, decompress).body);
   if (!isFolded && isPlainRecord(record))
     return { ...contextOfOne(value), inherited: inheritedIn(record, EMPTY_VECTOR) };
@@ -105,7 +106,7 @@ function contextNaming(record: VersionedRecord, value: WholeValue, decompress: D
   const [stamp] = parts.stamps;
   if (stamp || isFolded) {
     const hasName = own !== undefined || parts.stamps.every(({ type }) => type === stamp?.type);
-    // A value in a form of release 0.3.0 can be named only by its digest.
+    // A value in a format of release 0.3.0 can be identified only by its digest.
     if (!record.siblings.every(isPlain)) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, decompress) };
     const { body, contentType } = decompressed(value, decompress);
     const [totals, root] = [totalsIn(record), rootOf(collectionOf(contentType) ?? 'json')];
@@ -123,7 +124,8 @@ function contextNaming(record: VersionedRecord, value: WholeValue, decompress: D
         fieldTotals,
         shownAs: BY_DOT,
         version: value.version?.digest,
-        // The causal metadata of a folded value also covers changes that a sibling had taken before, and that it therefore lacks.
+        // The causal metadata of a folded value also covers changes that a sibling had taken over earlier, and
+        // that the folded value therefore lacks.
         inherited: inheritedIn(record, causal && !isFolded ? meet(record.vector, causal.seen) : EMPTY_VECTOR),
       };
     return {
@@ -143,17 +145,16 @@ export function digestOfValue(value: WholeValue, decompress: Decompress): number
 }
 
 /**
- * The context to return to a client after its put or delete `dot`. `record` is the result of the write, `before` the context that the
- * client sent.
- *
- * Values and changes that the client had not seen are left out, or its next write would replace what it never saw. Writes that the client
- * saw at another replica, and that this record lacks, are only `inherited` (see `updateRecord`).
+ * The context to return to a client after its put or delete `dot`. `record` is the result of the
+ * write, and `before` is the context that the client sent.
+ * Values and changes that the client had not seen are left out, or its next write would replace data that it never saw. Writes
+ * that the client saw at another replica, and that this record lacks, are only `inherited` (see `updateRecord`).
  */
 export function contextAfter(record: VersionedRecord, before: Context | undefined, dot: Dot): Context {
   const hasOthers = record.siblings.length > 1 || record.changes?.ofKey.some(({ kind }) => kind !== 'mark');
   if (!before || !hasOthers) {
     const all = contextOfAll(record, false);
-    // The totals that the client has sent are no secret to it, and a store that lacks this write needs them.
+    // Returning the totals that the client has sent reveals nothing new, and a store that lacks this write needs them.
     if (!before?.fieldTotals?.size || !all.fieldTotals?.size) return all;
     const { vector, totals, inherited, incarnation } = all;
     return { vector, totals, fieldTotals: withAmountsOf(before.fieldTotals, all.fieldTotals), inherited, incarnation };
@@ -200,15 +201,16 @@ function totalsOf(changes: readonly CrdtEntry[]): Totals {
   return totals;
 }
 
-/** The one object that a client was shown. */
+/** Describes the single object that a client was shown. */
 interface OneObject {
   readonly root: Path;
-  /** Whether the put of another value has seen this increment, and that of the object has not. */
+  /** Whether the put of another value has seen this increment, while the put of this object has not. */
   readonly isOfSibling: (count: Dot) => boolean;
 }
 
 /**
- * Without `withAmounts`, counts are left out, and marks say only how far they reach. A store that has the marks needs no more.
+ * The totals of counter fields, by path digest. Without `withAmounts`, counts are omitted, and marks carry
+ * only the sequence that they cover. That is enough for a store that has the marks.
  */
 function fieldTotalsIn(changes: CrdtTable, withAmounts: boolean, only?: OneObject): Context['fieldTotals'] {
   const pages = changes.pagesOfFields().filter(({ summary }) => summary.tallies > 0);

@@ -1,4 +1,4 @@
-// The values that have lost where the last writer wins, and that no write has moved to the ledger yet.
+// Finds hidden values: values that have lost a conflict under last-writer-wins, and that no write has moved to the ledger yet.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { sameDot } from '../causality/dot.ts';
@@ -13,12 +13,15 @@ import { ownVersionOf, type WholeValue, wholeValuesOf, winnerOf } from './whole-
 
 type Fields = readonly (readonly string[])[];
 
-/** The live values that readers do not get where the last writer wins, apart from those that are in the record's ledger already. */
+/** The live values that readers do not see under last-writer-wins, except those already in the record's ledger. */
 export function hiddenValues(key: ShownKey): readonly WholeValue[] {
   return [...losersOf(key), ...hiddenSiblings(key), ...lateValues(key)];
 }
 
-/** Those of `hiddenValues` that late changes make. The store that replaced them could not move them to the ledger. */
+/**
+ * The subset of `hiddenValues` produced by late changes (`late-changes.ts`). The store that replaced
+ * these changes could not move them to the ledger.
+ */
 export function lateValues(key: ShownKey): readonly WholeValue[] {
   const { late } = key.parts;
   if (late.length === 0) return [];
@@ -26,11 +29,14 @@ export function lateValues(key: ShownKey): readonly WholeValue[] {
   const values = [...changedWinner(key, all), ...all].filter(({ dot }) =>
     late.some((change) => sameDot(change.dot, dot)),
   );
-  // The ledger keeps one value for each dot. That must be the loser, which nobody has read.
+  // The ledger keeps one value per dot. That value must be the loser, which no client has read.
   return values.filter((value) => value === values.findLast(({ dot }) => sameDot(dot, value.dot)));
 }
 
-/** The stored winner as late changes would make it, under the dot of one. Nobody may have read them, if they had lost a conflict. */
+/**
+ * The stored winner with the late changes applied, under the dot of one such change. If those changes
+ * had lost a conflict, it is possible that no client has read them.
+ */
 function changedWinner({ values: [winner], parts }: ShownKey, withLate: readonly WholeValue[]): readonly WholeValue[] {
   const changed = winner?.sources[0] && withLate.find(({ dot }) => sameDot(dot, winner.dot));
   const change = parts.late.find((one) => one.kind === 'field' && !withLate.some(({ dot }) => sameDot(dot, one.dot)));
@@ -38,14 +44,18 @@ function changedWinner({ values: [winner], parts }: ShownKey, withLate: readonly
   return [{ ...changed, dot: change.dot, timeMs: change.timeMs, writer: change.dot.store }];
 }
 
-/** All values of a key but the winner. One that needs a new dot is left out if the ledger has it, or each write would add it again. */
+/**
+ * All values of a key except the winner. A loser that needs a new dot is omitted if the ledger already
+ * has it, or each write would add it again.
+ */
 export function losersOf(key: ShownKey, all = wholeValuesOf(key)): readonly WholeValue[] {
   return all.slice(1).filter((loser) => !needsNewDot(key, loser) || !isInLedger(key, loser, all));
 }
 
 /**
- * The ledger keeps one value for each dot. So a version needs a new one if other content can have its dot: a put borrows that of its
- * rival, and a lost object has members from several writes. Releases up to 0.5.0 may also have stored a put under the dot of a merge.
+ * The ledger keeps one value per dot. So a version needs a new dot if other content can share its dot: a
+ * put borrows the dot of the competing change, and a losing object has members from several writes.
+ * Releases up to 0.5.0 may also have stored a put under the dot of a merge.
  */
 export function needsNewDot({ record }: ShownKey, { version, dot, timeMs }: WholeValue): boolean {
   if (!version) return false;
@@ -59,7 +69,7 @@ function isInLedger(key: ShownKey, loser: WholeValue, all: readonly WholeValue[]
   return !hasOnlyCopy(key, loser, winner, winner.conflicts);
 }
 
-/** Whether a loser has something in these fields that neither the winner has, nor one of its earlier forms in the ledger. */
+/** Whether a loser has content in these fields that is neither in the winner nor in one of the loser's earlier forms in the ledger. */
 export function hasOnlyCopy(key: ShownKey, loser: WholeValue, winner: WholeValue, fields: Fields): boolean {
   const [won, lost] = [digestsAt(key, winner, fields), digestsAt(key, loser, fields)];
   const forms = [
@@ -69,7 +79,7 @@ export function hasOnlyCopy(key: ShownKey, loser: WholeValue, winner: WholeValue
   return !forms.some((kept) => lost.every((digest, at) => [NO_DIGEST, won[at], kept[at]].includes(digest)));
 }
 
-/** The entries of the ledger that have the time of a value, and outlast the next write. */
+/** The ledger entries that have the same timestamp as a value, and will survive the next write. */
 function ledgerEntriesWithSameTime(
   { record, viewOptions: { nowMs } }: ShownKey,
   { timeMs }: WholeValue,
@@ -86,7 +96,7 @@ function digestsAt(key: ShownKey, value: StoredValue, fields: Fields): readonly 
   return paths.map((path) => digestOfJson(found.get(path)));
 }
 
-/** Those of `hiddenValues` that are stored as siblings of the winner, each with the changes applied, and the time of its put. */
+/** The subset of `hiddenValues` stored as siblings of the winner, each with the changes applied and with the timestamp of its put. */
 export function hiddenSiblings(key: ShownKey): readonly WholeValue[] {
   if (key.parts.siblings.length < 2) return [];
   const shown = key.values.flatMap(({ sources }) => sources);

@@ -1,5 +1,5 @@
-// Takes a record apart into values and the changes of the key itself, and says when each of them ends (rules 6 and 9 of
-// docs/internals/changes.md). Nothing here looks into a value, so stores can use it to index their rows.
+// Splits a record into values and key-level changes (CRDT entries), and computes when each of them ends, that is, expires (rules
+// 6 and 9 of docs/internals/changes.md). Nothing here inspects a value's content, so stores can use it to index their rows.
 
 import {
   EARLIEST_INCARNATION,
@@ -31,21 +31,21 @@ import { plainBytesOf } from '../values/compressed-value.ts';
 import { KEY_PATH, rootOf } from '../values/paths.ts';
 import { lateChanges } from './late-changes.ts';
 
-/** A count or a mark that release 0.3.0 has stored as a sibling. It stays a sibling until a write replaces it. */
+/** A count or a mark that release 0.3.0 stored as a sibling. It stays a sibling until a write replaces it. */
 export type LegacyChange = (Count | Mark) & { readonly isReleased: true };
 
 export function isLegacyChange(change: CrdtEntry): change is LegacyChange {
   return 'isReleased' in change;
 }
 
-/** Whether a record has only values and tombstones. Most have, and then each sibling speaks for itself. */
+/** Whether a record has only values and tombstones. Most records do, and then each sibling can be evaluated on its own. */
 export function isPlainRecord({ siblings, changes }: VersionedRecord): boolean {
   if (changes) return false;
-  // A shortcut for the usual record with one sibling, because this runs for every read.
+  // A fast path for the common single-sibling record, because this runs for every read.
   return siblings.length === 1 ? isPlain(siblings[0] as Sibling) : siblings.every(isPlain);
 }
 
-/** The incarnations that began in a span of time. */
+/** Selects the incarnations that started within a time range. */
 interface Span {
   readonly fromMs: number;
   readonly beforeMs: number;
@@ -55,36 +55,36 @@ const NONE: readonly never[] = [];
 
 export class KeyParts {
   readonly table: CrdtTable;
-  /** The values and tombstones, the latest first. */
+  /** The values and tombstones, latest first. */
   readonly siblings: readonly Sibling[];
-  /** The changes of the key itself, the latest first. */
+  /** The key-level changes, latest first. */
   readonly changes: readonly CrdtEntry[];
   readonly counts: readonly Count[];
   readonly stamps: readonly Stamp[];
-  /** The present incarnation of the key. */
+  /** The current incarnation of the key. */
   readonly incarnation: Incarnation;
-  /** The changes of incarnations that are over. All other members leave them out. */
+  /** The changes of incarnations that have ended. All other members of this class exclude them. */
   readonly former: readonly CrdtEntry[] = NONE;
   /**
-   * The changes that have arrived after the write that replaced them (`late-changes.ts`). All other members but `incarnation` leave them
-   * out.
+   * The changes that arrived after the write that replaced them (`late-changes.ts`). All other members
+   * of this class except `incarnation` exclude them.
    */
   readonly late: readonly CrdtEntry[];
-  /** The marks that `table` has beyond those of the record (`early-marks.ts`). */
+  /** The marks that `table` has in addition to the record's own marks (`early-marks.ts`). */
   readonly resolvedMarks: readonly Mark[];
-  /** Values and tombstones of incarnations before this time are no part of the key. */
+  /** Values and tombstones of incarnations before this time are not part of the key. */
   readonly #sinceMs: number;
   readonly #beforeMs: number;
-  /** The TTLs that clients have named. */
+  /** The TTLs that clients have set explicitly. */
   readonly #ttls: readonly TtlEntry[];
-  /** If there are only implied ones: the time of the last edit that created the key. Only edits of 0.4.0 need it. */
+  /** If there are only implied TTLs: the time of the last edit that created the key. Only edits of release 0.4.0 need it. */
   readonly #createdAtMs: number | undefined;
-  /** The end of the longest TTL that counts, if there is one. */
+  /** The expiry time of the longest applicable TTL, if there is one. */
   readonly #ttlEndMs: number | undefined;
 
   /**
-   * With `isLww`, writes imply marks (`impliedMarks`), and late changes are left out unless `hidesLate` is off. `span` is for the
-   * constructor's own use, to ask when some of the key's incarnations end.
+   * With `isLww`, writes imply marks (`impliedMarks`), and late changes are excluded unless `hidesLate` is false. `span`
+   * is for the constructor's internal use, to compute when some of the key's incarnations end.
    */
   constructor(record: VersionedRecord, isLww = false, span?: Span, hidesLate = isLww) {
     let table = record.changes ?? CrdtTable.EMPTY;
@@ -95,7 +95,7 @@ export class KeyParts {
     this.incarnation = span
       ? { firstMs: span.fromMs, lastMs: span.beforeMs }
       : presentIncarnation(record, incarnations);
-    // Without changes, one incarnation cannot affect another, and each value ends at its own time.
+    // Without changes, one incarnation cannot affect another, and each value expires at its own time.
     this.#sinceMs = span || record.changes ? this.incarnation.firstMs : 0;
     this.#beforeMs = span?.beforeMs ?? NEVER;
     if (span) [siblings, changes] = [siblings.filter((one) => this.#isPresent(one)), this.#presentOf(changes)];
@@ -131,8 +131,8 @@ export class KeyParts {
   }
 
   /**
-   * The values that count, expired or not. Where the last writer wins, that is only the latest sibling, and none if it is a tombstone. A
-   * value that had ended before a concurrent edit created the key is no part of it.
+   * The values that are part of the key, expired or not. Under last-writer-wins, that is only the latest sibling, or none if it
+   * is a tombstone. A value that had expired before a concurrent edit created the key is not part of the key.
    */
   values(isLww: boolean): readonly Sibling[] {
     const counts = (one: Sibling): boolean =>
@@ -146,13 +146,13 @@ export class KeyParts {
     return this.#withTtl(dot, endOfExpiry(expiresAtMs));
   }
 
-  /** A count of release 0.3.0 ends by itself, like a value. All others end together. */
+  /** A count of release 0.3.0 expires on its own, like a value. All other counts expire together. */
   endOfCount(count: Count, isLww: boolean): number {
     if (isLegacyChange(count)) return this.#withTtl(firstDotOf(count), count.endMs);
     return this.endOfChanges(this.counts, isLww);
   }
 
-  /** When the counts or the creations in `changes` end. */
+  /** When the counts or the creations in `changes` expire. */
   endOfChanges(changes: readonly (Count | Stamp)[], isLww: boolean): number {
     const values = this.values(isLww);
     if (values.length > 0) return Math.max(...values.map((value) => this.endOfValue(value)));
@@ -163,7 +163,7 @@ export class KeyParts {
     return deletedEnds.length > 0 ? Math.max(...deletedEnds) : lastEnd(changes);
   }
 
-  /** The creations that make an object exist. A hash or set needs an entry too. */
+  /** The creations that make an object exist. A hash or set also needs at least one entry. */
   get creations(): readonly Stamp[] {
     const hasEntry = (page: CrdtPage): boolean =>
       page.summary.names > 0 &&
@@ -173,7 +173,7 @@ export class KeyParts {
     return this.stamps.filter((stamp) => stamp.kind === 'creation' && hasEntries(stamp));
   }
 
-  /** All times at which something that the record holds ends, in a namespace with either rule for conflicts. */
+  /** The expiry times of everything that the record holds, under both conflict policies (siblings and last-writer-wins). */
   get ends(): readonly number[] {
     const ends = this.values(false).map((value) => this.endOfValue(value));
     const { counts, stamps } = this;
@@ -201,7 +201,7 @@ export class KeyParts {
   }
 }
 
-/** The different incarnations that the writes name. Most records have one. */
+/** The distinct incarnations that the writes belong to. Most records have one. */
 function incarnationsOf(siblings: readonly Sibling[], changes: readonly CrdtEntry[]): readonly Incarnation[] {
   const incarnations: Incarnation[] = [];
   const add = (incarnation: Incarnation): unknown =>
@@ -211,7 +211,7 @@ function incarnationsOf(siblings: readonly Sibling[], changes: readonly CrdtEntr
   return incarnations;
 }
 
-/** An incarnation that showed nothing when the next one began is over. Otherwise the two are one. */
+/** An incarnation that had nothing visible when the next incarnation started has ended. Otherwise the two count as one. */
 function presentIncarnation(record: VersionedRecord, incarnations: readonly Incarnation[]): Incarnation {
   if (incarnations.length < 2) return incarnations[0] ?? EARLIEST_INCARNATION;
   const firstMs = startTimesOf(incarnations).reduce((fromMs, beforeMs) =>
@@ -220,7 +220,7 @@ function presentIncarnation(record: VersionedRecord, incarnations: readonly Inca
   return { firstMs, lastMs: Math.max(...incarnations.map(({ lastMs }) => lastMs)) };
 }
 
-/** The dot by which a TTL names a count. A count gets a new dot with each increment, so this is the dot of its first. */
+/** The dot by which a TTL refers to a count. A count gets a new dot with each increment, so this is the dot of its first increment. */
 export function firstDotOf({ dot, start }: Count): Dot {
   return { store: dot.store, sequence: start };
 }
@@ -229,7 +229,7 @@ function lastEnd(changes: readonly { readonly endMs: number }[]): number {
   return changes.reduce((last, { endMs }) => Math.max(last, endMs), 0);
 }
 
-/** Reads the internal siblings of release 0.3.0 as changes, and gives its values the expiry times that its TTLs had set. */
+/** Converts the internal siblings of release 0.3.0 to changes, and gives that release's values the expiry times that its TTLs had set. */
 function withLegacyConverted(
   record: VersionedRecord,
   ofKey: readonly CrdtEntry[],
@@ -266,7 +266,7 @@ export function endsIn(record: VersionedRecord): readonly number[] {
   return new KeyParts(record).ends;
 }
 
-/** The time from which the record shows nothing: 0 if it holds nothing, and `NEVER` if something in it never ends. */
+/** The time from which the record has nothing visible: 0 if it holds nothing, and `NEVER` if something in it never expires. */
 export function lastEndOf(record: VersionedRecord): number {
   return Math.max(0, ...endsIn(record));
 }

@@ -1,6 +1,7 @@
-// Where the last writer wins, a put replaces only what its store has, because no other could keep the losers for the ledger. So changes
-// that its client had read elsewhere can arrive after the put was deleted. The tombstone lists them as seen, and readers leave them out.
-// The same holds if the put has lost to a write that knows nothing of them.
+// Finds *late changes*: changes that arrive after the write that replaced them. Under last-writer-wins, a put replaces
+// only what its store has, because no other store could keep the losers for the ledger. So changes that the put's client
+// had read elsewhere can arrive after the put was deleted. The tombstone lists them as seen, and readers ignore them. The
+// same applies if the put has lost to a write that has not seen those changes.
 
 import { incarnationOf } from '../causality/causal-metadata.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
@@ -13,14 +14,20 @@ import { KEY_PATH } from '../values/paths.ts';
 
 const NONE: readonly never[] = [];
 
-/** Whether a page has late changes. A key that has outlived a delete keeps the tombstone, so each read would decode all its pages. */
+/**
+ * Caches whether a page has late changes. A key that has survived a delete keeps the tombstone, so
+ * each read would otherwise decode all its pages.
+ */
 const pageSearchCache = new Memo<boolean>(4 * 1024 * 1024, () => 0);
-/** The label of a search that found nothing. One read takes its record apart several times, and `searched` compares all bytes each time. */
+/**
+ * Per table, the label of the last search that found nothing. One read splits its record several
+ * times, and `pageSearchCache` compares all bytes each time.
+ */
 const emptySearches = new WeakMap<CrdtTable, string>();
 
 /**
- * The edits of fields that a delete or a loser has seen, and that the record has all the same. TTLs are not among them: without one,
- * the key could outlive the time at which stores remove its record. The counts of the key itself get `impliedMarks`.
+ * The field edits that a delete or a losing value has seen, but that the record still contains. TTLs are excluded: without its
+ * TTL, the key could outlive the time at which stores remove its record. Key-level counts are handled by `impliedMarks`.
  */
 export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): readonly CrdtEntry[] {
   const seen = seenByDeletesAndLosers(siblings, table.ofKey);
@@ -37,8 +44,8 @@ export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): rea
 }
 
 /**
- * Whether a loser has seen writes that neither the record nor the winner knows of. It must stay a sibling, because the ledger has no causal
- * metadata.
+ * Whether a losing value has seen writes that neither the record nor the winner has seen. Such a loser
+ * must stay a sibling, because the ledger has no causal metadata.
  */
 export function awaitsLateChanges({ vector, siblings }: VersionedRecord, loser: Dot): boolean {
   const known = join(vector, recordedAsSeen(siblings[0]));
@@ -53,11 +60,12 @@ function seenByDeletesAndLosers(siblings: readonly Sibling[], ofKey: readonly Cr
   const [winner] = siblings;
   let seen = EMPTY_VECTOR;
   for (const { body, causal, timeMs } of siblings) {
-    // A value from a fast clock can win against a write that has seen it. It then needs its changes, which hide its blanked fields.
+    // A value written with a fast clock can win against a write that has seen it. The value then still
+    // needs its changes, which hide its blanked fields.
     if (!causal || (winner?.body && covers(causal.seen, winner.dot))) continue;
-    // The winner hides what it has seen by itself.
+    // The winner already hides the changes that it has seen.
     if (body && descends(recordedAsSeen(winner), causal.seen)) continue;
-    // This spares a key that was only deleted and created again the search of its pages.
+    // This avoids searching the pages of a key that was simply deleted and created again.
     const laterFromMs = Math.max(timeMs, causal.incarnation.lastMs + 1);
     const isOfDeletedKey = (one: CrdtEntry): boolean =>
       one.kind !== 'mark' && (incarnationOf(one).firstMs < laterFromMs || covers(causal.seen, one.dot));

@@ -1,16 +1,17 @@
 /**
- * Whose lost fields a version of an object shows. A store has one version, unless it has lost a field and also one inside the object that
- * has won there. One version cannot show both, so the inner loser gets another. So does a loser inside an object that has lost as a whole.
+ * Identifies a losing version of an object by the party (put or store) whose losing field values it shows. A store has one
+ * version, unless it has lost a field and also a field inside the object that won there. One version cannot show both, so the
+ * inner loser gets a separate version. So does a loser inside an object that has lost as a whole.
  */
 export interface LosingParty {
   /** The put or the store, as in `Rival.party`. */
   readonly party: string;
   readonly isInLostObject: boolean;
-  /** How many of the fields around the lost ones it has lost too. */
+  /** The number of enclosing fields that the same party has also lost. */
   readonly depth: number;
 }
 
-/** `undefined` stands for the winner. */
+/** `undefined` represents the winner. */
 export function sameLoser(one: LosingParty | undefined, other: LosingParty | undefined): boolean {
   return one?.party === other?.party && one?.isInLostObject === other?.isInLostObject && one?.depth === other?.depth;
 }
@@ -20,7 +21,10 @@ export function isOutermostOf(party: string, loser: LosingParty | undefined): bo
   return loser?.party === party && !loser.isInLostObject && loser.depth === 0;
 }
 
-/** Orders losers of the same time. All depths above 0 rank alike, and must stay so, because every release has to show the same order. */
+/**
+ * Orders losers with the same timestamp. All depths above 0 rank equally, and this must not change,
+ * because every release has to show the same order.
+ */
 export function outermostFirst(one: LosingParty, other: LosingParty): number {
   return rankOf(one) - rankOf(other);
 }

@@ -4,8 +4,9 @@ import type { Decompress } from '../values/compressed-value.ts';
 import { shownValues } from './whole-values.ts';
 
 /**
- * Whether a put or a merge has made a conflict: its result has more values than each record that it was made from. Values that lose where
- * the last writer wins count too. Rival changes of one field may be missed, because `mergeRecords` finds those much more cheaply.
+ * Whether a put or a merge has created a conflict: its result has more values than each of its input
+ * records. Values that lose under last-writer-wins count too. Conflicting changes of one field may be
+ * missed, because `mergeRecords` detects those much more cheaply.
  */
 export function isNewConflict(
   after: VersionedRecord,
@@ -17,7 +18,7 @@ export function isNewConflict(
   for (const one of after.changes?.ofKey ?? [])
     if ('type' in one || one.kind === 'count') kinds.add('type' in one ? one.type : 'number');
   if (after.siblings.length + kinds.size < 2) return false;
-  // Edits of one object meet all the time, and must not cause it to be written out.
+  // Concurrent edits of one object are very common, and must not cause the object to be serialized.
   if (kinds.size < 2 && before.every((record) => hasSiblingsOf(after, record))) return false;
   const valuesIn = (record: VersionedRecord): number => shownValues(record, { nowMs, isLww: false, decompress }).length;
   const values = valuesIn(after);

@@ -1,3 +1,5 @@
+// Serializes an object with field changes: the winning version, and one version per party that lost a field conflict.
+
 import type { StoreId } from '../../base/ids.ts';
 import { memoLimits } from '../../base/memo-limits.ts';
 import { type Dot, dotText } from '../causality/dot.ts';
@@ -9,17 +11,17 @@ import { namesIn, type Path } from '../values/paths.ts';
 import { isOutermostOf, type LosingParty, outermostFirst } from './losing-party.ts';
 import type { ShownValue } from './shown-key.ts';
 
-/** An object with changes, written out as JSON. */
+/** An object with its changes applied, serialized as JSON. */
 export interface ObjectVersions {
   /** The object with the winner in each field. */
   readonly winner: Uint8Array;
   /** The paths of the fields in which concurrent writes disagree. */
   readonly conflicts: readonly (readonly string[])[];
-  /** The removals of fields that the winner has nevertheless. */
+  /** The removals that lost: the winner still has their fields. */
   readonly lostRemovals: readonly Removal[];
   /** `Version.digest` of the winner. */
   readonly digest: number;
-  /** The object once more for each party that has lost, with the fields that it has lost. The latest comes first. */
+  /** One additional version of the object per losing party, with that party's values in the fields that it lost. Latest first. */
   readonly losers: readonly {
     readonly body: Uint8Array;
     readonly dot: Dot;
@@ -31,7 +33,7 @@ export interface ObjectVersions {
   }[];
 }
 
-/** An answer names at most this many fields that are in conflict, and as many overruled removals. */
+/** A response lists at most this many conflicting fields, and as many overruled removals. */
 export const CONFLICTS_NAMED_MAX = 1_000;
 
 const versionsCache = new Memo<ObjectVersions>(
@@ -39,7 +41,7 @@ const versionsCache = new Memo<ObjectVersions>(
   ({ winner, losers }) => winner.length * (1 + losers.length),
 );
 
-/** Writes out the object of a value. Without `withLosers`, only the winner and `lostRemovals` are set. */
+/** Serializes the object of a value. Without `withLosers`, only the winner and `lostRemovals` are set. */
 export function serializedVersions({ sources }: ShownValue, object: ShownObject, withLosers: boolean): ObjectVersions {
   const compute = (): ObjectVersions => (withLosers ? versionsOf(object, sources[0]?.dot) : winnerAlone(object));
   const pages = object.changes.pagesOfFields(object.root.path).map(({ bytes }) => bytes);
@@ -96,25 +98,25 @@ function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
   return { winner, conflicts: [...paths].sort().map(namesIn), lostRemovals, digest, losers };
 }
 
-/** What one version shows. */
+/** The lost fields that one version shows. */
 interface Loss {
   readonly loser: LosingParty;
   latest: Rival;
   hasLostObject: boolean;
-  /** The paths of the lost objects inside which it has lost. */
+  /** The paths of the losing objects inside which this party has lost a field. */
   within: Set<Path> | undefined;
 }
 
-/** The rivals that have lost, by the version that shows them. */
+/** The losing rivals, grouped by the version that shows them. */
 class Losses {
   readonly all: Loss[] = [];
-  /** For each party, the paths of its losses from the root down to its last one. */
+  /** Per party, the paths of its losses from the root down to its latest loss. */
   readonly #outer = new Map<string, readonly Path[]>();
   readonly #outerInLostObjects = new Map<string, readonly Path[]>();
-  /** By party and path, the version of each rival that is not in the outermost one of its party. */
+  /** By party and path, the version of each rival that is not in its party's outermost version. */
   readonly #inner = new Map<string, Loss>();
 
-  /** Call it for a field before the fields inside it. `within` is the path of an object around it that has lost. */
+  /** Must be called for a field before the fields inside it. `within` is the path of an enclosing object that has lost. */
   add(path: Path, rival: Rival, within?: Path): void {
     const isInLostObject = Boolean(within);
     const loss = this.#lossOf(rival, isInLostObject, this.#descend(rival.party, path, isInLostObject));

@@ -20,7 +20,7 @@ import { isLegacyChange, KeyParts } from './key-parts.ts';
 /** What readers need to know besides the record. */
 export interface ViewOptions {
   readonly nowMs: number;
-  /** Whether the last writer wins in the namespace. */
+  /** Whether the namespace uses last-writer-wins. */
   readonly isLww: boolean;
   readonly decompress: Decompress;
 }
@@ -28,29 +28,33 @@ export interface ViewOptions {
 export type StoredValue = Sibling & { readonly body: Uint8Array };
 
 /**
- * One of the live values of a key. Counts are added to it and TTLs applied. If it has an `object`, that has its fields, and `body` is
- * only what was stored. Its dot is that of the stored value, or of a change if there is none.
+ * One of the live values of a key, with counts added and TTLs applied. If `object` is set, it holds the current fields, and
+ * `body` is only the stored base. The dot is the stored value's dot, or a change's dot if there is no stored value.
  */
 export interface ShownValue extends StoredValue {
-  /** The store that has last changed it. */
+  /** The store that last changed the value. */
   readonly writer: StoreId;
-  /** The stored values that it comes from. Only a hash or set of release 0.3.0 has several, and a value that changes make has none. */
+  /**
+   * The stored values that this value is derived from. Only a hash or set of release 0.3.0 has several,
+   * and a value that consists only of changes has none.
+   */
   readonly sources: readonly StoredValue[];
   /** Set for an object with changes, and for a hash or set in the format of 0.3.0. */
   readonly object?: ShownObject | undefined;
 }
 
 /**
- * What a key shows at one moment: its values with the changes applied. Every reader and every write asks this class, so they agree.
- * docs/internals/changes.md has the rules. Objects are not written out here, because many readers want only one field: see `whole-values.ts`.
+ * The reader's view of a key at one moment: its values with the changes (CRDT entries) applied. Every read and
+ * every write uses this class, so they agree. docs/internals/changes.md has the rules. Objects are not
+ * serialized here, because many readers want only one field: see `whole-values.ts`.
  */
 export class ShownKey {
   readonly record: VersionedRecord;
   readonly viewOptions: ViewOptions;
   readonly parts: KeyParts;
-  /** The counts that have not ended. */
+  /** The counts that have not expired. */
   readonly counts: readonly Count[];
-  /** The live values, winner first. Where the last writer wins, readers get only the first. */
+  /** The live values, winner first. Under last-writer-wins, readers get only the first. */
   readonly values: readonly ShownValue[];
 
   constructor(record: VersionedRecord, viewOptions: ViewOptions, parts = new KeyParts(record, viewOptions.isLww)) {
@@ -66,19 +70,22 @@ export class ShownKey {
     this.values = values.length > 1 ? values.sort((one, other) => this.#compare(one, other)) : values;
   }
 
-  /** The same key with all its siblings, also those that lose where the last writer wins. */
+  /** The same key with all its siblings, including those that lose under last-writer-wins. */
   withLosers(): ShownKey {
     return new ShownKey(this.record, { ...this.viewOptions, isLww: false }, this.withLate().parts);
   }
 
-  /** The same key with the changes that have arrived after the write that replaced them. */
+  /** The same key including late changes, which arrived after the write that replaced them. */
   withLate(): ShownKey {
     const { record, viewOptions, parts } = this;
     if (parts.late.length === 0) return this;
     return new ShownKey(record, viewOptions, new KeyParts(record, viewOptions.isLww, undefined, false));
   }
 
-  /** The incarnation that a write goes on with. It includes every value that is shown, even if a faster clock took that for ended. */
+  /**
+   * The incarnation that a write continues. It includes every visible value, even if a node with a
+   * faster clock considered that value expired.
+   */
   get incarnation(): Incarnation {
     const { incarnation } = this.parts;
     if (this.record.changes) return incarnation;
@@ -97,15 +104,15 @@ export class ShownKey {
     return typeof base === 'string' ? base : new ShownObject(type, base, value.sources[0], this.parts.table);
   }
 
-  /** The number that a value is, if it can be incremented. */
+  /** The numeric value of a value, if it can be incremented. */
   amountOf({ body, object }: ShownValue, requiresInteger = false): Amount | undefined {
     if (object) return undefined;
     return requiresInteger ? wholeAmountIn(body) : amountIn(body);
   }
 
   /**
-   * The latest first. Values that one edit has changed together keep their order, so that the edit does not change the winner. Release
-   * 0.3.0 ordered the numbers under its counts by their dots.
+   * Orders values latest first. Values that one edit has changed together keep their order, so that the edit does not
+   * change the winner. Release 0.3.0 ordered the numbers to which its counts apply by their dots.
    */
   #compare(left: ShownValue, right: ShownValue): number {
     const [one, other] = [left, right].map(({ object, sources }) =>
@@ -118,12 +125,12 @@ export class ShownKey {
 
   #jsonObjectOf(value: ShownValue): ShownObject | undefined {
     const { body, contentType } = decompressed(value, this.viewOptions.decompress);
-    // JSON was checked when it was written. A value of any other type may hold an object too.
+    // JSON was validated when it was written. A value of any other content type may hold an object too.
     if (!(contentType === JSON_MEDIA ? isObject(body) : isValidObject(body))) return undefined;
     return new ShownObject('json', new JsonBase(body), value.sources[0], this.parts.table);
   }
 
-  /** The stored values that count, expired or not, with the changes of their fields. */
+  /** The stored values that are part of the key, expired or not, with their field changes. */
   #held(): readonly ShownValue[] {
     const { parts } = this;
     const merged = new Set<Sibling>();
@@ -147,7 +154,7 @@ export class ShownKey {
     });
   }
 
-  /** Release 0.3.0 shows all live versions of a hash or set as one, even where the last writer wins. */
+  /** Release 0.3.0 shows all live versions of a hash or set as one value, even under last-writer-wins. */
   #versionsBeside(version: StoredValue): readonly StoredValue[] {
     const { parts } = this;
     const isLive = (value: Sibling): boolean => parts.endOfValue(value) > this.viewOptions.nowMs;
@@ -164,7 +171,7 @@ export class ShownKey {
     return object !== undefined && object.type !== 'json' && !hasMoreThan(object, 0);
   }
 
-  /** Adds the counts to every value that is a number. If there is none, their sum is a value of its own. */
+  /** Adds the counts to every value that is a number. If no value is a number, the sum of the counts becomes a separate value. */
   #withCounts(values: readonly ShownValue[]): readonly ShownValue[] {
     const { counts, parts } = this;
     const [latest] = counts;
@@ -177,14 +184,17 @@ export class ShownKey {
       const amount = this.amountOf(value, isLegacy);
       if (amount === undefined) return value;
       isAdded = true;
-      // A number ends at its own time. Only release 0.3.0 has named the end of the counts instead, if that was later.
+      // A number expires at its own time. Only release 0.3.0 reported the expiry time of the counts instead, if that was later.
       const expiresAtMs = isLegacy ? expiryOfEnd(Math.max(endOfExpiry(value.expiresAtMs), endMs)) : value.expiresAtMs;
       return { ...value, body: bodyOfAmount(amount + sum), timeMs: Math.max(value.timeMs, latest.timeMs), expiresAtMs };
     });
     return isAdded ? counted : [...counted, madeBy(latest, bodyOfAmount(sum), JSON_MEDIA, endMs)];
   }
 
-  /** The objects whose changes fit none of the stored values. They need a creation, or else a live value that has kept the key alive. */
+  /**
+   * The objects whose changes match none of the stored values. Such an object needs a creation, or else
+   * a live value that has kept the key alive.
+   */
   #objectsWithoutValue(held: readonly ShownValue[], live: readonly ShownValue[]): readonly ShownValue[] {
     const { parts } = this;
     if (parts.stamps.length === 0) return [];
@@ -195,7 +205,7 @@ export class ShownKey {
       const own = creations.filter((creation) => creation.type === type);
       const hasFields = (): boolean => table.pagesOfFields(rootOf(type)).some(({ summary }) => summary.names > 0);
       if (own.length === 0 && !(live.length > 0 && hasFields())) return [];
-      // Without a creation it gets the earliest time, so that it never wins over the value that has replaced the object.
+      // Without a creation, the object gets the earliest timestamp, so that it never wins over the value that has replaced it.
       const written = own.length > 0 ? stamp : { dot: stamp.dot, timeMs: 0 };
       const value = madeBy(written, EMPTY_OBJECT, mediaOf(type), parts.endOfChanges(own, this.viewOptions.isLww));
       return { ...value, object: new ShownObject(type, MembersBase.EMPTY, undefined, table) };

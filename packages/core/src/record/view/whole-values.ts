@@ -1,4 +1,4 @@
-// Writes out what a key shows as whole values, for every reader that does not pick single fields.
+// Serializes the visible values of a key in full, for every reader that does not select single fields.
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Dot } from '../causality/dot.ts';
@@ -11,21 +11,21 @@ import type { LosingParty } from './losing-party.ts';
 import { type ObjectVersions, serializedVersions } from './object-versions.ts';
 import { ShownKey, type ShownValue, type StoredValue, type ViewOptions } from './shown-key.ts';
 
-/** Tells apart the versions of an object whose fields are in conflict. */
+/** Identifies one of the versions of an object whose fields are in conflict. */
 export interface Version {
-  /** The dot of the value that they all come from. */
+  /** The dot of the value from which all versions are derived. */
   readonly of: Dot;
-  /** The party that has lost fields. The winning version has none. */
+  /** The party whose losing fields this version shows. Unset for the winning version. */
   readonly loser?: LosingParty | undefined;
-  /** Whether one of those fields is an object, whose members may come from other writes. */
+  /** Whether one of the losing fields is an object, whose members may come from other writes. */
   readonly hasLostObject?: boolean;
-  /** The digest of the fields that are in conflict, and of what this version has in them. Changes of other fields leave it as it is. */
+  /** The digest of the conflicting fields and of this version's values in them. Changes to other fields do not affect it. */
   readonly digest: number;
 }
 
 /** A value as clients get it. It may still be compressed. */
 export interface WholeValue extends StoredValue {
-  /** The store that has last changed it, if that is not the store of its dot. */
+  /** The store that last changed the value, if that is not the store in its dot. */
   readonly writer?: StoreId | undefined;
   readonly version?: Version | undefined;
   /** The fields in which concurrent writes disagree. Only the winning version of an object has them. */
@@ -35,8 +35,8 @@ export interface WholeValue extends StoredValue {
 }
 
 /**
- * The values that a key shows, winner first. A tombstone does not hide values that were written concurrently with it, unless the last
- * writer wins. Then only the winner is shown, and nothing if the winner is a tombstone or has expired.
+ * The visible values of a key, winner first. A tombstone does not hide values that were written concurrently with it, except
+ * under last-writer-wins. In that mode only the winner is shown, and nothing if the winner is a tombstone or has expired.
  */
 export function shownValues(record: VersionedRecord | undefined, viewOptions: ViewOptions): readonly WholeValue[] {
   if (!record) return [];
@@ -53,11 +53,11 @@ export function isShown(record: VersionedRecord | undefined, viewOptions: ViewOp
   );
 }
 
-/** All values of a key. An object whose fields are in conflict comes once more for each party that has lost. */
+/** All values of a key. An object whose fields are in conflict appears once more for each losing party. */
 export function wholeValuesOf({ values }: ShownKey): readonly WholeValue[] {
   const objects = values.filter(({ object, sources }) => object && sources.length > 0);
   return values.flatMap((value) => {
-    // An edit changes all concurrent objects at once. They keep the time and the writer of their puts, which tell them apart.
+    // An edit changes all concurrent objects at once. They keep the timestamp and the writer of their puts, which distinguish them.
     const source = objects.length > 1 && objects.includes(value) ? value.sources[0] : undefined;
     return versionsOf(source ? { ...value, timeMs: source.timeMs, writer: source.dot.store } : value);
   });
@@ -110,7 +110,7 @@ function typeOfObject(value: ShownValue, { type }: ShownObject): string {
   return type === 'json' ? typeOfValue(value) : mediaOf(type);
 }
 
-/** Whether the siblings of a record are all that there is to show. This runs for every read. */
+/** Whether a record's siblings can be returned exactly as stored. This runs for every read. */
 function isAsStored(record: VersionedRecord): boolean {
   if (!isPlainRecord(record)) return false;
   for (const sibling of record.siblings) if (legacyCollectionOf(typeOfValue(sibling))) return false;

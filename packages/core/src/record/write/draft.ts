@@ -1,3 +1,5 @@
+// The mutable builder from which one write produces the next record of an eventual key.
+
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import { type Dot, dotAfter, sameDot } from '../causality/dot.ts';
@@ -26,40 +28,40 @@ import { awaitsLateChanges } from '../view/late-changes.ts';
 import type { ShownKey } from '../view/shown-key.ts';
 import type { WholeValue } from '../view/whole-values.ts';
 
-/** What a write needs to know of its namespace and its node. */
+/** The namespace and node settings that a write needs. */
 export interface WriteRules {
-  /** Set where the last writer wins. */
+  /** Set under last-writer-wins. */
   readonly ledgerPolicy: LedgerPolicy | undefined;
   readonly compression: Compression;
 }
 
-/** The record after a write, and the dot that the write has in it. */
+/** The record after a write, and the write's dot in that record. */
 export interface WrittenRecord {
   readonly record: VersionedRecord;
   readonly dot: Dot;
 }
 
 /**
- * The next record of a key, while one write makes it. It begins without all that the key no longer shows (rule 2 of
- * docs/internals/changes.md), and leaves a mark for each count of another store that it drops (rule 4).
+ * The next record of a key, while one write builds it. It starts by dropping everything that is no longer visible in the key
+ * (rule 2 of docs/internals/changes.md), and leaves a mark for each count of another store that it drops (rule 4).
  */
 export class Draft {
-  /** What the key showed before this write. */
+  /** The view of the key before this write. */
   readonly key: ShownKey;
   readonly writing: WriteStamp;
   readonly rules: WriteRules;
   readonly timeMs: number;
-  /** The stored siblings that stay: values, tombstones, and the TTLs of release 0.3.0. */
+  /** The stored siblings that are kept: values, tombstones, and the TTLs of release 0.3.0. */
   siblings: readonly Sibling[];
-  /** The changes of the key itself that stay, and the new ones. */
+  /** The key-level changes that are kept, and the new ones. */
   #ofKey: readonly CrdtEntry[];
   readonly #droppedFields = new Set<CrdtEntry>();
   readonly #addedFields: CrdtEntry[] = [];
-  /** The marks that this write makes, by store and path. */
+  /** The marks that this write creates, by store and path. */
   readonly #marks = new Map<string, CrdtEntry>();
   readonly #hidden: LedgerEntry[] = [];
 
-  /** `losers` go to the ledger. Those that need a new dot take the first ones, and the write gets the next. */
+  /** `losers` go to the ledger. Losers that need a new dot take the first dots, and the write gets the next dot. */
   constructor(key: ShownKey, writing: WriteStamp, rules: WriteRules, losers: readonly WholeValue[] = []) {
     let taken = 0;
     const hidden = losers.map((one) => (needsNewDot(key, one) ? { ...one, dot: dotAfter(writing.dot, taken++) } : one));
@@ -73,7 +75,7 @@ export class Draft {
     );
     this.#ofKey = key.parts.changes;
     this.siblings = key.record.siblings;
-    // Resolved marks are not in the stored record, and replicas that have seen the early mark would take them for replaced.
+    // Resolved marks are not in the stored record, and replicas that have seen the early mark would treat them as replaced.
     this.renewMarks(key.parts.resolvedMarks);
     this.#dropEndedValues();
     this.#dropEndedChanges();
@@ -88,12 +90,12 @@ export class Draft {
     return this.#ofKey;
   }
 
-  /** What every change of this write has. */
+  /** The properties shared by every change of this write. */
   writtenAt(path: Path): Pick<CrdtEntry, 'path' | 'dot' | 'timeMs' | 'incarnation'> {
     return { path, dot: this.writing.dot, timeMs: this.timeMs, incarnation: this.writing.incarnation };
   }
 
-  /** The changes of a path that stay, without those that this write has added to a field. */
+  /** The kept changes of a path, excluding the field changes that this write has added. */
   at(path: Path): readonly CrdtEntry[] {
     return path === KEY_PATH ? this.#ofKey : this.key.parts.table.at(path).filter((one) => !this.isDropped(one));
   }
@@ -103,7 +105,7 @@ export class Draft {
   }
 
   add(change: CrdtEntry): void {
-    // A replica that had seen an older dot would take the change for replaced.
+    // A replica that had seen an older dot would treat the change as replaced.
     invariant(sameDot(change.dot, this.writing.dot), 'rule 1 of merging: a new change has the dot of its write');
     invariant(
       change.kind !== 'ttl' || !this.#ofKey.some(({ kind }) => kind === 'ttl'),
@@ -121,7 +123,7 @@ export class Draft {
     else this.#addedFields.push(change);
   }
 
-  /** Drops changes. Marks stay, because the counts that they belong to may go on. */
+  /** Drops changes. Marks are kept, because their counts may still be incremented. */
   drop(changes: Iterable<CrdtEntry>): void {
     for (const change of changes) {
       if (change.kind === 'mark') continue;
@@ -132,7 +134,7 @@ export class Draft {
     }
   }
 
-  /** Notes that this write replaces so much of a store's count, unless a mark says that already. */
+  /** Records that this write replaces a store's count up to the given total, unless an existing mark already covers it. */
   mark(path: Path, of: StoreId, { sequence: upTo, total }: Total, isInexact?: boolean): void {
     const name = `${of} ${path}`;
     const made = this.#marks.get(name);
@@ -151,7 +153,7 @@ export class Draft {
     });
   }
 
-  /** Gives the marks among `changes` the dot of this write, so that no replica takes them for replaced. */
+  /** Gives the marks among `changes` the dot of this write, so that no replica treats them as replaced. */
   renewMarks(changes: Iterable<CrdtEntry>): void {
     for (const mark of changes) {
       if (mark.kind !== 'mark' || isLegacyChange(mark)) continue;
@@ -174,12 +176,12 @@ export class Draft {
   result(seen: VersionVector = EMPTY_VECTOR): VersionedRecord {
     const { record, parts } = this.key;
     const { dot } = this.writing;
-    // The next write takes its time from these two, and does not look at the changes of fields.
+    // The next write derives its timestamp from these two entries, and does not inspect field changes.
     invariant(
       this.siblings[0]?.timeMs === this.timeMs || this.#ofKey[0]?.timeMs === this.timeMs,
       'rule 3 of merging: a write leaves its time in a value or in a change of the key itself',
     );
-    // A mark of release 0.3.0 is part of a sibling. If that goes, the mark has to be written anew.
+    // A mark of release 0.3.0 is part of a sibling. If that sibling is dropped, the mark must be rewritten.
     for (const change of this.#ofKey)
       if (change.kind === 'mark' && isLegacyChange(change) && !this.#holds(change.dot)) {
         this.#remove(change);
@@ -200,13 +202,13 @@ export class Draft {
       ...this.#addedFields,
     ]);
     const vector = withDot(join(record.vector, seen), dot);
-    // A value that stays is still listed as hidden, and a record must not have its dot twice.
+    // A value that is kept may also be listed as hidden, and a record must not contain the same dot twice.
     const hidden = this.#hidden.filter((entry) => !siblings.some((one) => sameDot(one.dot, entry.sibling.dot)));
     const ledger = mergeLedgers(record.ledger, hidden, this.timeMs);
     return withChanges({ vector, siblings, ledger }, withoutFinished(changes, dot.store));
   }
 
-  /** The internal siblings of release 0.3.0 are no values, so they do not count. */
+  /** The internal siblings of release 0.3.0 are not values, so they do not count. */
   #hasOnlyTombstonesAndMarks(): boolean {
     return (
       this.siblings.every((one) => one.body === null || !isPlain(one)) &&
@@ -254,7 +256,7 @@ export class Draft {
 
 type Content = Pick<WholeValue, 'body' | 'contentType'>;
 
-/** Packs a shown value if it is large. */
+/** Compresses a visible value for storage if it is large. */
 export function storedFormOf(shown: Content, { compress }: Compression): Content {
   const { body, contentType } = shown.contentType === COMPRESSED ? shown : compress(shown);
   return { body, contentType };

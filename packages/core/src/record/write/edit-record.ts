@@ -1,3 +1,5 @@
+// Applies an edit (partial update) to a key of an eventual namespace, by adding CRDT entries (changes) to its record.
+
 import { EMPTY_VECTOR, join } from '../causality/version-vector.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge } from '../edits/edit.ts';
 import type { EditRejection } from '../edits/edit-rejections.ts';
@@ -20,14 +22,17 @@ import { addCount } from './add-count.ts';
 import { Draft, type WriteRules, type WrittenRecord } from './draft.ts';
 import { losersEndedBy, writeFields } from './field-writes.ts';
 
-/** The most room that the changes of an object may take. Only very long paths get here before `MERGE_BYTES_MAX` is reached. */
+/** The maximum size of an object's changes. Only very long paths reach this limit before `MERGE_BYTES_MAX`. */
 export const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
-/** To show a change, a reader scans the stored value once for each level above it. This limits the value's size times that depth. */
+/**
+ * To apply a change, a reader scans the stored value once per nesting level above the change. This
+ * limits the value's size times that depth.
+ */
 export const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
-/** A change takes at least so many more bytes in its page than in the JSON that shows it. */
+/** A change takes at least this many more bytes in its page than in the resulting JSON. */
 const CHANGE_OVERHEAD_BYTES_MIN = 12;
 
-/** A record after an edit, with what the client is told. */
+/** A record after an edit, with the result for the client. */
 export interface EditedRecord extends WrittenRecord {
   readonly expiresAtMs: number | null;
   /** See `Edited.counter`. */
@@ -95,7 +100,10 @@ function editFields(
     : { record, dot: draft.writing.dot, expiresAtMs, counter: counterOf(plan) };
 }
 
-/** Replaces the stamps of the object, and its creations if the new one is a creation too. Their sessions live on in the new one. */
+/**
+ * Replaces the object's stamps, and also its creations if the new stamp is a creation. Their session
+ * tokens are merged into the new stamp.
+ */
 function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): void {
   const replaced = draft.ofKey.filter(
     (one): one is Stamp =>
@@ -106,7 +114,7 @@ function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): 
   draft.add({ ...stamp, ...draft.writtenAt(KEY_PATH), session });
 }
 
-/** Writes a TTL if the edit names one, or an implied one if it creates the key. Returns when `edited` expires afterwards. */
+/** Writes a TTL if the edit specifies one, or an implied TTL if the edit creates the key. Returns the resulting expiry time of `edited`. */
 function applyTtl(draft: Draft, edit: Edit, edited: ShownValue | undefined): number | null {
   const { key, writing } = draft;
   const isExplicit = explicitExpiryOf(edit, !edited, writing.wallMs) !== undefined;
@@ -130,7 +138,10 @@ function applyTtl(draft: Draft, edit: Edit, edited: ShownValue | undefined): num
   return expiresAtMs;
 }
 
-/** Whether an object is longer than a merge may make it, or its changes take too much room. Few have to be written out to see that. */
+/**
+ * Whether an object exceeds the size limit for merges, or its changes take too much space. Few objects
+ * have to be serialized to decide that.
+ */
 function hasOutgrown(key: ShownKey, after: VersionedRecord): boolean {
   const { siblings, changes = CrdtTable.EMPTY } = after;
   const changeBytes = changes.bytes;

@@ -1,4 +1,4 @@
-// What an erasure can take out of a record that stays, and what it has to leave there.
+// Supports the erasure of replaced data from a record that is kept: what can be removed from the record, and what must remain in it.
 
 import { sameDot } from '../causality/dot.ts';
 import type { FieldEntry } from '../entries/crdt-entry.ts';
@@ -13,8 +13,9 @@ import { hiddenValues } from '../view/hidden-values.ts';
 import type { ShownKey, StoredValue } from '../view/shown-key.ts';
 
 /**
- * The record with all fields blanked that edits have replaced in its values, or `undefined` if there are none. An edit does this only for
- * removed and large fields of the winner. The key shows the same afterwards, and merges keep the blanked form, because it is shorter.
+ * Returns the record with every field that edits have replaced blanked in its values, or `undefined` if there
+ * are no such fields. An edit itself blanks only the winner's removed and large fields. The key's visible
+ * content stays the same, and merges keep the blanked form, because it is shorter.
  */
 export function withoutReplaced(key: ShownKey, { compress }: Compression): VersionedRecord | undefined {
   const { record } = key;
@@ -26,7 +27,10 @@ export function withoutReplaced(key: ShownKey, { compress }: Compression): Versi
   return siblings.some((one, at) => one !== record.siblings[at]) ? { ...record, siblings } : undefined;
 }
 
-/** A folded value wins over its other forms whatever its length, also over one whose fold has replaced the changes that hide its blanks. */
+/**
+ * A folded value must not be blanked. It wins over its other forms regardless of length, even over a
+ * form whose fold has replaced the changes that hide the blanks.
+ */
 function mayBeBlanked(stored: Sibling): boolean {
   return isPlain(stored) && !stored.causal?.foldedMs && !isLegacyCollection(stored);
 }
@@ -49,7 +53,7 @@ function fieldsOf({ parts }: ShownKey, type: ObjectType): readonly FieldEntry[] 
   return changesIn(parts.table.pagesOfFields(rootOf(type))).filter((change) => change.kind === 'field');
 }
 
-/** Whether the record may have a value, or a member of a set, that no read of the key returns. Only a delete of the key ends those. */
+/** Whether the record may contain a value, or a set member, that no read of the key returns. Only deleting the key removes such data. */
 export function mayHaveHiddenData(key: ShownKey): boolean {
   const { record, parts, values, viewOptions } = key;
   const isShown = ({ dot }: Sibling) => values.some(({ sources }) => sources.some((one) => sameDot(one.dot, dot)));

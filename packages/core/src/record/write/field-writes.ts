@@ -1,4 +1,4 @@
-// Turns the steps of an edit into changes of fields, and keeps their number bounded (docs/internals/changes.md, "Size").
+// Turns the steps of an edit into field changes (CRDT entries), and keeps their number bounded (docs/internals/changes.md, "Size").
 
 import { compareDots, sameDot } from '../causality/dot.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
@@ -22,25 +22,34 @@ import { addCount } from './add-count.ts';
 import type { Draft } from './draft.ts';
 
 /**
- * A record keeps so many of the latest removals of fields that no value has, and drops the rest when it has twice as many. They matter only
- * to a concurrent put, which is rare for a hash or set.
+ * The number of recent spare removals (removals of fields that no value has) that a record keeps. It drops the rest when
+ * it has twice as many. They matter only to a concurrent put, which is rare for a hash or set.
  */
 export const SPARE_REMOVALS_KEPT: Readonly<Record<ObjectType, number>> = { json: 256, hash: 32, set: 32 };
 /**
- * How many earlier changes a field of a JSON object remembers, at about ten bytes each. They tell whether a put has left the field alone. If
- * the changes of the object take `SMALL_TABLE_BYTES` or more, it remembers fewer.
+ * The number of earlier changes that a field of a JSON object retains, at about ten bytes each. They reveal whether a put has
+ * left the field unchanged. Fewer are retained if the object's changes take `SMALL_TABLE_BYTES` or more.
  */
 const EARLIER_MAX = 64;
 const EARLIER_MAX_IF_LARGE = 3;
 const SMALL_TABLE_BYTES = 16 * 1024;
-/** An overwritten field is blanked in the stored value from this size on. For a smaller one, rewriting the value costs more than it saves. */
+/**
+ * An overwritten field of at least this size is blanked in the stored value. For a smaller field,
+ * rewriting the value costs more than it saves.
+ */
 const BLANKED_FROM_BYTES = 256;
-/** A loser whose field is written again goes to the ledger as a whole object, but not from a larger record: every write carries the ledger. */
+/**
+ * A losing version whose field is written again goes to the ledger as a whole object, but only if the
+ * record is at most this large, because every write carries the ledger.
+ */
 const LEDGER_RECORD_BYTES_MAX = 32 * 1024;
 
 type SetStep = Extract<FieldStep, { kind: 'set' }>;
 
-/** `object` is the one that the steps were planned on. The changes also apply to the key's other values of that type. */
+/**
+ * Writes the steps as field changes. `object` is the object that the steps were planned on. The
+ * changes also apply to the key's other values of that type.
+ */
 export function writeFields(draft: Draft, object: ShownObject, steps: readonly FieldStep[]): void {
   const { key } = draft;
   const { dot, incarnation } = draft.writing;
@@ -61,7 +70,7 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
   let lastPlace = pages.reduce((last, { summary }) => Math.max(last, summary.lastPlace), 0);
   const spare: FieldEntry[] = [];
   const written = new Set<Path>();
-  // The members of a replaced object are gone, whether this store has blanked them or not.
+  // The members of a replaced object are gone, whether or not this store has blanked them.
   const isReplaced = (path: Path): boolean =>
     written.has(path) || (over[0] !== undefined && wasReplaced(over[0], draft.at(path)));
   for (const step of steps) {
@@ -72,9 +81,9 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       addCount(draft, path, step.by, { place, endMs: NEVER, session: EMPTY_VECTOR }, hasManyTallies);
       continue;
     }
-    // A field that is missing already may still be in conflict, if a removal has won it.
+    // A field that is already missing may still be in conflict, if a removal won that conflict.
     const isUnknown = step.before === undefined && others.length === 0 && !here.some(({ kind }) => kind === 'field');
-    // What is blanked in the stored value must lie under a change.
+    // Every field that is blanked in the stored value must be hidden by a change.
     if (!step.value && isUnknown && (!stored[0]?.has(path) || enclosingPaths(object.type, path).some(isReplaced)))
       continue;
     written.add(path);
@@ -115,12 +124,15 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
   blankStored(draft, object, stored[0] as ReadonlyMap<Path, Uint8Array>);
 }
 
-/** Whether a change has replaced what a stored value has in this field. That may be blanked, so it must never show again. */
+/**
+ * Whether a change has replaced a stored value's content in this field. That content may be blanked,
+ * so it must never become visible again.
+ */
 function wasReplaced(value: CrdtEntry['dot'], here: readonly CrdtEntry[]): boolean {
   return here.some((change) => change.kind === 'field' && change.over.some((dot) => sameDot(dot, value)));
 }
 
-/** The paths of the objects that a field lies in, without the outermost. */
+/** The paths of the objects that enclose a field, excluding the root object. */
 function enclosingPaths(type: ObjectType, path: Path): readonly Path[] {
   const paths: Path[] = [];
   for (let outer = rootOf(type); outer !== path; outer += nameBelow(outer, path)) paths.push(outer);
@@ -132,8 +144,9 @@ function isLarge(before: SetStep['before']): boolean {
 }
 
 /**
- * The changes that a new one follows. It remembers what `countMax` of them have found, and always the first, which has found what the stored
- * value has. Of all others it keeps the last dot of each store, which tells whether a put has missed any.
+ * Builds the `earlier` list of a new change. It retains the previous content (`was`) for `countMax` changes,
+ * always including the first change, which saw the content of the stored value. Of all other changes it keeps
+ * only the last dot per store, which reveals whether a put has missed any.
  */
 function earlierOf(here: readonly CrdtEntry[], below: readonly CrdtEntry[], countMax: number): FieldEntry['earlier'] {
   const last = here.find((change) => change.kind === 'field');
@@ -149,13 +162,16 @@ function lastDotPerStore(changes: readonly Pick<CrdtEntry, 'dot'>[]): FieldEntry
   return [...new Map(dots.map((dot) => [dot.store, { dot, was: UNKNOWN_DIGEST }])).values()];
 }
 
-/** A field keeps its place when it is written again. */
+/** A field keeps its position when it is written again. */
 function placeAmong(changes: readonly CrdtEntry[]): number | undefined {
   const places = changes.flatMap((change) => ('place' in change && change.place > 0 ? change.place : []));
   return places.length > 0 ? Math.min(...places) : undefined;
 }
 
-/** The versions that go to the ledger, because these steps end one of their conflicts, or overwrite a member of what has lost. */
+/**
+ * The losing versions that go to the ledger, because these steps resolve one of their conflicts, or
+ * overwrite a member of a losing object.
+ */
 export function losersEndedBy(key: ShownKey, type: ObjectType, steps: readonly FieldStep[]): readonly WholeValue[] {
   if (!key.viewOptions.isLww || key.parts.stamps.length === 0) return [];
   const sets = steps.filter(({ kind }) => kind === 'set');
@@ -167,7 +183,9 @@ export function losersEndedBy(key: ShownKey, type: ObjectType, steps: readonly F
   return values.slice(1).filter((one) => inside.length > 0 && hasOnlyCopy(key, one, values[0] as WholeValue, inside));
 }
 
-/** Drops the oldest spare removals. One that hides a field of a value that has arrived since stays, or that field would come back. */
+/**
+ * Drops the oldest spare removals. A removal that hides a field of a value that has arrived since is kept, or that field would reappear.
+ */
 function dropSpareRemovals(draft: Draft, objects: readonly ShownObject[], added: number): void {
   const { type, root } = objects[0] as ShownObject;
   const pages = draft.key.parts.table.pagesOfFields(root.path).filter(({ summary }) => summary.spareRemovals > 0);
@@ -179,7 +197,7 @@ function dropSpareRemovals(draft: Draft, objects: readonly ShownObject[], added:
   draft.drop(oldest.filter(({ path }) => !stored.some((fields) => fields.has(path))));
 }
 
-/** Takes the bytes of removed and overwritten fields out of the stored value, so that they leave the disks. */
+/** Removes the bytes of removed and overwritten fields from the stored value, so that they are eventually erased from disk. */
 function blankStored(draft: Draft, object: ShownObject, fields: ReadonlyMap<Path, Uint8Array>): void {
   const source = draft.key.values[0]?.sources[0];
   const stored = source && (draft.siblings.find(({ dot }) => sameDot(dot, source.dot)) as StoredValue | undefined);

@@ -1,5 +1,6 @@
-// Rule 8 of docs/internals/changes.md. The values of a key share its changes. So a write that replaces changes, but not all values, has to
-// save what those changes did to the others.
+// Preserves the other values of a key when a write replaces only one of them (rule 8 of docs/internals/changes.md). All values
+// of a key share its changes (CRDT entries). So a write that replaces changes, but not all values, must preserve the effect of
+// those changes on the other values, by folding the changes into them or rewriting them.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { BY_DOT, type Context } from '../causality/context.ts';
@@ -20,7 +21,7 @@ import { ShownKey, type ShownValue } from '../view/shown-key.ts';
 import { ownVersionOf, versionsOf, type WholeValue } from '../view/whole-values.ts';
 import { seenTotalOf } from './seen-counts.ts';
 
-/** A stored value that keeps its dot, and what it holds from now on. */
+/** A stored value that keeps its dot, and its new content with the changes folded in. */
 export interface Folded {
   readonly sibling: Sibling;
   readonly shown: WholeValue;
@@ -28,23 +29,26 @@ export interface Folded {
 }
 
 export interface OtherValues {
-  /** Which changes the write replaces. Without a context, it replaces all. */
+  /** Specifies which changes the write replaces. Without a context, it replaces all. */
   readonly context: Context | undefined;
-  /** Whether the key still shows the value that the client means to replace. */
+  /** Whether the value that the client intends to replace is still visible. */
   readonly isFound: boolean;
-  /** Whether the store cannot tell which version of that value the client means, so that all stay. */
+  /** Whether the store cannot determine which version of that value the client means, so that all versions are kept. */
   readonly isInDoubt?: boolean;
   readonly folded: readonly Folded[];
-  /** The values that get new dots, the winner first. */
+  /** The values that get new dots, winner first. */
   readonly rewritten: readonly WholeValue[];
 }
 
-/** Whether values can keep their dots. The ledger takes them where the last writer wins, and the forms of 0.3.0 are more than values. */
+/**
+ * Whether values can keep their dots. They cannot under last-writer-wins, where they go to the ledger,
+ * or in the formats of release 0.3.0, whose siblings hold more than plain values.
+ */
 export function canFold({ record, viewOptions }: ShownKey): boolean {
   return !viewOptions.isLww && record.siblings.every((one) => isPlain(one) && !legacyCollectionOf(typeOfValue(one)));
 }
 
-/** For a write that replaces all changes, and the value with the digest `shownAs` if there is one. */
+/** Computes the other values for a write that replaces all changes, and the value with the digest `shownAs` if there is one. */
 export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFold: boolean): OtherValues {
   const versions = new Map(key.values.map((value) => [value, versionsOf(value)]));
   const isNamed = (one: WholeValue): boolean => digestOfValue(one, key.viewOptions.decompress) === shownAs;
@@ -62,7 +66,10 @@ export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFo
   };
 }
 
-/** For a write whose context is `BY_DOT`. It replaces the changes that the client has seen, and the others stay on top of all values. */
+/**
+ * Computes the other values for a write whose context is `BY_DOT`. The write replaces the changes that
+ * the client has seen, and the remaining changes still apply to all values.
+ */
 export function othersByDot(present: ShownKey, context: Context, isPut: boolean): OtherValues {
   const key = withoutUnseenRivals(present, context);
   const matching = key.values.filter(({ dot, object, sources }) =>
@@ -79,7 +86,7 @@ export function othersByDot(present: ShownKey, context: Context, isPut: boolean)
   const isUntouched = (value: ShownValue): boolean =>
     !replaced.some(({ path }) => path.slice(0, 1) === rootOfChanges(key, value));
   const saved = [...key.values.filter(isUntouched), ...(named && (isPut || versions.length > 0) ? [named] : [])];
-  // A value that only unseen changes make stays by itself.
+  // A value that consists only of unseen changes survives without being rewritten.
   const others = key.values.filter(
     (one) => one !== named && (one.sources.length > 0 || !isUntouched(one) || covers(context.vector, one.dot)),
   );
@@ -93,7 +100,10 @@ export function othersByDot(present: ShownKey, context: Context, isPut: boolean)
   };
 }
 
-/** One version of a hash or set may have lost all its entries. It is left out, because such a collection is absent, but shows if stored whole. */
+/**
+ * One version of a hash or set may have lost all its entries. That version is omitted, because an
+ * empty collection is absent, but would be visible if stored as a whole value.
+ */
 function savedValues(
   kept: readonly ShownValue[],
   rewritten: readonly WholeValue[],
@@ -107,8 +117,9 @@ function savedValues(
 }
 
 /**
- * The values that keep their dots. A concurrent write can replace such a value without having seen the changes in it. So the changes under
- * each root must also live on in one value with a new dot. `saved` has the roots for which that is settled.
+ * The values that keep their dots. A concurrent write can replace such a value without having seen the
+ * changes folded into it. So the changes under each root must also be preserved in one value with a new
+ * dot. `saved` holds the roots for which that is already ensured.
  */
 function keepingDots(
   key: ShownKey,
@@ -123,7 +134,7 @@ function keepingDots(
   });
 }
 
-/** A change that the client of a put had read elsewhere can only lose against that value, and may not show in it at all. */
+/** A change that a put's client had read elsewhere can only lose against the put's value, and may not be visible in that value at all. */
 function showsAllChanges({ parts }: ShownKey, { object, sources: [source] }: ShownValue): boolean {
   const seen = source?.causal?.seen;
   if (!object || !seen?.size) return true;
@@ -132,7 +143,7 @@ function showsAllChanges({ parts }: ShownKey, { object, sources: [source] }: Sho
   );
 }
 
-/** How the paths of the changes that apply to a value begin. `undefined` if none apply. */
+/** The path prefix of the changes that apply to a value. `undefined` if none apply. */
 function rootOfChanges(key: ShownKey, value: ShownValue): Path | undefined {
   return value.object?.root.path ?? (key.counts.length > 0 && key.amountOf(value) !== undefined ? KEY_PATH : undefined);
 }
@@ -143,8 +154,9 @@ function foldedOf(value: ShownValue): Folded {
 }
 
 /**
- * Whether `value` may show changes here that it did not show where the client read. There, a put that this store lacks had taken them into
- * a sibling. Replacing them with the client's value would leave them nowhere until that put arrives.
+ * Whether `value` may include changes at this store that it did not include at the store where the client
+ * read. At that store, a put that this store lacks had moved those changes into a sibling. Replacing them
+ * with the client's value would make them invisible until that put arrives.
  */
 function mayShowMore({ record, parts }: ShownKey, { object }: ShownValue, { vector, inherited }: Context): boolean {
   if (!object || !inherited || descends(record.vector, vector)) return false;
@@ -163,8 +175,9 @@ function mayShowMore({ record, parts }: ShownKey, { object }: ShownValue, { vect
 }
 
 /**
- * The versions of `value` that the client has read beside its own. Their conflicts end with the changes that the write replaces, so they
- * become values. It is `undefined` if the store cannot find the client's version: what wins here may be what had lost where the client read.
+ * The versions of `value` that the client has read in addition to the version that it replaces. Their conflicts disappear with
+ * the changes that the write replaces, so they become separate values. Returns `undefined` if the store cannot find the client's
+ * version: the winner here may be a version that had lost at the store where the client read.
  */
 function otherVersions(
   present: ShownKey,
@@ -183,7 +196,7 @@ function otherVersions(
   if (own?.loser !== undefined) return all.filter((one) => !sameLoser(one.version?.loser, own.loser));
   if (own) {
     const losers = all.slice(1).filter((one) => read.some(({ loser }) => sameLoser(loser, one.version?.loser)));
-    // An unseen change can turn a conflict around: a party that had lost now wins, and the client's version has become a loser.
+    // An unseen change can reverse a conflict: a party that had lost now wins, and the client's version has become a loser.
     const isReversed = losers.length < Math.min(read.length, all.length) - 1;
     return isReversed ? [all[0] as WholeValue, ...losers] : losers;
   }
@@ -191,8 +204,8 @@ function otherVersions(
 }
 
 /**
- * Whether later edits have seen all versions of `value` and resolved their conflict. A conflict also ends if a put, a delete or a removal takes
- * only one of the rivals. What shows then may be a version that the client has not chosen.
+ * Whether later edits have seen all versions of `value` and resolved their conflict. A conflict also ends if a put, a delete or a
+ * removal replaces only one of the rivals. The visible version may then be one that the client has not chosen.
  */
 function isSettled(present: ShownKey, key: ShownKey, value: ShownValue, read: VersionVector): boolean {
   const { vector, siblings } = key.record;
@@ -228,8 +241,9 @@ function versionsIn(key: ShownKey, value: ShownValue): readonly WholeValue[] {
 }
 
 /**
- * The key without the increments that the client has not seen, and without new rivals of the changes that it has seen. Other unseen changes
- * stay, because what they have replaced is no longer known. So does a rival that alone hides the field of a stored value, which may be blanked.
+ * The key without the increments that the client has not seen, and without unseen changes that conflict with changes that
+ * it has seen. Other unseen changes are kept, because the content that they replaced is no longer known. A conflicting
+ * change is also kept if it alone hides the field of a stored value, which may be blanked.
  */
 function withoutUnseenRivals({ record, parts, viewOptions }: ShownKey, context: Context): ShownKey {
   const isSeen = ({ dot }: CrdtEntry): boolean => covers(context.vector, dot);

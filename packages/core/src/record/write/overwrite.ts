@@ -1,4 +1,4 @@
-// Puts and deletes of keys that have changes. Those of other keys are simpler: merge/update.ts.
+// Applies puts and deletes to keys that have changes (CRDT entries). The simpler case of keys without changes is in merge/update.ts.
 
 import { invariant } from '../../base/invariant.ts';
 import { EARLIEST_INCARNATION, NO_PATHS } from '../causality/causal-metadata.ts';
@@ -22,8 +22,8 @@ import type { Folded } from './other-values.ts';
 import { countsBeyond, isFullyReplaced, seenTotalOf, totalsAt } from './seen-counts.ts';
 
 /**
- * Writes a value or a tombstone in place of the values and changes that `context` has seen, or of all if there is none. If `folded` is
- * given, exactly those values stay.
+ * Writes a value or a tombstone that replaces the values and changes that `context` has seen, or all of
+ * them if there is no context. If `folded` is given, exactly those values are kept.
  */
 export function overwrite(
   key: ShownKey,
@@ -33,11 +33,11 @@ export function overwrite(
   rules: WriteRules,
   folded?: readonly Folded[],
 ): WrittenRecord {
-  // If other values stay, a vector beyond the record's would replace those that have yet to arrive.
+  // If other values are kept, a vector beyond the record's vector would replace values that have yet to arrive.
   const seen =
     folded && context ? withinVector(context, key.record.vector) : seenOf(key.record, context, key.viewOptions.isLww);
-  // Where the last writer wins, a put cannot replace writes that its store lacks, and only hides them when they arrive. So a delete of
-  // that put must remove them too, or they would show again.
+  // Under last-writer-wins, a put cannot replace writes that its store lacks, and only hides them when they
+  // arrive. So a delete of that put must remove them too, or they would become visible again.
   const readBefore = key.viewOptions.isLww && !value.body ? value.causal?.seen : undefined;
   const replaced = readBefore ? { ...seen, vector: join(seen.vector, readBefore) } : seen;
   const draft = new Draft(key, writing, rules, key.viewOptions.isLww ? replacedLosers(key, context, replaced) : []);
@@ -54,7 +54,7 @@ export function overwrite(
   for (const [digest, store, total] of context ? countsBeyond(key.record.vector, context) : [])
     draft.mark(earlyPathOf(digest), store, total);
 
-  // Tombstones go even if the context has not seen them, as in `updateRecord`.
+  // Tombstones are dropped even if the context has not seen them, as in `updateRecord`.
   const kept =
     folded?.map((one) => foldedSibling(draft, one, seen.vector)) ??
     draft.siblings.filter(
@@ -92,7 +92,8 @@ function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen
   draft.drop(changes.filter(isReplaced));
   if (path !== KEY_PATH && changes.every(({ kind }) => kind === 'field')) return;
   for (const [store, total] of totalsAt(path, seen) ?? []) {
-    // If the store lacks a count, that of a field gets an early mark. That of the key is no part of the object that `BY_DOT` names.
+    // If the store lacks a count, a field-level count gets an early mark instead. A key-level count is not
+    // part of the object that `BY_DOT` identifies.
     const needsCount = path !== KEY_PATH || seen.shownAs === BY_DOT;
     if (!needsCount || covers(draft.key.record.vector, { store, ...total })) draft.mark(path, store, total);
   }
@@ -102,7 +103,9 @@ function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen
   }
 }
 
-/** The ledger gets the replaced values that had lost, and the winner if the writer may have read another (see `hiddenBy`). */
+/**
+ * The ledger gets the replaced values that had lost, and also the winner if the writer may have read a different winner (see `hiddenBy`).
+ */
 function replacedLosers(key: ShownKey, context: Context | undefined, seen: Context): readonly WholeValue[] {
   const { record, values, parts } = key;
   const [winner] = values;
@@ -116,14 +119,17 @@ function replacedLosers(key: ShownKey, context: Context | undefined, seen: Conte
   );
 }
 
-/** When the key would have ended without the delete. Increments that the delete has not seen end then too. */
+/** When the key would have expired without the delete. Increments that the delete has not seen expire at that time too. */
 function formerExpiryOf({ parts, values }: ShownKey): number | null {
   const [winner] = values;
   if (winner) return winner.expiresAtMs ?? (winner.sources.length === 0 ? impliedExpiryIn(parts.changes) : null);
   return parts.ends.length > 0 ? expiryOfEnd(Math.max(...parts.ends)) : null;
 }
 
-/** A touch of a deleted key leaves its end for the edits that outlive the delete (`touch-deleted.ts`). A further delete must hand it on. */
+/**
+ * A touch of a deleted key stores its expiry time for the edits that survive the delete
+ * (`touch-deleted.ts`). A further delete must carry that time forward.
+ */
 function impliedExpiryIn(changes: readonly CrdtEntry[]): number | null {
   const ttls = changes.filter((change) => change.kind === 'ttl');
   const ends = ttls.flatMap(({ endMs }) => expiryOfEnd(endMs) ?? []);

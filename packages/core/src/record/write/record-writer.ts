@@ -1,3 +1,5 @@
+// The entry point for applying a client's puts, deletes and edits to the record of an eventual key.
+
 import { invariant } from '../../base/invariant.ts';
 import {
   type CausalMetadata,
@@ -33,19 +35,19 @@ export interface WriteParameters extends WriteRules {
   /** The dot of the first step. Each further step takes the next sequence. */
   readonly firstDot: Dot;
   readonly wallMs: number;
-  /** What the writer's session had seen. */
+  /** The writer's session token. */
   readonly session: VersionVector;
 }
 
 /**
- * Why a put or delete was refused: another has come between the client's read and this write, or the store cannot tell which increments
- * the client has seen.
+ * Why a put or delete was rejected: another write happened between the client's read and this write (`overtaken`),
+ * or the store cannot determine which increments the client has seen (`unknown-counts`).
  */
 export type OverwriteRejection = 'overtaken' | 'unknown-counts';
 
 /**
- * Makes the next record of a key in an eventual namespace, for one write of a client. That write may have several steps, each with a dot of
- * its own. The store keeps only the last record, so the steps take effect together.
+ * Builds the next record of a key in an eventual namespace, for one client write. That write may have several steps,
+ * each with its own dot. The store keeps only the last record, so the steps take effect together.
  */
 export class RecordWriter {
   #record: VersionedRecord | undefined;
@@ -73,15 +75,16 @@ export class RecordWriter {
     return this.#steps;
   }
 
-  /** Whether the key shows a value. */
+  /** Whether the key has a visible value. */
   get hasValue(): boolean {
     const record = this.#record;
     return !record || isPlainRecord(record) ? isShown(record, this.#viewOptions) : this.#shown.values.length > 0;
   }
 
   /**
-   * Writes a value, or a tombstone if its body is `null`, in place of what the client has seen. If the store cannot tell what that is, a
-   * value is kept as a conflict, and a delete is refused. With `refusesOverlap`, the client would rather read again than make a conflict.
+   * Writes a value, or a tombstone if its body is `null`, replacing what the client has seen. If the store cannot
+   * determine what the client has seen, a value is kept as a conflict, and a delete is rejected. With `rejectsOverlap`,
+   * a write that would create a conflict is rejected, so that the client can read again.
    */
   overwrite(sent: Context | undefined, value: NewValue, rejectsOverlap = false): OverwriteRejection | undefined {
     const record = this.#record ?? EMPTY_RECORD;
@@ -107,7 +110,7 @@ export class RecordWriter {
         : othersByDigest(this.#shown, context.shownAs, mayFold);
     if (others.isInDoubt && (rejectsOverlap || !value.body)) return 'overtaken';
     if (rejectsOverlap && !others.isFound && !others.context) return 'overtaken';
-    // Otherwise all that this store has is replaced, and the counts that the client has seen elsewhere still need their marks.
+    // Otherwise everything that this store has is replaced, and the counts that the client has seen elsewhere still need their marks.
     const { vector, totals, fieldTotals, shownAs } = context;
     const isByDigest = shownAs !== undefined && shownAs !== BY_DOT;
     const all = (isUnknown || (isByDigest && hasTotals(context))) && {
@@ -120,11 +123,11 @@ export class RecordWriter {
     return undefined;
   }
 
-  /** Whether a write has come in since the client's read that the client does not want to pass (`RefusedOverlap`). */
+  /** Whether a write has arrived since the client's read that must make this write fail (`RejectedOverlap`). */
   hasInterveningWrite(context: Context, by: 'region' | 'all'): boolean {
     const [record, { firstDot, wallMs }] = [this.#record, this.#setting];
     const sawNothing = context.vector.size === 0 && !context.own && context.shownAs === undefined;
-    // What has come and gone since a read that found nothing is of no account.
+    // If the read found nothing, a value that has since been created and removed again does not matter.
     if (!record || (!this.hasValue && (sawNothing || record.siblings.length === 0))) return false;
     if (by === 'all' && (sawNothing || hasUnseenWrite(record, context))) return true;
     const { store } = firstDot;
@@ -142,7 +145,7 @@ export class RecordWriter {
     return edited;
   }
 
-  /** Handles an edit that needs a value and has found none. Only a touch may write something then: see `touch-deleted.ts`. */
+  /** Handles an edit that needs a value but has found none. Only a touch may write something in that case: see `touch-deleted.ts`. */
   touchDeleted(edit: Edit): EditedRecord | undefined {
     if (!this.#record) return undefined;
     const edited = touchDeleted(this.#shown, edit, this.#nextWriting(this.#incarnationOf(false)), this.#setting);
@@ -161,13 +164,16 @@ export class RecordWriter {
     return hasExpired && this.hasValue && this.#incarnationOf(false).firstMs > incarnation.firstMs;
   }
 
-  /** Whether this store has given the key an earlier end than that of `value` since the client read it. The later end would win. */
+  /**
+   * Whether, since the client's read, this store has given the key an earlier expiry time than `value`
+   * has. The later expiry time would win.
+   */
   #isShortenedAfter({ vector }: Context, { body, expiresAtMs }: NewValue): boolean {
     const isUnseen = ({ dot }: CrdtEntry): boolean =>
       dot.store === this.#setting.firstDot.store && !covers(vector, dot);
     const isShorter = (change: CrdtEntry): boolean =>
       change.kind === 'ttl' && !change.isImplied && change.endMs < endOfExpiry(expiresAtMs);
-    // The context of a single value does not say which TTLs its client has seen.
+    // The context of a single value does not show which TTLs its client has seen.
     if (!body || vector.size === 0) return false;
     return this.#record?.changes?.ofKey.some((change) => isShorter(change) && isUnseen(change)) ?? false;
   }
@@ -192,7 +198,8 @@ export class RecordWriter {
   ): void {
     const { compression, session } = this.#setting;
     const causal = this.#causalMetadataOf(context, value, read);
-    // The other values lack what the client has read beyond this store, so that must still apply to them when it arrives.
+    // The other values lack the writes that the client has read but this store does not have, so those
+    // writes must still apply to them on arrival.
     const ofOthers = { ...causal, seen: meet(causal.seen, this.#shown.record.vector) };
     // The winner is written last, so that it is the latest.
     const values: NewValue[] = rewritten
@@ -212,8 +219,8 @@ export class RecordWriter {
     const incarnation = this.#incarnationOf(body !== null);
     const isBehind = body && context && !descends(record.vector, coveringVector(context));
     const { isLww } = this.#viewOptions;
-    // Even unseen siblings lose to this write and leave the record. Only their causal metadata says which writes were replaced before they
-    // arrived.
+    // Even unseen siblings lose to this write and leave the record. Only their causal metadata records
+    // which writes were replaced before they arrived.
     const inherited = isLww ? inheritedIn(record) : undefined;
     const seen = join(seenBy(record, context, body !== null), inherited ?? EMPTY_VECTOR);
     return {
@@ -225,7 +232,7 @@ export class RecordWriter {
     };
   }
 
-  /** The incarnation that the next step belongs to. One that `creates` the key begins a new incarnation if the key is absent. */
+  /** The incarnation that the next step belongs to. A step that `creates` the key starts a new incarnation if the key is absent. */
   #incarnationOf(creates: boolean): Incarnation {
     const { siblings, changes } = this.#record ?? EMPTY_RECORD;
     const only = siblings[0];

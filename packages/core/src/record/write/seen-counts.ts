@@ -1,4 +1,4 @@
-// How much of each count a client has seen, by its context.
+// Determines from a client's context how much of each count (one store's share of a counter) the client has seen.
 
 import type { StoreId } from '../../base/ids.ts';
 import { type Context, OF_OTHER_VALUE } from '../causality/context.ts';
@@ -20,7 +20,7 @@ export function totalsAt(path: Path, { totals, fieldTotals }: Context): Context[
   return path === KEY_PATH ? totals : ofField(digestOfText(path));
 }
 
-/** How much of a count the client has seen, if its context says so, or the count remembers it. */
+/** How much of a count the client has seen, if the context carries that total or the count has retained it. */
 export function seenTotalOf({ path, dot, earlier }: Count, context: Context): Total | undefined {
   return (
     totalsAt(path, context)?.get(dot.store) ??
@@ -28,13 +28,13 @@ export function seenTotalOf({ path, dot, earlier }: Count, context: Context): To
   );
 }
 
-/** A count is replaced as a whole if the context has its present total, or has seen its start and has no total for it. */
+/** A count is replaced entirely if the context has its current total, or has seen its start and has no total for it. */
 export function isFullyReplaced(count: Count, context: Context): boolean {
   const total = seenTotalOf(count, context);
   return total ? total.sequence >= count.dot.sequence : covers(context.vector, firstDotOf(count));
 }
 
-/** Whether the client has seen a part of a count in a field, and nothing says how much. */
+/** Whether the client has seen part of a field's count, with no record of how much. */
 export function hasSeenUnknownPart(table: CrdtTable, context: Context): boolean {
   const pages = table.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
   const isUnknown = (count: Count): boolean =>
@@ -43,8 +43,9 @@ export function hasSeenUnknownPart(table: CrdtTable, context: Context): boolean 
 }
 
 /**
- * Whether the client has read a single value that the store lacks, and that may include counts of this store's record. The put that made
- * the value has replaced them where the client read, so the context says nothing about them.
+ * Whether the client has read a single value that the store lacks, and that value may include counts
+ * of this store's record. At the store where the client read, the put that created the value had
+ * replaced those counts, so the context has no information about them.
  */
 export function mayHaveSeenCounts(table: CrdtTable, held: VersionVector, { vector, own, totals }: Context): boolean {
   if (!own || vector.size > 0 || totals?.size || covers(held, own)) return false;
@@ -52,7 +53,7 @@ export function mayHaveSeenCounts(table: CrdtTable, held: VersionVector, { vecto
   return [table.ofKey, ...byPath(tallied)].some((changes) => liveCounts(changes).length > 0);
 }
 
-/** The counts of fields that a client has seen beyond the vector `held`, each with the digest of its path. */
+/** The field counts that a client has seen beyond the vector `held`, each with the digest of its path. */
 export function* countsBeyond(
   held: VersionVector,
   { vector, fieldTotals }: Context,
@@ -67,8 +68,8 @@ export function* countsBeyond(
 }
 
 /**
- * Leaves out the totals of fields that may have been hidden from the client. A store that has all writes of the context has marks with the
- * true ones, and `countsBeyond` sees to those beyond `held`.
+ * Removes the field totals that may have been redacted (set to 0) for the client. A store that has all writes of the
+ * context has marks with the true totals, and `countsBeyond` handles the totals beyond `held`.
  */
 export function withoutHiddenTotals(context: Context, held: VersionVector): Context {
   const { vector, own, totals, fieldTotals, shownAs, version, inherited, incarnation } = context;

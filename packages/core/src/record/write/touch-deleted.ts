@@ -1,5 +1,6 @@
-// A client that creates a key with an edit, and then sets its TTL, may find it deleted. Other stores can have gone on editing that key,
-// and their edits outlive the delete. Without the TTL they would never end (law 7 of docs/internals/changes.md).
+// Handles a touch (TTL change) of a deleted key. A client that creates a key with an edit, and then sets its TTL,
+// may find the key deleted. Other stores may have continued editing that key, and their edits survive the delete.
+// Without the TTL they would never expire (law 7 of docs/internals/changes.md).
 
 import type { Edit } from '../edits/edit.ts';
 import { explicitExpiryOf } from '../edits/edit-value.ts';
@@ -11,8 +12,9 @@ import { Draft, type WriteRules } from './draft.ts';
 import type { EditedRecord } from './edit-record.ts';
 
 /**
- * Keeps the TTL of a touch beside the tombstones of a key that had changes and no end. It is `undefined` for any other edit or key, so
- * a delete is followed by at most one such write. The TTL is an implied one, so that it prolongs no value, and gives way to any other.
+ * Stores the TTL of a touch alongside the tombstones of a key that had changes and no expiry. Returns
+ * `undefined` for any other edit or key, so a delete is followed by at most one such write. The TTL is
+ * implied, so it extends no value's life, and any other TTL overrides it.
  */
 export function touchDeleted(
   key: ShownKey,

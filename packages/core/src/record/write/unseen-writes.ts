@@ -1,4 +1,4 @@
-// Whether a record has writes that a client had not read. An update would then rather begin again.
+// Detects writes in a record that a client has not read, so that a read-modify-write can restart instead of creating a conflict.
 
 import type { StoreId } from '../../base/ids.ts';
 import { type Context, coveringVector, hasSeen } from '../causality/context.ts';
@@ -9,7 +9,7 @@ import { changesIn } from '../entries/crdt-table.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
 
 /**
- * Which writes since its read make a write fail:
+ * Which writes since the client's read make its write fail:
  * - `true`: the puts and deletes of its region;
  * - `region`: also the fields that its region has set or removed;
  * - `all`: any write that has reached the replica.
@@ -20,7 +20,7 @@ export type RejectedOverlap = boolean | 'region' | 'all';
 export function hasUnseenWrite(record: VersionedRecord, context: Context): boolean {
   const { vector, own } = context;
   if (vector.size > 0) return !descends(coveringVector(context), record.vector);
-  // The context of a single value does not say which others its client has read.
+  // The context of a single value does not show which other values its client has read.
   const isReplaced =
     own !== undefined &&
     descends(record.vector, coveringVector(context)) &&
@@ -34,8 +34,9 @@ export function hasUnseenFieldOf(store: StoreId, record: VersionedRecord, contex
 }
 
 /**
- * Makes a merge concurrent with the fields that other stores have set since its client's read, as if those had arrived a moment later. An
- * edit by itself replaces all that its store has. Returns `undefined` if only a whole write can replace exactly what the client has read.
+ * Makes a merge concurrent with the fields that other stores have set since its client's read, as if those
+ * changes had arrived a moment later. Without this, an edit replaces everything that its store has. Returns
+ * `undefined` if only a full write can replace exactly what the client has read.
  */
 export function keepUnseenChanges(
   before: VersionedRecord,
@@ -64,7 +65,7 @@ function replacesUnseenCount(before: VersionedRecord, after: VersionedRecord, co
 }
 
 function unseenChanges({ changes, vector }: VersionedRecord, context: Context): readonly CrdtEntry[] {
-  // A context that names its value by a digest has no vector.
+  // A context that identifies its value by a digest has no vector.
   const isUnknown = context.vector.size === 0 && context.shownAs !== undefined;
   if (!changes || isUnknown || descends(context.vector, vector)) return [];
   return changesIn(changes.pagesOfFields()).filter(({ dot }) => !hasSeen(context, dot));

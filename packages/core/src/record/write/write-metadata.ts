@@ -1,4 +1,4 @@
-// Works out the causal metadata of a write (causality/causal-metadata.ts).
+// Computes the causal metadata of a write (causality/causal-metadata.ts).
 
 import { type Incarnation, NO_PATHS } from '../causality/causal-metadata.ts';
 import { type Context, coveringVector, hasSeen, type SeenIncarnation } from '../causality/context.ts';
@@ -15,20 +15,23 @@ import type { Path } from '../values/paths.ts';
 import { storedAt } from '../values/stored-fields.ts';
 import type { ShownKey, ShownValue } from '../view/shown-key.ts';
 
-/** Each put hands its wins on to the next, at seven bytes each. The latest are the likeliest to meet another change. */
+/**
+ * The maximum number of wins (`CausalMetadata.wins`) that a put passes on to the next put, at seven
+ * bytes each. The latest wins are the most likely to conflict with another change.
+ */
 const WINS_MAX = 8;
 /** A context without an incarnation comes from a record without causal metadata. */
 const ANY_INCARNATION: SeenIncarnation = { firstMs: 0, endMs: NEVER };
 
-/** The incarnation that follows `former`, whatever the clock says. */
+/** The incarnation that follows `former`, even if the wall clock is behind. */
 export function incarnationAfter(former: Incarnation, wallMs: number): Incarnation {
   const atMs = Math.min(Math.max(Math.floor(wallMs), former.lastMs > 0 ? former.lastMs + 1 : 0), TIME_MS_MAX);
   return { firstMs: atMs, lastMs: atMs };
 }
 
 /**
- * A put at a store that lacks what its client has read joins the incarnation of that, unless it has ended. `incarnation` is what the store
- * would choose.
+ * A put at a store that lacks what the client has read joins the incarnation that the client read, unless that
+ * incarnation has ended. `incarnation` is the incarnation that the store would otherwise choose.
  */
 export function incarnationWith(
   incarnation: Incarnation,
@@ -39,7 +42,8 @@ export function incarnationWith(
 }
 
 /**
- * `CausalMetadata.seen`. A client has also seen what the values that it has read had seen. The context of a single value does not say so.
+ * Computes `CausalMetadata.seen`. A client has also seen everything that the values it read had seen.
+ * The context of a single value does not include that.
  */
 export function seenBy(record: VersionedRecord, context: Context | undefined, isPut: boolean): VersionVector {
   const read = context ?? record;
@@ -47,14 +51,15 @@ export function seenBy(record: VersionedRecord, context: Context | undefined, is
   for (const { dot, causal } of record.siblings)
     if (causal?.seen.size && hasSeen(read, dot)) seen = join(seen, causal.seen);
   const hasHadChanges = record.changes || context?.totals || record.siblings.some(({ causal }) => causal?.seen.size);
-  // A store cannot tell whether the key has had changes if it lacks some of what the client has read, or a value is in the old format.
+  // A store cannot determine whether the key has had changes if it lacks some of what the client has
+  // read, or if a value is in the old format.
   const cannotTell =
     context && (!descends(record.vector, read.vector) || record.siblings.some(({ causal }) => !causal));
   const mayHaveHadChanges = hasHadChanges || (isPut && cannotTell);
   return seen.size > 0 || mayHaveHadChanges ? join(seen, read.vector) : seen;
 }
 
-/** `CausalMetadata.disputed`. */
+/** Computes `CausalMetadata.disputed`. */
 export function disputedBy(key: ShownKey, context: Context): readonly number[] {
   if (key.parts.stamps.every(({ dot }) => covers(context.vector, dot))) return NO_PATHS;
   const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
@@ -68,12 +73,13 @@ export function disputedBy(key: ShownKey, context: Context): readonly number[] {
   );
   const { seen = EMPTY_VECTOR, disputed = NO_PATHS } = replaced.causal ?? {};
   const isDisputed = (change: FieldEntry): boolean => {
-    // If both the value and the change are in the format of 0.4.0, nothing says whether the client has read an earlier change.
+    // If both the value and the change are in the format of release 0.4.0, there is no record of whether
+    // the client has read an earlier change.
     if (!change.incarnation && !replaced.causal) return false;
     const first = firstUnseen(change, context.vector);
     // The client has read the field again since the replaced value was written.
     if (first !== firstUnseen(change, seen)) return false;
-    // The change came after that value, and not beside it.
+    // The change was made after that value, not concurrently with it.
     if (change.over.some((dot) => sameDot(dot, replaced.dot)) && (first === change || !context.own)) return false;
     return disputed.includes(digestOfText(change.path)) || first?.was !== digestOfJson(stored.get(change.path));
   };
@@ -81,8 +87,9 @@ export function disputedBy(key: ShownKey, context: Context): readonly number[] {
 }
 
 /**
- * `CausalMetadata.wins`: those of the replaced value, and the fields that it has won against changes that the client has seen. `hidden`
- * covers the changes that the put hides. If its client has not read them all, any field that it has left alone may be a win against one.
+ * Computes `CausalMetadata.wins`: the wins of the replaced value, and the fields in which that value won against
+ * changes that the client has seen. `hidden` covers the changes that the put hides. If the client has not read them
+ * all, any field that the put leaves unchanged may be a win against one of them.
  */
 export function winsBefore(
   { vector, changes, siblings }: VersionedRecord,
@@ -91,11 +98,11 @@ export function winsBefore(
   shown: () => ShownKey,
 ): readonly number[] {
   const known = changes || siblings.some(({ causal }) => causal?.wins.length) ? knownWins(shown(), context) : NO_PATHS;
-  // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so are these.
+  // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so are this put's wins.
   const { own, shownAs } = context;
   const previous = own && shownAs === undefined ? siblings.find(({ dot }) => sameDot(dot, own)) : undefined;
   const isKnown = descends(vector, coveringVector(context)) && !previous?.causal?.wins.includes(UNKNOWN_DIGEST);
-  // The context of a single value does not say what else its client has read.
+  // The context of a single value does not show what else its client has read.
   const hasReadHidden = descends(context.vector.size > 0 ? coveringVector(context) : vector, hidden);
   return isKnown && hasReadHidden ? known : [...known, UNKNOWN_DIGEST];
 }

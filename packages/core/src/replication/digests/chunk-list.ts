@@ -15,9 +15,9 @@ export interface Chunk {
   bytes: number;
   /** How many of these keys have a TTL. */
   expiring: number;
-  /** None of these values ends before this time of the wall clock. It is infinite if none has had a TTL since the last scan. */
+  /** A wall-clock time before which none of these values expires. Infinite if none has had a TTL since the last scan. */
   expiresAtMs: number;
-  /** When the chunk's rows were last scanned to compute these figures, by the monotonic clock. */
+  /** When the chunk's rows were last scanned to compute these stats, on the monotonic clock. */
   readonly scannedAtMs: number;
 }
 
@@ -44,16 +44,14 @@ export interface PlacedChunk {
 }
 
 /**
- * The chunks of one namespace in the order of their keys. To *scan* a chunk is to read its rows and compute its digests and
- * sizes.
- *
- * Invariants: the chunks cover the whole namespace without overlap, and a chunk that may have changed since it was scanned has
- * either been adjusted, or is flagged as stale.
+ * The chunks of one namespace in key order. To *scan* a chunk is to read its rows and compute its digests and sizes.
+ * Invariants: the chunks cover the whole namespace without overlap, and a chunk that may have changed
+ * since it was scanned has either been adjusted, or is flagged as stale.
  */
 export class ChunkList {
   /**
-   * The scan that is recomputing chunks right now, if any. It is told of every changed key, because it may already have read that key's old
-   * row.
+   * The scan that is currently recomputing chunks, if any. It is notified of every changed key, because
+   * it may already have read that key's old row.
    */
   reading: ChunkReading | undefined;
   readonly #chunks: Chunk[];
@@ -82,7 +80,7 @@ export class ChunkList {
     return this.#stale.size;
   }
 
-  /** The number of keys with a live value. Stale chunks count as they were. */
+  /** The number of keys with a live value. Stale chunks contribute their last known count. */
   get keys(): number {
     return this.#keys;
   }
@@ -92,7 +90,7 @@ export class ChunkList {
     return this.#expiring;
   }
 
-  /** The size of all live rows. Stale chunks count as they were, plus the growth that `onGrowth` has reported since. */
+  /** The size of all live rows. Stale chunks contribute their last known size, plus the growth that `onGrowth` has reported since. */
   get bytes(): number {
     return Math.max(0, this.#bytes + this.#grownBytes);
   }
@@ -128,8 +126,8 @@ export class ChunkList {
   }
 
   /**
-   * Has `adjust` bring the chunk of a key up to date with a change of its row. If the chunk is stale, or `adjust` returns false, this is
-   * the same as `onChange`. Returns whether the chunk is up to date.
+   * Calls `adjust` to update the chunk of a key after its row has changed. If the chunk is stale, or `adjust`
+   * returns false, this is the same as `onChange`. Returns whether the chunk is up to date.
    */
   adjust(key: RecordKey, adjust: (chunk: Chunk) => boolean): boolean {
     this.reading?.onChange(key);
@@ -149,7 +147,7 @@ export class ChunkList {
     this.#expiring += sign * expiring;
   }
 
-  /** Notes that a key's record has grown by `bytes`, or shrunk if that is negative, and flags its chunk as stale. */
+  /** Records that a key's record has grown by `bytes`, or shrunk if that is negative, and flags its chunk as stale. */
   onGrowth(key: RecordKey, bytes: number): void {
     const chunk = this.#chunks[this.placeOf(key)] as Chunk;
     this.#stale.add(chunk);
@@ -170,8 +168,8 @@ export class ChunkList {
   }
 
   /**
-   * Inserts the new chunk `scanned`, in place of the chunks that lie between the key `after` and its end. `after` must be a
-   * boundary between chunks. Set `isStale` if a row of the new chunk changed during the scan.
+   * Inserts the new chunk `scanned`, replacing the chunks between the key `after` and the end of `scanned`. `after` must
+   * be a boundary between chunks. Set `isStale` if a row of the new chunk changed during the scan.
    */
   put(after: RecordKey, scanned: Chunk, isStale: boolean): void {
     const from = after === this.#start ? 0 : this.placeOf(after) + 1;
@@ -187,7 +185,7 @@ export class ChunkList {
     this.#addStats(scanned, 1);
     if (isStale) this.#stale.add(scanned);
     const next = this.#chunks[from + 1];
-    // If `scanned` ends inside the next chunk, the figures of that chunk still include keys that now belong to `scanned`.
+    // If `scanned` ends inside the next chunk, the stats of that chunk still include keys that now belong to `scanned`.
     if (next && replaced.at(-1)?.upTo !== scanned.upTo) {
       this.#stale.add(next);
       this.#subtractScanned(next, this.#bytes + this.#grownBytes - before);

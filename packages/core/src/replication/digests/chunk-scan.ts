@@ -1,3 +1,5 @@
+// The rules for scanning rows into chunks: where a chunk ends, and how a row contributes to its digests and usage stats.
+
 import { namespaceIdOf, type RecordKey } from '../../base/ids.ts';
 import type { Replica } from '../../cluster/placement/by-distance.ts';
 import { isIdempotencyRecordKey } from '../../consensus/transactions/idempotency-records.ts';
@@ -20,7 +22,7 @@ export function endsChunk(keyHash: bigint, keys: number): boolean {
   return keyHash % BigInt(keys) === 0n;
 }
 
-/** The size of a row for usage figures: the client's key without the namespace id, plus the row with its values uncompressed. */
+/** The size of a row for usage stats: the client's key without the namespace id, plus the row with its values uncompressed. */
 export function bytesOfRow(key: RecordKey, stored: Uint8Array): number {
   return key.length - namespaceIdOf(key).length - 1 + (transactedLengthOf(stored) ?? plainLengthOf(stored));
 }
@@ -36,8 +38,8 @@ export interface ScanRules {
 }
 
 /**
- * Adds a row to the figures of a chunk, or takes it away if `sign` is -1. A value that has expired by `wallMs` does not count towards the
- * keys and bytes, but it is in the digest for as long as its row exists.
+ * Adds a row to a chunk's digests and stats, or subtracts it if `sign` is -1. A value that has expired by `wallMs` does
+ * not count towards the keys and bytes, but it stays in the digest for as long as its row exists.
  * @throws MalformedBytes
  */
 export function countRow(
@@ -52,7 +54,7 @@ export function countRow(
   const digest = rowDigest(keyHash, agreed, hashes);
   digests.add(chunk, replicas(key), sign > 0 ? digest : -digest);
 
-  // The figures include exactly the values that end at `expiresAtMs` or later.
+  // The stats include exactly the values that expire at `expiresAtMs` or later.
   const untilMs = countedUntilMs(key, record);
   if (untilMs < chunk.expiresAtMs && (sign < 0 || untilMs <= wallMs)) return;
   chunk.expiresAtMs = Math.min(chunk.expiresAtMs, untilMs);

@@ -16,7 +16,10 @@ export class PeerDigests {
     this.self = self;
   }
 
-  /** Adds the digest of rows that `holders` have. A negative digest subtracts them. Rows that this store has given away count for no peer. */
+  /**
+   * Adds the digest of rows that `holders` have. A negative digest subtracts them. Rows that have moved
+   * away from this store count for no peer.
+   */
   add(chunk: Chunk, holders: Holders, digest: bigint): void {
     if (!holders.some(({ store }) => store === this.self)) return;
     for (const { store } of holders) {
@@ -38,7 +41,7 @@ export class PeerDigests {
     return slot === undefined ? 0n : (digests[slot] ?? 0n);
   }
 
-  /** The chunk's digests other than zero, each with the peers that have it. */
+  /** The chunk's non-zero digests, each with the peers that have that digest. */
   peersByDigest(chunk: Chunk): ReadonlyMap<bigint, readonly StoreName[]> {
     const peers = Map.groupBy(this.#slots.keys(), (peer) => this.sharedWith(peer, chunk));
     peers.delete(0n);

@@ -1,6 +1,6 @@
-// The first step of anti-entropy repair. One store sends the digests of ranges of its keys, and the other compares them with its
-// own chunks to find the ranges in which they may differ. A digest is a sum over rows, so those of neighbouring ranges can be
-// added.
+// The first step of anti-entropy repair. One store sends the digests of ranges of its keys, and the
+// other compares them with its own chunks to find the ranges in which they may differ. A digest is a
+// sum over rows, so the digests of adjacent ranges can be added.
 
 import { MalformedBytes } from '../../base/bytes.ts';
 import { compareKeys, type RecordKey } from '../../base/ids.ts';
@@ -13,9 +13,9 @@ export interface RangeDigest {
   readonly digest: bigint;
 }
 
-/** Two stores that compare the keys that both hold. */
+/** This store and one peer, which compare the keys that both hold. */
 export interface StorePair {
-  /** The digest of those keys in one of this store's chunks. */
+  /** The digest of the shared keys in one of this store's chunks. */
   readonly digestOf: (chunk: Chunk) => bigint;
   readonly isShared: (key: RecordKey) => boolean;
   readonly hash: (text: string) => bigint;
@@ -73,8 +73,8 @@ export function differingRanges(
     begun = chunk.upTo;
     digest = 0n;
   }
-  // The keys after the last common boundary cannot be compared, so report them as differing. This happens if the other store sent no
-  // ranges, or if its last range ends at a key that is no chunk boundary in this store.
+  // The keys after the last common boundary cannot be compared, so report them as differing. This happens if the other store
+  // sent no ranges, or if its last range ends at a key that is not a chunk boundary in this store.
   if (compareKeys(begun, upTo) < 0) differing.push({ after: begun, upTo });
   return differing;
 }

@@ -1,3 +1,5 @@
+// Computes the digest of a stored row, which anti-entropy repair compares between replicas.
+
 import { decodeRegister, encodeRegisterValue, isRegisterBytes } from '../../consensus/codec/register-codec.ts';
 import { decodeInFull } from '../../record/codec/record-codec.ts';
 
@@ -8,11 +10,10 @@ export interface Hashes64 {
 }
 
 /**
- * The bytes of a stored row on which all replicas of its key must agree. For a record, that is the whole row. For a Paxos register, it is
- * only the last accepted value, because replicas may rightly differ in the ballot that they promised and in whether they know the value to
- * be chosen. Returns `undefined` if the register has no value.
- *
- * @throws MalformedBytes if the row is damaged
+ * The bytes of a stored row on which all replicas of its key must agree. For a record, that is the whole row. For a Paxos
+ * register, it is only the last accepted value, because replicas may legitimately differ in the ballot that they promised and
+ * in whether they know the value to be chosen. Returns `undefined` if the register has no value.
+ * @throws MalformedBytes if the row is corrupt
  */
 export function agreedBytes(stored: Uint8Array): Uint8Array | undefined {
   if (isRegisterBytes(stored)) {

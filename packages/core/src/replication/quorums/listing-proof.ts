@@ -25,7 +25,7 @@ export interface Proven {
 }
 
 /**
- * The current value of one key of a strong listing, if the rows that the replicas sent (`shown`) prove it. A tombstone proves that the
+ * The current value of one key of a strong listing, if the rows that the replicas sent (`rowsByReplica`) prove it. A tombstone proves that the
  * key is absent. If the result is `undefined`, the caller must read the key from a quorum. The rows must have been read after the
  * client's request began, from stores that may count in a quorum.
  */
@@ -36,12 +36,12 @@ export function provenBy(rowsByReplica: RowsByReplica, quorum: Quorum): Proven |
 }
 
 /**
- * Whether a replica may omit a row from its answer to a listing of a strong namespace. It omits tombstones that it knows to be chosen, so
- * that a range with many deleted keys is cheap to list. A tombstone that is only accepted must be sent, because it may never be chosen.
- *
- * The listing may still treat a key as absent if a majority returns no row for it. Any value that was chosen before the listing began was
- * accepted by one replica of that majority. That replica omits the key only if a later tombstone is chosen, so the value is deleted.
- *
+ * Whether a replica may omit a row from its response to a listing of a strong namespace. It omits
+ * tombstones that it knows to be chosen, so that a range with many deleted keys is cheap to list. A
+ * tombstone that is only accepted must be sent, because it may never be chosen.
+ * The listing may still treat a key as absent if a majority returns no row for it. Any value that was
+ * chosen before the listing began was accepted by one replica of that majority. That replica omits the
+ * key only if a later tombstone is chosen, so the value is deleted.
  * @throws MalformedBytes
  */
 export function mayBeLeftOut(row: Uint8Array): boolean {
@@ -63,13 +63,13 @@ function registerIn(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | unde
     if (committed && (!chosen || compareBallots(committed.ballot, chosen.ballot) > 0)) chosen = committed;
   if (!chosen) return undefined;
   const { ballot, value } = chosen;
-  // A row with only a promise proves nothing: it may have taken the place of a later tombstone that was removed.
+  // A row with only a promise proves nothing: it may have replaced a later tombstone that was removed.
   const notAbove = states.filter(({ accepted }) => accepted && compareBallots(accepted.ballot, ballot) <= 0);
   if (!isEnough(quorum, new Set(notAbove.map(({ store }) => store)))) return undefined;
-  // A value with an expiry time needs a quorum read, because the replicas' clocks decide whether it has expired, and their answers to a
-  // listing do not include their clocks.
+  // A value with an expiry time needs a quorum read, because the replicas' clocks decide whether it has
+  // expired, and listing responses do not include those clocks.
   if (value && value.body !== null && value.expiresAtMs !== null) return undefined;
-  // Only a read can tell whether an intent has committed.
+  // Only a read can determine whether an intent has committed.
   if (value?.markers?.intent?.next) return undefined;
   return { record: registerRecord(chosen) };
 }

@@ -32,7 +32,7 @@ export function addReply(read: QuorumRead, store: StoreName, record: VersionedRe
   return { replicas: read.replicas, quorum: read.quorum, replies, failed, merged };
 }
 
-/** Notes that a replica failed to answer. This is ignored if it has replied already, and a later reply still counts. */
+/** Records that a replica failed to reply. Ignored if the replica has already replied, and a later reply still counts. */
 export function addReadFailure(read: QuorumRead, store: StoreName): QuorumRead {
   if (!read.replicas.includes(store) || read.replies.has(store)) return read;
   return { ...read, failed: new Set(read.failed).add(store) };

@@ -11,12 +11,13 @@ import type { VersionedRecord } from '../../record/entries/record.ts';
 export type SessionToken = VersionVector;
 
 /**
- * In a token, this entry stands for *settled* writes that were left out, because every store had them. A store that has its data covers
- * it. One with a new or an older disk does not. It has the form of a store id, so that tokens and exports keep their formats.
+ * In a token, this entry represents *settled* writes that were omitted because every store had them. A store
+ * that still has its data satisfies this entry, but a store with a new or rolled-back disk does not. The entry
+ * has the form of a store id, so that tokens and exports keep their formats.
  */
 export const SETTLED = '0.settled' as StoreId;
 
-/** Replaces the entries that `settled` covers by the mark `SETTLED`. */
+/** Replaces the entries that `settled` covers with the single entry `SETTLED`. */
 export function withoutSettled(token: SessionToken, settled: VersionVector): SessionToken {
   const left = new Map<StoreId, Sequence>();
   for (const [store, sequence] of token) if (sequence > sequenceIn(settled, store)) left.set(store, sequence);

@@ -13,7 +13,7 @@ export function startWrite(replicas: readonly StoreName[], quorum: Quorum): Quor
   return { replicas, quorum, durable: new Set(), failed: new Set() };
 }
 
-/** Notes that a replica has the write on disk. Each store counts once. */
+/** Records that a replica has the write on disk. Each store counts once. */
 export function addDurable(write: QuorumWrite, store: StoreName): QuorumWrite {
   if (!write.replicas.includes(store) || write.durable.has(store)) return write;
   const failed = new Set(write.failed);
@@ -21,7 +21,10 @@ export function addDurable(write: QuorumWrite, store: StoreName): QuorumWrite {
   return { ...write, durable: new Set(write.durable).add(store), failed };
 }
 
-/** Notes that a replica failed to acknowledge the write. It may have stored it anyway: a failure never proves that nothing happened. */
+/**
+ * Records that a replica failed to acknowledge the write. It may have stored the write anyway: a
+ * failure never proves that nothing happened.
+ */
 export function addWriteFailure(write: QuorumWrite, store: StoreName): QuorumWrite {
   if (!write.replicas.includes(store) || write.durable.has(store)) return write;
   return { ...write, failed: new Set(write.failed).add(store) };

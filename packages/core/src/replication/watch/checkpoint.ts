@@ -1,4 +1,4 @@
-// What a cursor says, and how a watcher goes on from it at any node. docs/internals/watch.md explains the rules.
+// The contents of a watch cursor, and how a watcher resumes from it at any node. docs/internals/watch.md explains the rules.
 
 import {
   type NamespaceId,
@@ -11,56 +11,62 @@ import {
 import type { VersionVector } from '../../record/causality/version-vector.ts';
 import type { SourceOffset } from './offset.ts';
 
-/** Why a watcher gets the whole state. */
+/** The reasons why a watcher is reset and receives the full state. */
 export const RESET_REASONS = ['start', 'cursor', 'removed', 'namespace', 'disk', 'layout', 'no-cut', 'clock'] as const;
 export type ResetReason = (typeof RESET_REASONS)[number];
 
-/** For each store, a sequence up to which the watcher has all that this store has, or something later. */
+/** For each store, a sequence up to which the watcher has all of that store's data, or newer data. */
 export interface Watermark {
   readonly sequences: VersionVector;
-  /** The phase of the layout in which that was found. */
+  /** The layout epoch in which the watermark was determined. */
   readonly epoch: number;
 }
 
-/** What a node and a cursor must agree on, for the cursor's offsets to mean the same to both. */
+/** The state on which a node and a cursor must agree for the cursor's offsets to be valid at that node. */
 export interface Basis {
   readonly namespace: NamespaceId;
   readonly isLww: boolean;
-  /** The fingerprint of the cluster file. It decides the layout until the first change online, after which `epoch` is above 0. */
+  /**
+   * The fingerprint of the cluster file. The file determines the layout until the first online layout
+   * change, after which `epoch` is above 0.
+   */
   readonly file: number;
   readonly epoch: number;
-  /** A hash of which source each partition has. */
+  /** A hash of the assignment of partitions to source stores. */
   readonly assignment: number;
   /** The ids of all stores that hold the namespace. */
   readonly ids: readonly StoreId[];
 }
 
-/** All that a watcher needs to resume. A cursor is its signed text. */
+/** Everything that a watcher needs to resume. A cursor is a checkpoint in signed text form. */
 export interface Checkpoint extends Basis {
   /** The offset in each source. */
   readonly offsets: ReadonlyMap<StoreId, SourceOffset>;
   readonly watermark: Watermark | undefined;
-  /** Until this time, a part of a key that the watcher holds may expire while the rest stays. Cursors of release 0.4.0 do not say. */
+  /**
+   * Until this time, a key that the watcher holds may partially expire, while the rest of the key
+   * remains. Cursors of release 0.4.0 lack this field.
+   */
   readonly partsUntilMs?: number | undefined;
 }
 
-/** How a node reads a namespace at the moment. */
+/** The sources and layout state with which a node currently reads a namespace. */
 export interface View extends Basis {
-  /** The stores that it reads. Each key has one of them as its source. */
+  /** The stores that the node reads from. Each key has one of them as its source. */
   readonly sources: readonly StoreId[];
-  /** From this epoch on, the layout has changed at most once. So a source that has the same keys as then has had them throughout. */
+  /** Since this epoch, the layout has changed at most once. So a source that has the same keys as in that epoch has had them throughout. */
   readonly staysFromEpoch: number;
-  /** From this epoch on, the stores that serve now have got all writes of their keys. */
+  /** Since this epoch, the stores that currently serve have received all writes of their keys. */
   readonly movesFromEpoch: number;
   /** Whether the store is retired, or has left the layout and no longer counts. */
   readonly standingOf: (id: StoreId) => 'retired' | 'left' | 'present';
 }
 
-/** What a node knows of a watcher whose keys are all in one partition. Its view has only the source of that partition. */
+/** A node's information about a watcher whose keys are all in one partition. The watcher's view has only the source of that partition. */
 export interface Focus {
   /** The replicas of the partition. `undefined` while the layout changes. */
   readonly replicas: readonly StoreName[] | undefined;
-  /** The assignment of all partitions, of which the view is a part. Cursors of release 0.8.0 have that one. */
+  /** The assignment hash of all partitions, of which the view covers a subset. Cursors of release 0.8.0 carry this hash. */
   readonly wholeAssignment: number | undefined;
 }
 
@@ -68,11 +74,11 @@ export type CursorAction =
   | { readonly kind: 'reset'; readonly reason: ResetReason }
   | { readonly kind: 'stays' | 'moves'; readonly checkpoint: Checkpoint };
 
-/** Decides whether a watcher goes on at its offsets, moves to other stores, or needs the whole state. */
+/** Decides whether a watcher resumes at its offsets, moves to other stores, or needs the full state. */
 export function cursorActionFor(checkpoint: Checkpoint, view: View, focus?: Focus): CursorAction {
   if (checkpoint.namespace !== view.namespace || checkpoint.isLww !== view.isLww) return reset('namespace');
   if (checkpoint.epoch === 0 && checkpoint.file !== view.file) return reset('layout');
-  // The watcher may hold writes that were lost with that disk, and no event would take them back.
+  // The watcher may hold writes that were lost with a replaced or retired disk, and no event would retract them.
   const replicas = checkpoint.epoch === view.epoch ? focus?.replicas : undefined;
   const heldItsKeys = (id: StoreId): boolean => replicas?.includes(storeNameOf(id)) ?? true;
   if (checkpoint.ids.some((id) => isLost(id, view) && heldItsKeys(id))) return reset('disk');
@@ -95,7 +101,8 @@ export function cursorActionFor(checkpoint: Checkpoint, view: View, focus?: Focu
     untraced: null,
     walkFrom: null,
   });
-  // The watermark is used up. The new sources may show older values, so it is no longer true that the watcher has all up to it.
+  // The watermark is discarded. The new sources may return older values, so the watcher is no longer
+  // guaranteed to have everything up to the watermark.
   return {
     kind: 'moves',
     checkpoint: { ...basis, offsets: new Map(view.sources.map((id) => [id, offsetIn(id)])), watermark: undefined },
@@ -119,12 +126,12 @@ export function isWalking({ offsets }: Checkpoint): boolean {
   return [...offsets.values()].some(({ walkFrom }) => walkFrom !== null);
 }
 
-/** Whether a part of a key that the watcher holds may expire after its offsets. */
+/** Whether a key that the watcher holds may partially expire after the time of the watcher's offsets. */
 export function awaitsPartialExpiry({ offsets, partsUntilMs = Number.POSITIVE_INFINITY }: Checkpoint): boolean {
   return [...offsets.values()].some(({ timeMs }) => timeMs <= partsUntilMs);
 }
 
-/** What holds for all keys, if each of these watermarks holds for the keys of one source. */
+/** Combines per-source watermarks, each valid for the keys of one source, into a watermark that is valid for all keys. */
 export function commonWatermark(watermarks: readonly Watermark[]): Watermark {
   const sequences = new Map<StoreId, Sequence>();
   for (const id of watermarks[0]?.sequences.keys() ?? []) {

@@ -1,38 +1,41 @@
 import { plainKeyOf, type RecordKey, type Sequence } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 
-/** How far a watcher has read one store. It reads three lists of rows there: those that were written, that have expired, and that exist. */
+/** A watcher's read position in one store. The watcher reads three lists of rows there: written, expired and existing rows. */
 export interface SourceOffset {
-  /** It has read the index of changes up to this sequence. */
+  /** The watcher has read the change index up to this sequence. */
   readonly sequence: Sequence;
-  /** It knows of all that expired before this time, and of the rows up to `expiredUpTo` that expired exactly then. */
+  /** The watcher has seen all expirations before this time, and those at exactly this time for rows up to `expiredUpTo`. */
   readonly timeMs: number;
   readonly expiredUpTo: Sequence;
-  /** A number that changes whenever the store removes a value and leaves no row that tells of it. `null` in a store that is new to it. */
+  /**
+   * A number that changes whenever the store removes a value without leaving a row that records the
+   * removal. `null` if the store is new to the watcher.
+   */
   readonly untraced: number | null;
-  /** The key at which its walk through the existing rows goes on. `null` once it has the whole state. */
+  /** The key at which the scan of existing rows continues. `null` once the watcher has the whole state. */
   readonly walkFrom: string | null;
 }
 
-/** The three lists, in the order in which a page has them. */
+/** The three lists, in their order within a page. */
 export const [WRITTEN, EXPIRED, EXISTING] = [0, 1, 2] as const;
 
-/** Where a row stands in its list. */
+/** A row's position in its list. */
 export interface RowOffset {
   readonly list: typeof WRITTEN | typeof EXPIRED | typeof EXISTING;
   readonly key: RecordKey;
   readonly sequence: Sequence;
-  /** In the list of expired rows, when it expired. */
+  /** The row's expiry time, in the list of expired rows. */
   readonly timeMs: number;
 }
 
-/** Whether a watcher at this offset has yet to learn of the row. */
+/** Whether a watcher at this offset has not yet seen the row. */
 export function isBeyond({ list, sequence, timeMs }: RowOffset, offset: SourceOffset): boolean {
   if (list !== EXPIRED) return list === EXISTING || sequence > offset.sequence;
   return timeMs > offset.timeMs || (timeMs === offset.timeMs && sequence > offset.expiredUpTo);
 }
 
-/** The offset of a watcher that has got a page from `from` to `to` only up to the row before this one. */
+/** The offset of a watcher that has received the page from `from` to `to` only up to, but excluding, `row`. */
 export function offsetBefore(row: RowOffset, from: SourceOffset, to: SourceOffset): SourceOffset {
   const before = (row.sequence - 1) as Sequence;
   if (row.list === WRITTEN) return { ...from, sequence: before };
@@ -40,13 +43,16 @@ export function offsetBefore(row: RowOffset, from: SourceOffset, to: SourceOffse
   return { ...laterOf(from, to), timeMs: row.timeMs, expiredUpTo: before, walkFrom: from.walkFrom };
 }
 
-/** The offset of a watcher that was at `offset`, and has got a whole page that ends at `to`. The page may have begun earlier. */
+/**
+ * The offset of a watcher that was at `offset` and has received a whole page that ends at `to`. The
+ * page may have started before `offset`.
+ */
 export function laterOf(offset: SourceOffset, to: SourceOffset): SourceOffset {
   const { timeMs, expiredUpTo } = compareTimes(offset, to) > 0 ? offset : to;
   return { ...to, sequence: Math.max(offset.sequence, to.sequence) as Sequence, timeMs, expiredUpTo };
 }
 
-/** Where a page must begin that serves the watchers at both offsets. Neither may be walking. */
+/** The offset at which a page must start to serve the watchers at both offsets. Neither watcher may still be scanning existing rows. */
 export function earlierOf(one: SourceOffset, other: SourceOffset): SourceOffset {
   invariant(
     one.walkFrom === null && other.walkFrom === null,
@@ -63,7 +69,7 @@ export function earlierOf(one: SourceOffset, other: SourceOffset): SourceOffset 
   };
 }
 
-/** Whether a page that begins at `from` has all the changes that a watcher at `offset` lacks. */
+/** Whether a page that starts at `from` contains all changes that a watcher at `offset` is missing. */
 export function isAtOrBefore(from: SourceOffset, offset: SourceOffset): boolean {
   return from.sequence <= offset.sequence && compareTimes(from, offset) <= 0;
 }

@@ -15,10 +15,10 @@ export function isSinglePartition({ text, isPrefix }: WatchScope, partitionBy: P
   return !isPrefix || decidingPrefixOf(text, partitionBy) !== undefined;
 }
 
-/** Finds the watchers of a key. The time depends on how many lengths their prefixes have, and not on the number of watchers. */
+/** Finds the watchers of a key. Lookup time depends on the number of distinct prefix lengths, not on the number of watchers. */
 export class ScopeIndex<Item> {
   readonly #byKey = new Map<string, Set<Item>>();
-  /** By the length of the prefix, and then by the prefix. */
+  /** Keyed by prefix length, then by prefix. */
   readonly #byPrefix = new Map<number, Map<string, Set<Item>>>();
 
   add({ text, isPrefix }: WatchScope, item: Item): void {
@@ -46,7 +46,10 @@ export class ScopeIndex<Item> {
     for (const [length, byText] of this.#byPrefix) yield* byText.get(key.slice(0, length)) ?? [];
   }
 
-  /** At most `countMax` scopes that together have all keys of the index. If there are more, they are shortened to common prefixes. */
+  /**
+   * At most `countMax` scopes that together cover all keys of the index. If the index has more scopes,
+   * they are shortened to common prefixes.
+   */
   covering(countMax: number): readonly WatchScope[] {
     const prefixes = [...this.#byPrefix.values()].flatMap((byText) => [...byText.keys()]);
     const keys = [...this.#byKey.keys()];

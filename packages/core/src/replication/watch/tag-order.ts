@@ -1,17 +1,18 @@
-// Entity tags say which of two answers about a key is older. A read that waits needs that, as its tag may come from another replica.
+// Compares entity tags to decide which of two responses for a key is older. A long poll needs this,
+// because its tag may come from another replica.
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Context } from '../../record/causality/context.ts';
 import { storesIn } from '../../record/causality/version-vector.ts';
 
-/** A store is named by so many characters from the end of its id, which are random. */
+/** A tag identifies a store by this many characters from the end of the store id, which are random. */
 const ID_LENGTH = 4;
 const REGISTER_TAG = /^v(\d+)\.([^~]+)$/;
 
-/** The beginning of the tag of a record: the last write of each store that the client has seen, each followed by `~`. */
+/** The first part of a record's tag: the last write per store that the client has seen, each followed by `~`. */
 export function writesInTag({ vector, own }: Context): string {
   let text = own ? writeText(own.store, own.sequence) : '';
-  // A record that a read has merged has its stores in any order, and must get the same tag as when it is stored.
+  // A record merged during a read has its stores in arbitrary order, but must get the same tag as when it is stored.
   for (const store of storesIn(vector)) text += writeText(store, vector.get(store) as number);
   return text;
 }
@@ -21,8 +22,9 @@ function writeText(store: StoreId, sequence: number): string {
 }
 
 /**
- * Whether the answer with `tag` lacks a write that the one with `other` had. So does the answer about a key that was deleted and removed
- * since, which only the freshness of the replica can tell. Tags that cannot be compared give `false`.
+ * Whether the response with `tag` lacks a write that the response with `other` had. This is also true
+ * for a key that has since been deleted and removed; only the replica's freshness can distinguish that
+ * case. Returns `false` for tags that cannot be compared.
  */
 export function lacksWriteOf(tag: string, other: string): boolean {
   const [register, itsRegister] = [REGISTER_TAG.exec(tag), REGISTER_TAG.exec(other)];
@@ -39,8 +41,8 @@ function writesOf(tag: string): readonly (readonly [store: string, sequence: num
 }
 
 /**
- * Whether an answer with this tag and so many values still shows one that had expired for `other`, because its clock is behind. The tag of
- * a record ends with the number of its live values once one has expired.
+ * Whether a response with this tag and number of values still shows a value that had already expired in `other`, because its
+ * replica's clock is behind. Once a value has expired, a record's tag ends with the number of live values.
  */
 export function showsExpiredOf(tag: string, values: number, other: string): boolean {
   const [, version, live] = /^(.*~[^~.]+)\.(\d+)$/.exec(other) ?? [];

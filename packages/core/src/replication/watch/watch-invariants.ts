@@ -1,4 +1,5 @@
-// A watcher that broke one of these rules would miss changes, and never learn of it. The numbers are those of docs/internals/watch.md.
+// Assertions for the watch rules. A watcher that violated a rule would silently miss changes. The rule
+// numbers refer to docs/internals/watch.md.
 
 import { invariant } from '../../base/invariant.ts';
 import type { Checkpoint, CursorAction, View } from './checkpoint.ts';
@@ -17,7 +18,7 @@ export function assertInOrder(rows: readonly RowOffset[], from: SourceOffset): v
   }
 }
 
-/** Checks a step by which a watcher at `before` goes on without a reset. */
+/** Checks a step in which a watcher at `before` continues without a reset. */
 export function assertValidContinuation(
   before: Checkpoint,
   { kind, checkpoint }: Exclude<CursorAction, { kind: 'reset' }>,

@@ -1,9 +1,9 @@
 import type { FormerStore, LayoutStore, PlacedRegion } from '../layout.ts';
 
 /**
- * Builds the next layout from the regions and stores that an operator wants. It carries over from `before` the history of when each store
- * was added or removed (`joined`, `formerStores`), and adds the new changes. Any history in `wanted` is ignored. Hash rings are computed by
- * replaying the history, so continuing it moves the least data.
+ * Builds the next layout from the regions and stores that an operator requests. It carries over from `before` the history of
+ * when each store was added or removed (`joined`, `formerStores`), and adds the new changes. Any history in `wanted` is
+ * ignored. Hash rings are computed by replaying the history, so continuing it moves the least data.
  */
 export function continuedLayout<Region extends PlacedRegion>(
   before: readonly PlacedRegion[],

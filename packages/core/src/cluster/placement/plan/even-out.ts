@@ -1,3 +1,5 @@
+// Rebalances the stores of each region by tuning their capacity corrections.
+
 import type { Coroutine } from '../../../base/coroutine.ts';
 import type { RegionName } from '../../../base/ids.ts';
 import type { LayoutRegion } from '../layout.ts';
@@ -7,9 +9,9 @@ import { continuedLayout } from './continued-layout.ts';
 import type { PlacementGroup } from './placement-groups.ts';
 import { balanceOf, type RegionBalance } from './store-balance.ts';
 
-/** A region counts as even if each store's data is within this fraction of its share by capacity. */
+/** A region counts as balanced if each store's data is within this fraction of its share by capacity. */
 export const EVEN_WITHIN = 0.05;
-/** The most rounds of adjusting the stores' capacities. A region that can be balanced at all needs one to ten rounds. */
+/** The maximum number of rounds of adjusting the stores' capacities. A region that can be balanced at all needs one to ten rounds. */
 const ROUNDS_MAX = 16;
 /** Each round corrects only half of a store's deviation, so that no more partitions move than necessary. */
 const STEP = 0.5;

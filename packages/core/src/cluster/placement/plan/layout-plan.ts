@@ -1,3 +1,5 @@
+// Plans a layout change: the data that it would move, its duration, and its effect on balance and redundancy.
+
 import type { Coroutine } from '../../../base/coroutine.ts';
 import type { RegionName, StoreName } from '../../../base/ids.ts';
 import type { Replica } from '../by-distance.ts';
@@ -18,13 +20,13 @@ import { balanceOf, type RegionBalance } from './store-balance.ts';
 import { type ZoneLoss, zoneLosses } from './zone-losses.ts';
 
 /**
- * How many keys a second a store is assumed to take in, for estimating the duration of a change. It includes the time in which
+ * The assumed ingest rate of a store in keys per second, for estimating the duration of a change. It includes the time in which
  * the old replicas check and delete their copies. The benchmark `join` measures it with small values.
  */
 export const BOOTSTRAP_KEYS_PER_SECOND = 10_000;
 /**
- * How many bytes a second a store is assumed to take in: a link of 100 Mbit/s. With large values, this rate decides the estimated duration
- * of a change.
+ * The assumed ingest rate of a store in bytes per second: a link of 100 Mbit/s. With large values,
+ * this rate determines the estimated duration of a change.
  */
 export const BOOTSTRAP_BYTES_PER_SECOND = 12_500_000;
 
@@ -53,13 +55,13 @@ export interface ReducedRedundancy {
   readonly replicasAfter: number;
 }
 
-/** What a change of the layout would move, and how balanced the stores would be. All sizes are estimates. */
+/** What a layout change would move, and how balanced the stores would be. All sizes are estimates. */
 export interface LayoutPlan {
   readonly moves: readonly Move[];
   /**
-   * The total traffic of the change. It can exceed the sum of `moves`, because a store reads the data that it gains from every old replica,
-   * not just from one. `seconds` is the time until the slowest store has all its data, assuming that no store takes in more than
-   * `keysPerSecond` and `bytesPerSecond`.
+   * The total traffic of the change. It can exceed the sum of `moves`, because a store reads the data that it gains
+   * from every old replica, not just from one. `seconds` is the time until the slowest store has all its data,
+   * assuming that no store ingests more than `keysPerSecond` and `bytesPerSecond`.
    */
   readonly refill: Size & {
     readonly seconds: number;
@@ -71,18 +73,18 @@ export interface LayoutPlan {
     readonly name: RegionName;
     /** The region's balance before the change. `undefined` if the region is new. */
     readonly before: RegionBalance | undefined;
-    /** The region's balance after the change. `undefined` if the new layout leaves the region out. */
+    /** The region's balance after the change. `undefined` if the new layout omits the region. */
     readonly after: RegionBalance | undefined;
   }[];
-  /** What the loss of each zone of the new layout would cost. */
+  /** The impact of losing each zone of the new layout. */
   readonly zones: readonly ZoneLoss[];
-  /** The namespaces in which steps on several keys work now, but would not afterwards. */
+  /** The namespaces in which multi-key operations work before the change, but would not afterwards. */
   readonly spread: readonly string[];
   /** The namespaces whose size is unknown. The plan's numbers of keys and bytes do not include them. */
   readonly uncounted: readonly string[];
 }
 
-/** Computes what a change of the layout moves. For a change that would lose data, `problem` says why. */
+/** Computes what a layout change would move. For a change that would lose data, `problem` gives the reason. */
 export function* planLayout(
   change: LayoutChange,
 ): Coroutine<{ readonly plan: LayoutPlan } | { readonly problem: string }> {
@@ -153,8 +155,8 @@ function partitionChanges(
 }
 
 /**
- * Finds a namespace that needs more replicas in a region than the region would have stores left, and describes the problem.
- * Leaving a region out entirely passes this check, because the other regions keep their replicas.
+ * Finds a namespace that needs more replicas in a region than the region would have stores left, and describes the
+ * problem. Removing a region entirely passes this check, because the other regions keep their replicas.
  */
 function problemOfReplicas(
   before: PlacementTable,

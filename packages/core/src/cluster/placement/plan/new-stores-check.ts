@@ -3,13 +3,13 @@ import type { PlacedRegion } from '../layout.ts';
 import { nextVersion } from './continued-layout.ts';
 
 /**
- * Checks the stores that a change of the layout adds, and returns a sentence for each mistake.
- * - At least one existing store must stay. New nodes have to learn the cluster's layout from an existing node, and their cluster files name
- *   only the nodes of the new layout.
- * - A new store must have a "joined" version above 1. That tells it to wait for the existing cluster, instead of starting a cluster of its
- *   own with the other new stores.
- * - A new store must not have the name of a `retired` (lost) store that has not come back. A change does not wait for retired stores, so
- *   the new store would serve requests before it has the data.
+ * Validates the stores that a layout change adds, and returns one message per problem.
+ * - At least one existing store must remain. New nodes must learn the cluster's layout from an
+ * existing node, and their cluster files list only the nodes of the new layout.
+ * - A new store must have a "joined" version above 1. This makes the store wait for the existing
+ * cluster, instead of forming a separate cluster with the other new stores.
+ * - A new store must not reuse the name of a `retired` (lost) store that has not returned. A layout change does
+ * not wait for retired stores, so the new store would serve requests before it has the data.
  */
 export function problemsOfNewStores(
   before: readonly PlacedRegion[],

@@ -1,3 +1,5 @@
+// Groups namespaces by placement and estimates their size per partition, as input for planning a layout change.
+
 import type { Coroutine } from '../../../base/coroutine.ts';
 import type { StoreName } from '../../../base/ids.ts';
 import type { Placement } from '../layout.ts';
@@ -14,9 +16,12 @@ export interface MeasuredNamespace {
   readonly placement: Placement;
   /** Set if the namespace keeps all its keys in this partition. */
   readonly only?: Partition | undefined;
-  /** Set if it is eventual and has several partitions, so that a step on any keys works only while each store of a region has them all. */
+  /**
+   * Set if the namespace is eventual and spans several partitions. An atomic operation on arbitrary keys
+   * then works only while every store of a region holds all keys.
+   */
   readonly hasLooseKeys?: boolean;
-  /** The namespace's keys and bytes in the store that was measured. `undefined` if its keys were not counted yet. */
+  /** The namespace's key count and size in the measured store. `undefined` if its keys have not been counted yet. */
   readonly usage: Size | undefined;
 }
 
@@ -24,7 +29,7 @@ export interface MeasuredNamespace {
 export interface PlacementGroup {
   readonly placement: Placement;
   readonly names: readonly string[];
-  /** The partitions that can have keys. */
+  /** The partitions that can contain keys. */
   readonly partitions: readonly Partition[];
   /** The average size of one partition, summed over the group's namespaces, for a single replica. */
   readonly partition: Size;
@@ -58,7 +63,7 @@ export function* placementGroups(
   return { groups, uncounted };
 }
 
-/** Adds to the size of one store in place. It is called millions of times for large clusters, so it avoids creating objects. */
+/** Adds `more` to a store's size, in place. Called millions of times for large clusters, so it avoids allocations. */
 export function addSize(sizes: Map<StoreName, { keys: number; bytes: number }>, store: StoreName, more: Size): void {
   const size = sizes.get(store);
   if (!size) {

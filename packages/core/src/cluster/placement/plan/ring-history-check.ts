@@ -1,7 +1,11 @@
+// Validates a requested layout's history of store additions and removals, from which the hash rings are computed.
+
 import type { LayoutStore, PlacedRegion } from '../layout.ts';
 import { nextVersion } from './continued-layout.ts';
 
-/** A period in which a store is in a region with one capacity: from the layout version `joined` up to, but not including, `left`. */
+/**
+ * A period during which a store belongs to a region with a fixed capacity: from layout version `joined` up to, but not including, `left`.
+ */
 interface MembershipPeriod {
   readonly name: string;
   readonly capacity: number;
@@ -11,8 +15,8 @@ interface MembershipPeriod {
 }
 
 /**
- * Validates the regions in a request, and describes the first problem, if any: a duplicate name, a store that does not leave after it
- * joined, or a store that is listed twice for the same layout version.
+ * Validates the regions in a request, and describes the first problem, if any: a duplicate name, a store whose `left`
+ * version is not after its `joined` version, or a store that is listed twice for the same layout version.
  */
 export function problemOfRegions(regions: readonly PlacedRegion[]): string | undefined {
   const region = firstDuplicate(regions.map(({ name }) => name));
@@ -35,11 +39,10 @@ export function problemOfRegions(regions: readonly PlacedRegion[]): string | und
 }
 
 /**
- * Checks that a new layout continues the present layout's history of added and removed stores (`joined`, `formerStores`). Returns a
- * sentence for each mistake, which says what to write instead.
- *
- * Hash rings are computed by replaying that history. So the past must stay as it is, or more keys than necessary would move. All new
- * changes must be in one version, the next, because each version takes processor time to replay.
+ * Checks that a new layout extends the current layout's history of added and removed stores (`joined`,
+ * `formerStores`). Returns one message per problem, with the required correction.
+ * Hash rings are computed by replaying that history, so past entries must not change, or more keys than necessary would move. All
+ * new changes must be in a single version, the next one, because replaying each version costs CPU time.
  */
 export function problemsOfHistory(before: readonly PlacedRegion[], after: readonly PlacedRegion[]): readonly string[] {
   const next = nextVersion(before);
@@ -79,8 +82,8 @@ function problemsOfRegion(
 }
 
 /**
- * Whether two entries describe the same period of a store's membership: `old` in the present layout, and `stay` in the new one. They must
- * be equal, except that the new layout may remove a current member in its own version, `next`.
+ * Whether two entries describe the same membership period of a store: `old` in the current layout, and `period` in the new
+ * layout. They must be equal, except that the new layout may remove a current member in its own version, `next`.
  */
 function isSamePeriod(old: MembershipPeriod, period: MembershipPeriod, next: number): boolean {
   const isSameStart =

@@ -1,3 +1,5 @@
+// Estimates how evenly a layout spreads data over the stores of each region.
+
 import type { Coroutine } from '../../../base/coroutine.ts';
 import type { RegionName, StoreName } from '../../../base/ids.ts';
 import type { PlacementTable } from '../placement-table.ts';
@@ -9,11 +11,14 @@ export interface StoreLoad extends Size {
 
 export interface RegionBalance {
   readonly stores: readonly StoreLoad[];
-  /** How far the fullest store is above its share by capacity: 0.05 is 5%. 0 if there is no data. */
+  /** How far the fullest store exceeds its capacity share: 0.05 is 5%. 0 if there is no data. */
   readonly aboveShare: number;
 }
 
-/** Estimates how each region's data is spread over its stores. Leftover copies of partitions that a store gave away are not counted. */
+/**
+ * Estimates how each region's data is spread over its stores. Leftover copies of partitions that have
+ * moved to another store are not counted.
+ */
 export function* balanceOf(
   table: PlacementTable,
   groups: readonly PlacementGroup[],

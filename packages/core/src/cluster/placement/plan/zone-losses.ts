@@ -3,13 +3,13 @@ import { quorumOf, type Replica } from '../by-distance.ts';
 import type { PlacementTable } from '../placement-table.ts';
 import type { PlacementGroup } from './placement-groups.ts';
 
-/** What happens while all stores of a zone are down. Each list names the namespaces in which it happens to some keys. */
+/** The impact of an outage of all stores in one zone. Each list names the namespaces in which at least some keys are affected. */
 export interface ZoneLoss {
   readonly region: RegionName;
   readonly zone: string;
-  /** The region has no majority of its replicas, so its requests wait for another region. */
+  /** The region loses the majority of its replicas, so its requests wait for another region. */
   readonly slower: readonly string[];
-  /** No majority of all replicas is left, so requests at levels quorum and strong fail. */
+  /** No majority of all replicas remains, so requests at the `quorum` and `strong` levels fail. */
   readonly withoutMajority: readonly string[];
   /** No replica is left. */
   readonly withoutReplica: readonly string[];
