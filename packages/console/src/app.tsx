@@ -1,3 +1,5 @@
+// The console's root component: login, navigation, and the views that the user's permissions allow.
+
 import type { NamespaceInfo } from '@meridian/client/types';
 import { ALL_GRANTS } from '@meridian/core/cluster/access/grants';
 import type { ComponentChildren, VNode } from 'preact';
@@ -47,7 +49,8 @@ interface Access {
 
 async function fetchAccess(connection: Connection): Promise<Access> {
   const client = connection.client();
-  // During an upgrade, a load balancer may lead to a node of the release before, which refuses by itself what is not allowed.
+  // During an upgrade, a load balancer may route to a node of the previous release, which lacks this
+  // route. Assume all permissions then: the node itself rejects what is not allowed.
   const granted = client.grants().catch((error: unknown) => {
     if (!isRejected(error)) throw error;
     return ALL_GRANTS;
@@ -72,7 +75,7 @@ function Views({ endpoint, connection, rights: permissions, namespaces }: ViewsP
       endpoint={endpoint}
       views={allowed}
       view={view}
-      // The open key and the region stay while the user visits another view.
+      // The open key and the region are kept while the user visits another view.
       onView={(next) => go(next === view ? { view, namespace: place.namespace } : { ...place, view: next })}
     >
       {view === undefined && <p class="summary">This token has no permission for any view of the console.</p>}

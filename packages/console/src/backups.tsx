@@ -1,3 +1,5 @@
+// The Backups view: the state of each store's last backup.
+
 import { bytesText, countText, durationText } from '@meridian/client/reports/figures';
 import type { BackupStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';

@@ -1,12 +1,12 @@
 import { type ClientOptions, MeridianClient } from '@meridian/client/client';
 import { parseExact } from '@meridian/client/exact-json';
 
-/** Where the node serves its API. A proxy may have put a path before `/console/`. */
+/** The base URL of the node's API. A proxy may have added a path before `/console/`. */
 export function endpointOf({ origin, pathname }: Pick<Location, 'origin' | 'pathname'>): string {
   return origin + pathname.replace(/\/console\/?$/, '');
 }
 
-/** Talks to one node. The token stays in this object: never in a URL, in a cookie or in storage. */
+/** The console's connection to one node. The token is kept only in this object: never in a URL, a cookie or browser storage. */
 export class Connection {
   readonly endpoint: string;
   readonly token: string | undefined;
@@ -25,7 +25,7 @@ export class Connection {
     return other;
   }
 
-  /** One client for each namespace, so that each keeps its session. */
+  /** One client per namespace, so that each keeps its session. */
   client(namespace = 'default'): MeridianClient {
     const known = this.#clients.get(namespace);
     if (known) return known;

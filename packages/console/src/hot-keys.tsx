@@ -7,7 +7,7 @@ import { usePolling } from './use-polling.ts';
 const EVERY_MS = 3_000;
 const SHOWN_MAX = 10;
 
-/** It shows nothing while no key stands out, or the client may list none. */
+/** The table of this node's hot keys. Renders nothing if no key stands out, or the client may not list any. */
 export function HotKeys({ connection }: { readonly connection: Connection }): VNode | null {
   const ask = useCallback(() => connection.client().busiestKeys(), [connection]);
   const { value: keys } = usePolling(ask, EVERY_MS);

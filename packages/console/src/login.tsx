@@ -1,9 +1,11 @@
+// The login form, shown when the node requires a token.
+
 import { isBearerToken } from '@meridian/client/token';
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 
 interface LoginProps {
-  /** Whether the node has refused a token. */
+  /** Whether the node rejected the previous token. */
   readonly isRejected: boolean;
   readonly onToken: (token: string) => void;
 }

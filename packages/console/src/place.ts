@@ -5,9 +5,9 @@ export type View = (typeof VIEWS)[number];
 export interface Place {
   readonly view?: View | undefined;
   readonly namespace?: string | undefined;
-  /** The region whose keys are shown, if not that of the node that served the page. */
+  /** The region whose keys are shown, unless it is the region of the node that served the page. */
   readonly region?: string | undefined;
-  /** What the listed keys begin with, or a pattern with `*`. */
+  /** The prefix of the listed keys, or a pattern with `*`. */
   readonly prefix?: string | undefined;
   /** The open key. */
   readonly key?: string | undefined;

@@ -1,3 +1,5 @@
+// The table of a node's slowest requests, with the time that each spent waiting for other nodes.
+
 import { countText, durationText } from '@meridian/client/reports/figures';
 import type { SlowRequest } from '@meridian/client/types';
 import type { VNode } from 'preact';

@@ -1,3 +1,5 @@
+// A hook that polls a request while the page is visible.
+
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { needsToken } from './failure.ts';
 
@@ -5,19 +7,19 @@ import { needsToken } from './failure.ts';
 const RETRY_MS = 10_000;
 
 export interface Polled<Value> {
-  /** The last answer. It stays when a later request fails. */
+  /** The last result. It is kept when a later request fails. */
   readonly value: Value | undefined;
   /** Why the last request failed. */
   readonly error: unknown;
-  /** Asks again at once. Resolves when the answer is there. */
+  /** Polls immediately. Resolves when the response has arrived. */
   readonly refresh: () => Promise<void>;
-  /** Shortens the next pause to `pauseMs`. Many calls make one request, which begins after the last of them. */
+  /** Shortens the next pause to `pauseMs`. Several calls are coalesced into one request, which starts after the last of them. */
   readonly refreshSoon: (pauseMs: number) => void;
 }
 
 /**
- * Asks again and again while the page is visible: `everyMs` after each answer. Starts anew if `ask` changes. Stops when the node wants
- * another token.
+ * Polls `ask` while the page is visible, pausing `everyMs` after each response. Restarts if `ask`
+ * changes. Stops when the node requires another token.
  */
 export function usePolling<Value>(ask: () => Promise<Value>, everyMs: number): Polled<Value> {
   const [state, setState] = useState<Outcome<Value>>({});
@@ -51,9 +53,9 @@ class Poller<Value> {
   readonly #ask: () => Promise<Value>;
   readonly #onOutcome: (outcome: Outcome<Value>) => void;
   #everyMs = RETRY_MS;
-  /** Holds for the next pause only. */
+  /** Applies to the next pause only. */
   #pauseMsMax = Number.POSITIVE_INFINITY;
-  /** Not while a request is under way, or once the repetition has stopped. */
+  /** `undefined` while a request is in flight, or once polling has stopped. */
   #pausedAtMs: number | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #requests = 0;
@@ -75,7 +77,7 @@ class Poller<Value> {
       (value) => ({ value, error: undefined }),
       (error: unknown) => ({ error }),
     );
-    // A later request has begun.
+    // Discards the outcome if a later request has started.
     if (this.#isOver || number !== this.#requests) return;
     this.#onOutcome(outcome);
     if (needsToken(outcome.error)) return;

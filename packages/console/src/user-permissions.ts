@@ -2,12 +2,12 @@ import type { Grant as SentGrant } from '@meridian/client/types';
 import type { Grant, Verb } from '@meridian/core/cluster/access/grants';
 import { allows, allowsOnCluster, permissionsOf } from '@meridian/core/cluster/access/permissions';
 
-/** What the client may do. Buttons for all else are left out. */
+/** The user's permissions. The console hides the buttons for anything else. */
 export interface UserPermissions {
-  /** On a key, or on all keys that begin with this. */
+  /** Whether the verb is allowed on the key `start`, or on all keys with that prefix. */
   may(verb: Verb, namespace: string, start: string): boolean;
   mayOnCluster(verb: 'monitor' | 'admin'): boolean;
-  /** The beginning that all keys have that may be listed. */
+  /** The common prefix of the keys that may be listed. */
   prefixIn(namespace: string): string;
 }
 

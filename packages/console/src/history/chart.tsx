@@ -1,3 +1,5 @@
+// An SVG line chart of a node's metrics over time.
+
 import type { NodeHistory } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { pathOf, roundedUp } from './scales.ts';
@@ -16,7 +18,7 @@ export interface Timeline {
   readonly periods: readonly Period[];
   readonly fromMs: number;
   readonly toMs: number;
-  /** The period under the mouse pointer. If there is none, the legends show the figures of the latest period. */
+  /** The period under the mouse pointer. If there is none, the legends show the values of the latest period. */
   readonly pointed: Period | undefined;
   readonly onPoint: (atMs: number | undefined) => void;
 }
@@ -32,7 +34,7 @@ export function Chart({ title, lines, textOf, timeline }: ChartProps): VNode {
   const { periods, fromMs, toMs, pointed, onPoint } = timeline;
   const highest = Math.max(0, ...lines.flatMap(({ valueIn }) => periods.map((period) => valueIn(period) ?? 0)));
   const top = roundedUp(highest);
-  // The top of the axis would be the only number above zero, and be taken for a measurement.
+  // An all-zero chart hides the axis maximum: as the only number above zero, it would be mistaken for a measurement.
   const isFlat = highest === 0;
   const shown = pointed ?? periods.at(-1);
   const pathFor = ({ valueIn }: Line): string =>

@@ -1,3 +1,5 @@
+// A node's activity charts: request rate, latency, errors and replication lag.
+
 import { countText, durationText } from '@meridian/client/reports/figures';
 import type { NodeHistory } from '@meridian/client/types';
 import type { VNode } from 'preact';
@@ -18,7 +20,7 @@ const ERRORS: readonly Line[] = [
   { name: 'failed', colour: 'failed', valueIn: (period) => perSecond(period.failed, period) },
   { name: 'rejected by a limit', colour: 'third', valueIn: (period) => perSecond(period.refused, period) },
 ];
-/** The chart of replication lag shows one region in each of these colours. */
+/** The replication lag chart shows one region in each of these colours. */
 const COLOURS = ['first', 'second', 'third'];
 
 export function Charts({ history }: { readonly history: NodeHistory }): VNode {

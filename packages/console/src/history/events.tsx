@@ -1,3 +1,5 @@
+// The table of a node's recent events.
+
 import { durationText } from '@meridian/client/reports/figures';
 import type { NodeHistory } from '@meridian/client/types';
 import type { VNode } from 'preact';

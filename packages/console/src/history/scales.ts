@@ -1,3 +1,5 @@
+// Axis scales and SVG paths for the charts.
+
 /** A value at a time. `null` makes a gap in the line. */
 export interface Sample {
   readonly atMs: number;
@@ -12,7 +14,7 @@ export function spanMinutesOf(ageMs: number): number {
   return SPANS_MINUTES.find((minutes) => ageMs <= minutes * 60_000) ?? 60;
 }
 
-/** The first of 1, 2, 5, 10, 20 and so on that is at least `value`. */
+/** The smallest of 1, 2, 5, 10, 20 and so on that is at least `value`. */
 export function roundedUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(Math.max(1, value)));
   return ([1, 2, 5].find((step) => step * power >= value) ?? 10) * power;

@@ -1,11 +1,13 @@
+// Builds the levels of the key tree from key listings, grouping keys into folders at `:` and `/`.
+
 import type { ListedKey, ListPage } from '@meridian/client/types';
 
-/** A key, or a folder: all keys that begin with `path`, which then ends in a separator. */
+/** A node of the key tree: a key, or a folder of all keys that start with `path`, which then ends in a separator. */
 export interface Branch {
   readonly path: string;
   /** Set only for a folder. `isExact` is false if the folder may have more keys than were listed. */
   readonly keys?: { readonly count: number; readonly isExact: boolean };
-  /** Whether the key has concurrent values. For a folder, whether any of its listed keys has. */
+  /** Whether the key has concurrent values. For a folder, whether any of its listed keys does. */
   readonly conflict: boolean;
   readonly bytes?: number | undefined;
   readonly expiresAt?: string | null | undefined;
@@ -23,7 +25,7 @@ export interface Branches {
   readonly next?: Position | undefined;
 }
 
-/** Limits the requests for one page, because each large folder costs a request. The remaining folders load when the user asks for more. */
+/** Limits the requests per page, because each large folder costs a request. The remaining folders load when the user asks for more. */
 const REQUESTS_MAX = 20;
 const FOUND_ENOUGH = 100;
 
@@ -52,7 +54,7 @@ export async function branchesPage(
   return { items, next };
 }
 
-/** Lists keys without folders. With `matches`, it reads on until it has found enough. */
+/** Lists keys without grouping them into folders. With `matches`, it keeps reading pages until it has found enough. */
 export async function matchesPage(
   ask: (position: Position) => Promise<ListPage>,
   matches: ((key: string) => boolean) | undefined,
@@ -83,7 +85,7 @@ function branchesIn({ items, cursor }: ListPage, prefix: string): readonly Branc
   });
 }
 
-/** The first text that sorts after all keys of a folder. */
+/** The first string that sorts after all keys of a folder. */
 function firstAfter(folder: string): string {
   return folder.slice(0, -1) + String.fromCharCode(folder.charCodeAt(folder.length - 1) + 1);
 }

@@ -50,7 +50,8 @@ function combinedTexts(texts: readonly string[]): Combination {
 function combined(values: readonly unknown[], path: readonly string[], undecided: (readonly string[])[]): unknown {
   if (values.every((value) => Array.isArray(value))) {
     const union = unionOf(values);
-    // If no array has all objects, two of them may be versions of one, such as a line of a cart. The union would then have it twice.
+    // Uses the union only if one array contains all the objects. Otherwise two objects may be versions of
+    // the same item, such as a cart line, which the union would duplicate.
     const objectsIn = (items: readonly unknown[]): number => items.filter(isObject).length;
     if (values.some((items) => objectsIn(items) === objectsIn(union))) return union;
   }

@@ -5,18 +5,18 @@ import { Download, Value, ValueMetadata } from './value.tsx';
 import { draftProblem, SHOWN_MAX, shownValue } from './value-text.ts';
 
 interface EditorProps {
-  /** What the text shows, or did when somebody began to change it. */
+  /** The entry that is shown, or that was shown when the user started editing. */
   readonly entry: ReadEntry;
-  /** The changed text. */
+  /** The edited text. */
   readonly draft: string | undefined;
-  /** Whether the key has changed since. */
+  /** Whether the key has changed since editing started. */
   readonly isOutdated: boolean;
   readonly onDraft: (text: string | undefined) => void;
-  /** Not if the client may not write. */
+  /** `undefined` if the client lacks write permission. */
   readonly onSave: ((value: unknown) => void) | undefined;
 }
 
-/** A value that can be changed as text. Bytes and long texts are only shown. */
+/** A text editor for a value. Binary values and long texts are read-only. */
 export function Editor({ entry, draft, isOutdated, onDraft, onSave }: EditorProps): VNode {
   const shown = shownValue(entry);
   if (!onSave || shown.kind === 'bytes' || shown.text.length > SHOWN_MAX)

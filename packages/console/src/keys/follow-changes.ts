@@ -1,16 +1,18 @@
+// Watches a key prefix for the console, backing off when the watch is rejected or changes arrive too fast.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 
-/** So that typing a prefix does not open a stream for each letter. */
+/** A debounce delay, so that typing a prefix does not open a stream per letter. */
 const START_AFTER_MS = 250;
-/** The pause after a refusal or a flood. */
+/** The pause after a rejection, or after too many changes. */
 const RETRY_MS = 30_000;
-/** Only `progress` tells that the client has connected again. */
+/** Only a `progress` event shows that the client has reconnected. */
 const PROGRESS_MS = 5_000;
-/** Beyond this, polling costs the node and the page less than the stream. That includes the whole state after a reset. */
+/** Above this rate, polling costs the node and the page less than the stream. The full state after a reset counts too. */
 const CHANGES_PER_SECOND_MAX = 1_000;
 
-/** Unless it is `live`, changes may go untold. */
+/** The state of the watch. Unless it is `live`, changes may be missed. */
 export type Liveness = 'connecting' | 'live' | 'flooded' | 'unavailable';
 
 export interface Follower {
@@ -19,7 +21,7 @@ export interface Follower {
   readonly onChange: (key: string) => void;
 }
 
-/** Tells of changes below `prefix`, from one stream at a time, until `signal` aborts. Never fails: it tries again later. */
+/** Reports changes below `prefix`, from one stream at a time, until `signal` aborts. Never fails: it retries later. */
 export async function followChanges(
   client: MeridianClient,
   prefix: string,
@@ -46,7 +48,7 @@ async function untilFlooded(
   signal: AbortSignal,
 ): Promise<void> {
   const onError = (error: Error): void => {
-    // The stream of an isolated node is intact, and has all changes that this region can show.
+    // An isolated node's stream is still intact, and has all changes that this region can show.
     if (!(error instanceof MeridianRequestError && 'reach' in error.figures)) onLiveness('connecting');
   };
   const events = client.watch({ prefix }, { cursor: 'now', values: false, progressMs: PROGRESS_MS, signal, onError });
@@ -61,12 +63,12 @@ async function untilFlooded(
     if (performance.now() > second.endsAtMs) second = { endsAtMs: performance.now() + 1_000, changes: 0 };
     second.changes++;
     if (second.changes > CHANGES_PER_SECOND_MAX) return;
-    // A reset names all keys, changed or not.
+    // A reset resends all keys, changed or not.
     if (!isResetting) onChange(event.key);
   }
 }
 
-/** Ends early if `signal` aborts. */
+/** Resolves early if `signal` aborts. */
 function pause(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

@@ -1,6 +1,6 @@
 const TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g;
 
-/** Indents a JSON text. Everything else in it stays as it is, such as the digits of long numbers. */
+/** Indents a JSON text, and leaves everything else unchanged, such as the digits of long numbers. */
 export function indented(json: string): string {
   const parts: string[] = [];
   let depth = 0;

@@ -1,3 +1,5 @@
+// The tree of keys and folders in the Keys view.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { bytesText, countText } from '@meridian/client/reports/figures';
 import type { VNode } from 'preact';
@@ -9,11 +11,11 @@ import { TimeLeft } from './ttl.tsx';
 import type { Changes } from './use-changes.ts';
 import { type Listing, useListing } from './use-listing.ts';
 
-/** What all levels of the tree share. */
+/** The state shared by all levels of the tree. */
 interface Tree {
   readonly client: MeridianClient;
   readonly changes: Changes;
-  /** How many changes this page has made. They must show even without a watch. */
+  /** The number of changes made from this page, which must appear even without a watch. */
   readonly ownChanges: number;
   readonly withSizes: boolean;
   readonly selected: string | undefined;
@@ -23,9 +25,9 @@ interface Tree {
 interface KeyListProps {
   readonly tree: Tree;
   readonly listing: Listing;
-  /** What was listed. */
+  /** The prefix that was listed. */
   readonly prefix: string;
-  /** Whether this is the inside of a folder. Its path is then left out of the names. */
+  /** Whether this list is the content of a folder. The folder's path is then omitted from the names. */
   readonly isInner?: boolean;
 }
 
@@ -93,7 +95,7 @@ interface FolderProps {
   readonly branch: Branch;
   readonly name: string;
   readonly isChanged: boolean;
-  /** Whether nothing else is on its level. It is open from the start then. */
+  /** Whether the folder is the only item on its level. It then starts expanded. */
   readonly isAlone: boolean;
 }
 

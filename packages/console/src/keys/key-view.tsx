@@ -1,3 +1,5 @@
+// The detail view of one key: shows, edits and deletes its value.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { momentText } from '@meridian/client/reports/figures';
 import { overruledSentences } from '@meridian/client/reports/overruled';
@@ -14,33 +16,33 @@ import { Ttl } from './ttl.tsx';
 import { WATCHED_EVERY_MS } from './use-changes.ts';
 import { SHOWN_MAX, shownValue } from './value-text.ts';
 
-/** Without a watch. */
+/** The polling interval without a watch. */
 const EVERY_MS = 3_000;
-/** The least pause between two reads of a key that keeps changing. */
+/** The minimum interval between two reads of a key that keeps changing. */
 const [PAUSE_MS, LARGE_PAUSE_MS] = [500, 10_000];
 
 interface KeyViewProps {
   readonly client: MeridianClient;
   readonly name: string;
-  /** Whether `changedAtMs` tells of each change. */
+  /** Whether a watch covers the key, so that `changedAtMs` reflects every change. */
   readonly isWatched: boolean;
-  /** Only for a moment after a change. */
+  /** Set only briefly after a change. */
   readonly changedAtMs: number | undefined;
-  /** Whether the client may do this with the key. */
+  /** Whether the client has this permission on the key. */
   readonly may: (verb: 'read' | 'write' | 'delete') => boolean;
-  /** The key was written, or deleted if no name is given. */
+  /** Called after the key was written, or, without an argument, after it was deleted. */
   readonly onChange: (key?: string) => void;
 }
 
-/** A changed text, and what was read before. */
+/** An edited text, and the entry that it is based on. */
 interface Draft {
   readonly text: string;
   readonly from: ReadEntry;
-  /** Only if the text began as a combination of concurrent values. */
+  /** Set only if the text started as a combination of concurrent values. */
   readonly undecided?: Combination['undecided'];
 }
 
-/** A key with its value, or with all of them if there are several. */
+/** Shows a key with its value, or with all its siblings if there are several. */
 export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }: KeyViewProps): VNode {
   const { value: found, error, refresh } = useKey(client, name, isWatched, changedAtMs);
   const [draft, setDraft] = useState<Draft>();
@@ -59,7 +61,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
     setIsActing(false);
   };
   const entry = found?.entry;
-  // What somebody types stays, whatever happens to the key meanwhile.
+  // The user's draft is kept, whatever happens to the key meanwhile.
   const edited = draft?.from ?? (entry?.siblings ? undefined : entry);
   return (
     <article>
@@ -79,7 +81,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
       {entry && !entry.siblings && (
         <Ttl
           expiresAt={entry.expiresAt}
-          // Saving a changed text would bring back the TTL that it was read with.
+          // Disabled while editing: saving the draft would restore the TTL that the value was read with.
           onChange={may('write') && !draft ? (seconds) => void act(() => client.touch(name, seconds)) : undefined}
         />
       )}
@@ -104,7 +106,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
         <Editor
           entry={edited}
           draft={draft?.text}
-          // The watch can tell of a save before its answer is there.
+          // The watch can report a save before the save's response arrives.
           isOutdated={!isActing && edited.head.etag !== entry?.head.etag}
           onDraft={(text) => {
             setDraft(text === undefined ? undefined : { ...draft, text, from: edited });
@@ -140,7 +142,7 @@ function draftOf(combination: Combination, entry: ReadEntry): Draft {
   return { ...combination, from: { ...entry, expiresAt: lastExpiryOf(entry.siblings ?? [entry]) } };
 }
 
-/** Reads a key, and again when it changes. A large value is never polled. */
+/** Reads a key, and rereads it when it changes. A large value is never polled. */
 function useKey(
   client: MeridianClient,
   name: string,
@@ -161,7 +163,7 @@ function useKey(
     changes.current++;
     refreshSoon(large.current ? LARGE_PAUSE_MS : PAUSE_MS);
   };
-  // A watch does not tell what has changed before it began. A key that is opened later is read anyway.
+  // Rereads when the watch starts, since it does not report earlier changes. A key that is opened later is read anyway.
   const wasWatched = useRef(isWatched);
   useEffect(() => {
     if (isWatched && !wasWatched.current) readSoon();
@@ -177,7 +179,10 @@ function useKey(
   return { value, error, refresh: readNow };
 }
 
-/** What a changed value keeps. Without `null`, a value that never expires would get the default TTL of its namespace. */
+/**
+ * The attributes that an edited value keeps. Without the explicit `null`, a value that never expires
+ * would get its namespace's default TTL.
+ */
 function formOf({
   contentType,
   encoding,
@@ -186,7 +191,7 @@ function formOf({
   return { ...(contentType && { contentType }), ...(encoding && { encoding }), expiresAt: expiresAt ?? null };
 }
 
-/** Asks once more. */
+/** A delete button that asks for confirmation. */
 function Deletion({ onDelete }: { readonly onDelete: () => void }): VNode {
   const [isConfirming, setIsConfirming] = useState(false);
   if (!isConfirming)

@@ -1,3 +1,5 @@
+// The Keys view: region and namespace selection, key search, the key tree and the detail pane.
+
 import type { NamespaceInfo } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
@@ -56,7 +58,7 @@ function RegionKeys({
   const changes = useChanges(client, prefix, mayRead);
   const listing = useListing(client, { prefix, matches, isOnlyConflicts, withSizes: mayRead }, changes);
   const region = regions.find((one) => one.connection === connection)?.name ?? listing.region;
-  /** What is beside the list: a key, or the form for a new one. */
+  /** What the detail pane shows: a key, or the form for a new key. */
   const open = place.key === undefined ? (wantsNew ? 'new' : undefined) : { key: place.key };
   const show = (key?: string, isNew = false): void => {
     setWantsNew(isNew);
@@ -64,7 +66,7 @@ function RegionKeys({
   };
   const fragmentAtRender = location.hash;
   const changed = (key?: string): void => {
-    // A change can end after somebody has gone elsewhere.
+    // A change can complete after the user has navigated elsewhere.
     if (location.hash === fragmentAtRender) show(key);
     setOwnChanges((count) => count + 1);
   };

@@ -1,3 +1,5 @@
+// The form for creating a key.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { parseExact } from '@meridian/client/exact-json';
 import type { VNode } from 'preact';
@@ -7,7 +9,7 @@ import { jsonProblem } from './value-text.ts';
 
 interface NewKeyProps {
   readonly client: MeridianClient;
-  /** The name that the form begins with. */
+  /** The initial key name in the form. */
   readonly name?: string;
   readonly onCreated: (key: string) => void;
 }

@@ -12,7 +12,7 @@ interface PrefixDeletionProps {
 
 type Step = 'offered' | 'counting' | { readonly found: number } | { readonly deleted: number };
 
-/** Counts the keys that begin with a text, and asks before it deletes them. */
+/** Deletes all keys with a prefix, after counting them and asking for confirmation. */
 export function PrefixDeletion({ client, prefix, onDeleted }: PrefixDeletionProps): VNode {
   const [step, setStep] = useState<Step>('offered');
   const [failure, setFailure] = useState<unknown>();

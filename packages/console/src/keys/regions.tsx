@@ -1,3 +1,5 @@
+// Lets the Keys view switch the region in which it reads and writes.
+
 import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
@@ -8,13 +10,13 @@ const EVERY_MS = 30_000;
 
 export interface Region {
   readonly name: string;
-  /** The address of one of its nodes. */
+  /** The address of one of the region's nodes. */
   readonly origin: string;
-  /** Set if this page may talk to that node. */
+  /** Set if this page may send requests to that node. */
   readonly connection: Connection | undefined;
 }
 
-/** Returns `undefined` while the regions load, and none without the permission `monitor`. */
+/** Returns `undefined` while the regions load, and an empty list without the `monitor` permission. */
 export function useRegions(connection: Connection, mayMonitor: boolean): readonly Region[] | undefined {
   const ask = useCallback(async () => (mayMonitor ? regionsOf(connection) : []), [connection, mayMonitor]);
   const { value, error } = usePolling(ask, EVERY_MS);
@@ -23,7 +25,7 @@ export function useRegions(connection: Connection, mayMonitor: boolean): readonl
 
 async function regionsOf(connection: Connection): Promise<readonly Region[]> {
   const [health, regions] = await Promise.all([connection.client().health(), connection.client().regions()]);
-  // The node lists its `--cors-origins` in the page. The token goes to no other address.
+  // The node embeds its `--cors-origins` in the page. The token is sent to no other address.
   const isTrusted = (origin: string) => document.body.dataset.origins?.split(' ').includes(origin);
   return regions.map(({ name, nodes }) => {
     const reachableFirst = nodes.toSorted((one, other) => Number(other.reachable) - Number(one.reachable));
@@ -41,7 +43,7 @@ interface RegionSwitchProps {
   readonly place: Place;
 }
 
-/** A region that this page may not talk to is opened in its own console. */
+/** The region selector. A region that this page may not send requests to opens in its own console. */
 export function RegionSwitch({ regions, current, place }: RegionSwitchProps): VNode {
   return (
     <nav class="regions" aria-label="Region">

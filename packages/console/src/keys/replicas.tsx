@@ -1,3 +1,5 @@
+// The key inspection panel, which compares a key's replicas.
+
 import { bytesText, plural } from '@meridian/client/reports/figures';
 import {
   absenceText,
@@ -21,7 +23,7 @@ import { SHOWN_MAX } from './value-text.ts';
 
 /** Each replica reads the whole value, so a large one is inspected less often. */
 const [EVERY_MS, LARGE_EVERY_MS] = [2_000, 15_000];
-/** Longer than a node waits for the replicas that it cannot reach. */
+/** The timeout for querying another region directly. Longer than a node waits for unreachable replicas. */
 const OTHER_REGION_MS = 3_000;
 const BADGES = { current: 'good', behind: 'warn', concurrent: 'warn', unreachable: 'bad' } as const;
 
@@ -69,7 +71,10 @@ export function Replicas({ connection, namespace, name, hasRings, others }: Repl
   );
 }
 
-/** During a network partition, the browser may still reach the other side. */
+/**
+ * Fills in unreachable replicas by querying their regions directly: during a network partition, the
+ * browser may still reach the other side.
+ */
 async function withUnreachableReplicas(found: KeyInspection, regions: readonly Region[]): Promise<KeyInspection> {
   const missing = regions.filter(({ name }) => found.replicas.some(({ region, copy }) => region === name && !copy));
   const asked = missing.map(({ connection }) =>

@@ -1,13 +1,15 @@
+// Parses the text of the key search box into a prefix and an optional glob pattern.
+
 import { Matcher, partsOf, startOf } from '@meridian/core/base/glob';
 
 export interface Search {
-  /** What all matching keys begin with. */
+  /** The prefix that all matching keys share. */
   readonly prefix: string;
   /** Absent if all keys with the prefix match. */
   readonly matches?: ((key: string) => boolean) | undefined;
 }
 
-/** A text with `*` is a pattern, as in Redis's `SCAN`. Any other is a prefix, in which `?` and `[` are ordinary characters. */
+/** A text with `*` is a pattern, as in Redis's `SCAN`. Any other text is a prefix, in which `?` and `[` are ordinary characters. */
 export function searchOf(text: string): Search {
   if (!text.includes('*')) return { prefix: text };
   const parts = partsOf(binaryOf(text));

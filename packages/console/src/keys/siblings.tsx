@@ -13,7 +13,7 @@ interface SiblingsProps {
   readonly onCombine: ((combination: Combination) => void) | undefined;
 }
 
-/** Concurrent values, side by side. Lines that only one of them has are marked. */
+/** Shows concurrent values side by side, and highlights the lines that they do not all share. */
 export function Siblings({ siblings, conflicts, onKeep, onCombine }: SiblingsProps): VNode {
   const shown = siblings.map(shownValue);
   const combination = useMemo(() => combinationOf(siblings), [siblings]);
@@ -63,7 +63,7 @@ function withoutComma(line: string): string {
   return line.replace(/,$/, '');
 }
 
-/** What somebody must know before saving a combination. */
+/** The warning shown before the user saves a combination of siblings. */
 export function CombinationWarning({ undecided }: Pick<Combination, 'undecided'>): VNode {
   if (undecided.some((path) => path.length === 0))
     return <p class="warning">These values cannot be combined, so this is the winner. Saving replaces all of them.</p>;

@@ -1,3 +1,5 @@
+// Components that show and change a key's TTL.
+
 import { momentText } from '@meridian/client/reports/figures';
 import { ttlText } from '@meridian/client/reports/inspection';
 import type { VNode } from 'preact';
@@ -8,7 +10,7 @@ type Unit = keyof typeof UNIT_SECONDS;
 
 interface TtlProps {
   readonly expiresAt: string | null | undefined;
-  /** Gets the new TTL in seconds from now, or `null` for no expiry. It is `undefined` if the TTL cannot be changed. */
+  /** Receives the new TTL in seconds from now, or `null` for no expiry. The callback is `undefined` if the TTL cannot be changed. */
   readonly onChange: ((seconds: number | null) => void) | undefined;
 }
 
@@ -35,7 +37,7 @@ export function Ttl({ expiresAt, onChange }: TtlProps): VNode {
   );
 }
 
-/** Redraws the component every second. */
+/** Returns the current time, and re-renders the component every second. */
 function useNowMs(): number {
   const [, setTicks] = useState(0);
   useEffect(() => {

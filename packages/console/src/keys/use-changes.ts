@@ -1,13 +1,15 @@
+// A hook that watches a key prefix, and tracks the recently changed keys.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { useEffect, useState } from 'preact/hooks';
 import { followChanges, type Liveness } from './follow-changes.ts';
 
-/** Changes are gathered for so long, and then drawn together. */
+/** Changes are collected for this long, and then rendered together. */
 const BATCH_MS = 200;
-/** Long enough for a new key to be listed, and then seen. */
+/** How long a change counts as recent: long enough for a new key to be listed, and then noticed. */
 const RECENT_MS = 2_500;
 
-/** A watched key is still read this often, because one of several concurrent values expires without an event. */
+/** A watched key is still polled at this interval, because one of several concurrent values expires without an event. */
 export const WATCHED_EVERY_MS = 60_000;
 
 export interface Changes {
@@ -18,7 +20,7 @@ export interface Changes {
 
 const NONE: Omit<Changes, 'liveness'> = { recent: new Map() };
 
-/** Watches a prefix while the page is visible. Use it once in a page: a browser has only six connections to a host. */
+/** Watches a prefix while the page is visible. Use it only once per page: a browser allows only six connections per host. */
 export function useChanges(client: MeridianClient, prefix: string, isAllowed: boolean): Changes {
   const [liveness, setLiveness] = useState<Liveness>('connecting');
   const [changes, setChanges] = useState(NONE);

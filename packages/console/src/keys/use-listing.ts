@@ -1,3 +1,5 @@
+// A hook that lists keys page by page, and keeps the list up to date.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { useCallback, useEffect, useMemo, useRef } from 'preact/hooks';
 import { type Polled, usePolling } from '../use-polling.ts';
@@ -5,13 +7,16 @@ import { type Branches, branchesPage, matchesPage, type Position } from './branc
 import type { Search } from './search.ts';
 import { type Changes, WATCHED_EVERY_MS } from './use-changes.ts';
 
-/** The pauses are for each page that is shown: without a watch, and at least after a change. */
+/**
+ * Both intervals are per page shown: `everyMs` is the polling interval without a watch, and `pauseMs`
+ * the minimum pause before a refresh after a change.
+ */
 const LIST = { pageSize: 200, everyMs: 3_000, pauseMs: 1_000 };
 /** A search reads far more keys than it shows. */
 const SEARCH = { pageSize: 200, everyMs: 10_000, pauseMs: 10_000 };
 
 export interface Listing extends Polled<Branches> {
-  /** The region that served it. */
+  /** The region that served the listing. */
   readonly region: string | undefined;
   /** Shows one more page. */
   readonly more: () => Promise<void>;
@@ -19,13 +24,13 @@ export interface Listing extends Polled<Branches> {
 
 export interface ListingQuery extends Search {
   readonly isOnlyConflicts?: boolean;
-  /** Needs the permission to read. */
+  /** Requires the read permission. */
   readonly withSizes?: boolean;
 }
 
 /**
- * The keys and folders directly below `prefix`, or all keys below it that match or are in conflict. All pages are listed again after a
- * change, because keys move from one page to the next.
+ * Lists the keys and folders directly below `prefix`, or all keys below it that match or are in conflict.
+ * All pages are reloaded after a change, because keys move from one page to the next.
  */
 export function useListing(client: MeridianClient, query: ListingQuery, changes: Changes): Listing {
   const { prefix, matches, isOnlyConflicts: conflicts, withSizes: sizes } = query;
@@ -52,7 +57,7 @@ export function useListing(client: MeridianClient, query: ListingQuery, changes:
   const changedAtMs = useRef(0);
   for (const [key, atMs] of changes.recent)
     if (key.startsWith(prefix)) changedAtMs.current = Math.max(changedAtMs.current, atMs);
-  // Also when the watch begins: it does not tell what has changed before.
+  // Also refreshes when the watch starts, since it does not report earlier changes.
   useEffect(() => {
     if (isLive) refreshSoon(pauseMs * shown.pages);
   }, [isLive, changedAtMs.current]);

@@ -1,3 +1,5 @@
+// Converts values to the text that the console shows, and validates edited text.
+
 import { jsonText } from '@meridian/client/json-text';
 import type { ValueSeen } from '@meridian/client/types';
 import { collectionKindOf, textOf } from '@meridian/client/values';
@@ -8,7 +10,7 @@ export interface ShownValue {
   readonly kind: 'json' | 'text' | 'bytes';
   readonly text: string;
   readonly bytes: number;
-  /** False if `text` has only the first of many bytes. */
+  /** False if `text` shows only the start of a large binary value. */
   readonly isWhole: boolean;
 }
 
@@ -38,7 +40,7 @@ export function fileOf(seen: ValueSeen): Blob {
   return new Blob([seen.encoding === 'base64' ? bytesOf(String(seen.value)) : jsonText(seen.value)], { type });
 }
 
-/** Why a text is no JSON. */
+/** Why a text is not valid JSON, or `undefined` if it is. */
 export function jsonProblem(text: string): string | undefined {
   try {
     JSON.parse(text);
@@ -48,7 +50,10 @@ export function jsonProblem(text: string): string | undefined {
   }
 }
 
-/** Why a text cannot take the place of a JSON value. A hash or a set stays one, so the text must have its form. */
+/**
+ * Why a text cannot replace a JSON value, or `undefined` if it can. A hash or a set keeps its type, so
+ * the text must have the matching form.
+ */
 export function draftProblem(text: string, seen: Partial<ValueSeen>): string | undefined {
   const kind = collectionKindOf(seen);
   const problem = jsonProblem(text);

@@ -1,3 +1,5 @@
+// Components that show a value read-only: its text, its metadata and a download button.
+
 import { bytesText, momentText } from '@meridian/client/reports/figures';
 import type { ValueSeen } from '@meridian/client/types';
 import { collectionKindOf } from '@meridian/client/values';

@@ -1,3 +1,5 @@
+// Determines which kinds of request still work while some stores are unavailable.
+
 import { isWithoutStore } from '@meridian/client/reports/attention';
 import type { NamespaceInfo, RegionStatus } from '@meridian/client/types';
 import { listText } from './summary.ts';
@@ -20,8 +22,8 @@ interface RegionStores {
 }
 
 /**
- * Works out which kinds of request can reach enough replicas from a node in the region `here`, given the placement of each namespace. The
- * result is empty while that node can use all stores.
+ * Determines which kinds of request can reach enough replicas from a node in the region `here`, given the
+ * placement of each namespace. The result is empty while that node can use all stores.
  */
 export function abilitiesOf(
   regions: readonly RegionStatus[],
@@ -56,7 +58,7 @@ function withSubject(subject: string, { state, text }: Ability): Ability {
   return { state, text: `${subject} ${text}.` };
 }
 
-/** Sums up the states of the namespaces in a text such as "work, but fail in the namespace x". `named` adds the subject. */
+/** Summarizes the states of the namespaces in a text such as "work, but fail in the namespace x". `withSubject` adds the subject. */
 function outcomeBy(byState: ReadonlyMap<State, readonly NamespaceInfo[]>): Ability {
   const where = (state: State): string => {
     const names = (byState.get(state) ?? []).map(({ name }) => name);

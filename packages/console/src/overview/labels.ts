@@ -1,10 +1,12 @@
+// Positions the region labels on the map, avoiding overlaps.
+
 import type { Point } from './projection.ts';
 
 export interface WantedLabel {
   readonly name: string;
   readonly point: Point;
   readonly width: number;
-  /** It gets a label even if that covers something. */
+  /** An important label is placed even if it overlaps something. */
   readonly isImportant: boolean;
 }
 
@@ -20,14 +22,14 @@ interface Box {
   readonly bottom: number;
 }
 
-/** Two lines of text. */
+/** The height of a label: two lines of text. */
 const HEIGHT = 32;
-/** From the point of a region to its label. */
+/** The distance from a region's point to its label. */
 const GAP = 9;
 
 /**
- * Finds room for labels below their points, or above them. Others than important ones are left out if they would cover another label or
- * point, so the important ones must come first. Returns the middle of the upper edge of each label, by its name.
+ * Places each label below or above its point. A label that is not important is omitted if it would cover another label or
+ * point, so the important labels must come first. Returns the top centre of each label, by name.
  */
 export function placeLabels(wanted: readonly WantedLabel[], drawing: DrawingSize): ReadonlyMap<string, Point> {
   const taken: Box[] = wanted.map(({ point: { x, y } }) => ({ left: x - 5, right: x + 5, top: y - 5, bottom: y + 5 }));

@@ -1,41 +1,43 @@
+// Derives the state of the links between regions from the nodes' status reports.
+
 import type { NodeStatus, RegionStatus, WanStatus } from '@meridian/client/types';
 
 /** The link between two regions. */
 export interface Link {
   readonly ends: readonly [RegionStatus, RegionStatus];
   /**
-   * `cut`: both regions are known to run, or the demo has cut the link. `silent`: one of them answers nobody, so it may be down.
-   * `unknown`: neither region can be asked.
+   * `cut`: both regions are known to be running, or the demo has cut the link. `silent`: one region
+   * responds to no node, so it may be down. `unknown`: neither region can be queried.
    */
   readonly state: 'up' | 'cut' | 'silent' | 'unknown';
   readonly rttMs: number | null;
-  /** Whether the demo has cut it, or partitioned its regions. */
+  /** Whether the demo has cut the link, or partitioned its regions. */
   readonly isCutByDemo: boolean;
-  /** Whether bulk data has to wait for it, in either direction. */
+  /** Whether the link is saturated, so that bulk data is queued in either direction. */
   readonly isFull: boolean;
-  /** The region that carries its traffic while the direct link is down. */
+  /** The region that relays the traffic while the direct link is down. */
   readonly via: string | undefined;
 }
 
-/** Whether a node can be reached: by the node that was asked, only by others, or by none that can be asked. */
+/** Who can reach a node: the queried node (`up`), only other nodes (`elsewhere`), or none of the reachable nodes (`down`). */
 export function reachOf(
   { reachable, store }: NodeStatus,
   regions: readonly RegionStatus[],
 ): 'up' | 'elsewhere' | 'down' {
   if (reachable) return 'up';
   const others = regions.flatMap(({ nodes }) => nodes).filter((node) => node.reachable);
-  // Nodes report on stores. If another node serves this one, their reports say nothing about the node in question.
+  // Nodes report reachability per store. If another node serves the same store, their reports say nothing about this node.
   if (others.some((node) => node.store === store)) return 'down';
   const isReached = others.some(({ unreachable }) => unreachable && !unreachable.includes(store));
   return isReached ? 'elsewhere' : 'down';
 }
 
-/** Whether no node that can be asked reaches the region. */
+/** Whether none of the reachable nodes can reach the region. */
 export function isSilent({ nodes }: RegionStatus, regions: readonly RegionStatus[]): boolean {
   return nodes.every((node) => reachOf(node, regions) === 'down');
 }
 
-/** All links between regions. `here` is the region of the node that was asked. */
+/** All links between regions. `here` is the region of the queried node. */
 export function linksOf(regions: readonly RegionStatus[], here: string, wan?: WanStatus): readonly Link[] {
   const silent = new Set(regions.filter((region) => isSilent(region, regions)));
   return regions.flatMap((one, at) =>
@@ -59,12 +61,12 @@ export function linksOf(regions: readonly RegionStatus[], here: string, wan?: Wa
   );
 }
 
-/** Whether the direct link is down, and a third region carries its traffic. */
+/** Whether the direct link is down, and a third region relays its traffic. */
 export function isRelayed({ state, via, ends }: Link): boolean {
   return state === 'up' && via !== undefined && ends.every(({ name }) => name !== via);
 }
 
-/** Whether a link carries the traffic of another one. */
+/** Whether a link relays the traffic of another link. */
 export function isRelaying({ ends, state }: Link, links: readonly Link[]): boolean {
   const isEnd = (region: string | undefined): boolean => ends.some(({ name }) => name === region);
   return (
@@ -73,21 +75,21 @@ export function isRelaying({ ends, state }: Link, links: readonly Link[]): boole
   );
 }
 
-/** Nodes of 0.4.0 report none. */
+/** The saturated or relayed links from one region to another. 0.4.0 nodes report none. */
 function troubledLinks(from: RegionStatus, to: RegionStatus): NonNullable<NodeStatus['troubledLinks']> {
   return from.nodes
     .flatMap((node) => node.troubledLinks ?? [])
     .filter((link) => to.nodes.some(({ name }) => name === link.to));
 }
 
-/** As the nodes of both regions report it. Those that cannot be reached may have reported it long ago. */
+/** The link's state as the nodes of both regions report it. Unreachable nodes are ignored, because their reports may be stale. */
 function stateBetween(one: RegionStatus, other: RegionStatus): Link['state'] {
   const views = [missingFrom(one, other), missingFrom(other, one)].filter((isMissing) => isMissing !== undefined);
   if (views.length === 0) return 'unknown';
   return views.includes(true) ? 'cut' : 'up';
 }
 
-/** Whether no node of `one` reaches a store of `other`. `undefined` if none of them can say. */
+/** Whether no node of `one` reaches a store of `other`. `undefined` if no node of `one` has a current report. */
 function missingFrom(one: RegionStatus, other: RegionStatus): boolean | undefined {
   const views = one.nodes.flatMap(({ reachable, unreachable }) => (reachable && unreachable ? [unreachable] : []));
   if (views.length === 0) return undefined;

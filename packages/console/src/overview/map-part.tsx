@@ -3,7 +3,7 @@ import type { ComponentChildren, VNode } from 'preact';
 interface MapPartProps {
   readonly look: string;
   readonly title: string;
-  /** Makes the part a button. */
+  /** If set, the element acts as a button. */
   readonly action: { readonly name: string; readonly run: () => void } | undefined;
   readonly children: ComponentChildren;
 }

@@ -1,3 +1,5 @@
+// The world map of the regions and the links between them.
+
 import { durationText } from '@meridian/client/reports/figures';
 import type { RegionStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
@@ -18,7 +20,7 @@ interface MapProps {
 }
 
 const INITIAL_WIDTH = 900;
-/** Of a wide and of a narrow page. */
+/** The map's height-to-width ratio on a wide and on a narrow page. */
 const [SHAPE_WIDE, SHAPE_NARROW] = [0.44, 0.7];
 const NARROW = 560;
 /** With more regions, only the links of this region and those that are cut or relaying are drawn. */
@@ -82,7 +84,7 @@ export function WorldMap({ regions: given, links: between, here, onToggle, isola
 interface LinkProps {
   readonly link: Link;
   readonly points: readonly [Point, Point];
-  /** Where all regions are. */
+  /** The positions of all regions. */
   readonly all: readonly Point[];
   readonly hasLabel: boolean;
   readonly isRelay: boolean;

@@ -1,3 +1,5 @@
+// The overview's table of namespaces, with their mode, placement, size and quota.
+
 import { bytesText, countText } from '@meridian/client/reports/figures';
 import type { Health, NamespaceInfo } from '@meridian/client/types';
 import type { VNode } from 'preact';

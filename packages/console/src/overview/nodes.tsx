@@ -1,3 +1,5 @@
+// The overview's table of nodes, with their state, load and replication lag.
+
 import { isWell, knownLagMs } from '@meridian/client/reports/attention';
 import { bytesText, countText, durationText, hitRateText } from '@meridian/client/reports/figures';
 import type { NodeStatus, RegionStatus } from '@meridian/client/types';
@@ -7,11 +9,11 @@ import { reachOf } from './links.ts';
 
 interface NodesProps {
   readonly regions: readonly RegionStatus[];
-  /** The node that was asked. */
+  /** The queried node. */
   readonly node: string;
 }
 
-/** Of large clusters, first only these. Nodes with problems come first. */
+/** A large cluster initially shows only this many nodes. Nodes with problems come first. */
 const NODES_SHOWN = 12;
 
 export function Nodes({ regions, node: asked }: NodesProps): VNode {

@@ -1,3 +1,5 @@
+// The Overview view: polls the cluster's status, and shows the summary, map, charts, nodes, rings and namespaces.
+
 import { accessLines, attentionLines } from '@meridian/client/reports/attention';
 import type { Health, NamespaceInfo, RegionStatus, WanChange, WanStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
@@ -54,7 +56,7 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
     setFailure('');
     const client = connection.client();
     try {
-      // What the page shows can be a second old.
+      // Fetches the current state first, because the page's copy can be a second old.
       await client.wan(changeOf(await client.wan()));
       await refresh();
     } catch (thrown) {
@@ -109,7 +111,7 @@ function Headline({ tone, text, detail }: Summary): VNode {
 interface AbilitiesProps {
   readonly abilities: readonly Ability[];
   readonly node: string;
-  /** Whether a node that answers has a problem, such as a full disk. It may then be of no use either. */
+  /** Whether a reachable node has a problem, such as a full disk, which may make it unusable too. */
   readonly hasProblems: boolean;
 }
 
@@ -134,7 +136,7 @@ function Abilities({ abilities, node, hasProblems }: AbilitiesProps): VNode {
   );
 }
 
-/** What else needs attention, in the words of `meridian status`. */
+/** Lists what else needs attention, with the same wording as `meridian status`. */
 function Warnings({
   lines,
   layout: { phase, step, steps },
@@ -161,7 +163,7 @@ async function fetchCluster(connection: Connection, mayCut: boolean): Promise<Cl
   return { health, regions, wan };
 }
 
-/** Only nodes of the demo emulate links. */
+/** Ignores a rejection, because only demo nodes emulate links. */
 function unlessRejected(error: unknown): undefined {
   if (!isRejected(error)) throw error;
 }

@@ -1,4 +1,6 @@
-/** A place in degrees. */
+// The map's geometry: projects coordinates to pixels, and shapes the curves of links.
+
+/** A geographic position in degrees. */
 export interface GeoPoint {
   readonly latitude: number;
   readonly longitude: number;
@@ -9,7 +11,7 @@ export interface Point {
   readonly y: number;
 }
 
-/** Places the world on a drawing: `scale` pixels for a degree to the east. `left` and `top` are its edges in degrees. */
+/** Maps the world onto a drawing. `scale` is pixels per degree of longitude. `left` and `top` are the drawing's edges in degrees. */
 export interface Viewport {
   readonly scale: number;
   readonly height: number;
@@ -17,17 +19,16 @@ export interface Viewport {
   readonly top: number;
 }
 
-/** Stretches the map to the north, so that middle latitudes have their true shape. */
+/** Stretches the map vertically, so that middle latitudes have their true shape. */
 export const STRETCH = 1.3;
 const [NORTH, SOUTH] = [82, -56];
-/** Room around the outermost regions, in degrees. */
+/** The margin around the outermost regions, in degrees. */
 const MARGIN = 22;
-/** A closer view would show how rough the coasts are. */
+/** The minimum width of the view in degrees. A closer view would show how coarse the coastlines are. */
 const SPAN_MIN = 70;
 
 /**
- * Fits all places into a drawing of this width, and as little else as possible. `shape`: the height for a width of 1,
- * unless the places need more.
+ * The tightest viewport of this width that contains all places. `shape` is the height-to-width ratio, unless the places need more height.
  */
 export function viewOf(places: readonly GeoPoint[], width: number, shape: number): Viewport {
   const easts = places.map(({ longitude }) => longitude);
@@ -47,7 +48,10 @@ export function viewOf(places: readonly GeoPoint[], width: number, shape: number
   };
 }
 
-/** Places for regions of which some have the latitude 0, which says that their place is unknown. No map is drawn under them. */
+/**
+ * Arranges the regions in a circle. Used when some have the latitude 0, which means that their
+ * location is unknown. No map is drawn under them.
+ */
 export function inCircle<Region extends GeoPoint>(regions: readonly Region[]): readonly Region[] {
   return regions.map((region, at) => {
     const angle = (2 * Math.PI * at) / regions.length;
@@ -63,12 +67,12 @@ export function pointOf({ latitude, longitude }: GeoPoint, { scale, left, top }:
   return { x: (longitude - left) * scale, y: (top - latitude) * scale * STRETCH };
 }
 
-/** How far a link's curve bends, as a share of its length. */
+/** How far a link's curve bends, as a fraction of its length. */
 const BEND = 0.35;
 
 /**
- * The control point of a link's curve. It bends to the north, as the shortest way over the globe does. If that would lead past
- * another region, it bends to the south, so that no two links lie on each other.
+ * The control point of a link's curve. The curve bends north, like a great-circle route. If that would
+ * lead past another region, it bends south, so that no two links overlap.
  */
 export function bendOf(one: Point, other: Point, all: readonly Point[]): Point {
   const slope = (other.y - one.y) / (other.x - one.x || 1);

@@ -1,3 +1,5 @@
+// Draws the regions on the map, each as a marker with its name and a status caption.
+
 import { isWell } from '@meridian/client/reports/attention';
 import { durationText } from '@meridian/client/reports/figures';
 import type { RegionStatus } from '@meridian/client/types';
@@ -27,7 +29,7 @@ interface Mark extends WantedLabel {
   readonly note: string;
 }
 
-/** How wide a character of a name and of a note is, about. */
+/** The approximate character width of a name and of a caption. */
 const [NAME_WIDTH, CAPTION_WIDTH] = [7.8, 6.6];
 
 export function RegionMarks({ regions, here, view, width, isolation }: RegionMarksProps): VNode {

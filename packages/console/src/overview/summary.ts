@@ -1,3 +1,5 @@
+// Builds the overview's headline, which summarizes the cluster's health.
+
 import { durationText } from '@meridian/client/reports/figures';
 import type { Health, RegionStatus } from '@meridian/client/types';
 import { isRelayed, isSilent, type Link } from './links.ts';
@@ -6,14 +8,16 @@ export interface Summary {
   readonly tone: 'good' | 'warn' | 'bad';
   /** One sentence. */
   readonly text: string;
-  /** Since when, or from where. */
+  /** A second line: how long changes have waited, or which node's view this is. */
   readonly detail: string;
 }
 
 /** A longer lag cannot be explained by the distance between regions. */
 const LAG_MS_MIN = 1_000;
 
-/** How the cluster is, as the node of the third argument sees it. `hasNotes`: notes below say what else needs attention. */
+/**
+ * Summarizes the cluster's state as seen by the node in the third argument. `hasWarnings`: further warnings are listed below the summary.
+ */
 export function summaryOf(
   regions: readonly RegionStatus[],
   links: readonly Link[],
@@ -35,7 +39,10 @@ export function summaryOf(
   return { tone: 'good', text: healthyText(regions, hasWarnings), detail };
 }
 
-/** Names cut links and silent regions. From outside, a region that is down looks like one that is cut off from all, and `doubt` says so. */
+/**
+ * Describes cut links and unresponsive regions. From outside, a region that is down is
+ * indistinguishable from one that is partitioned from all others, and `doubt` states that.
+ */
 function brokenText(
   regions: readonly RegionStatus[],
   links: readonly Link[],
@@ -74,7 +81,7 @@ function lagOf({ lagMs }: RegionStatus): number {
   return lagMs ?? 0;
 }
 
-/** Names regions that have no link left, then the other pairs. */
+/** Lists the regions that have no working link, then the other disconnected pairs. */
 function cutText(cut: readonly Link[], links: readonly Link[]): string {
   const linksAt = (name: string, among: readonly Link[]) =>
     among.filter(({ ends }) => ends.some((end) => end.name === name));
@@ -82,7 +89,7 @@ function cutText(cut: readonly Link[], links: readonly Link[]): string {
   const isAlone = (name: string): boolean =>
     linksAt(name, links).length > 1 && linksAt(name, links).every(({ state }) => state === 'cut');
   const alone = names.filter(isAlone);
-  // If all links are cut, nobody is more alone than the others.
+  // If all links are cut, no region is more isolated than the others.
   if (alone.length === names.length && names.length > 2) return 'No region can reach another.';
   const pairs = cut.filter(({ ends }) => !ends.some(({ name }) => alone.includes(name)));
   return [

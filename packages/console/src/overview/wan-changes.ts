@@ -1,3 +1,5 @@
+// Computes the changes to the demo's emulated WAN for clicks on the map.
+
 import type { WanChange, WanStatus } from '@meridian/client/types';
 
 type Faults = Pick<WanStatus, 'regions' | 'split' | 'cut'>;
@@ -15,7 +17,7 @@ export function linkToggled(link: Pair, { split, cut = [] }: Faults): WanChange 
   return healedExcept(split.filter(isOther), cut.filter(isOther));
 }
 
-/** Isolates a region like `meridian wan split`, or reconnects it. Other isolated regions stay so, unless all are isolated. */
+/** Isolates a region like `meridian wan split`, or reconnects it. Other isolated regions stay isolated, unless all regions are. */
 export function regionToggled(region: string, faults: Faults): WanChange {
   const others = faults.regions.filter((other) => other !== region);
   if (!isIsolated(region, faults)) return { split: others.map((other) => [region, other]), everywhere: true };
@@ -25,7 +27,7 @@ export function regionToggled(region: string, faults: Faults): WanChange {
   return healedExcept(faults.split.filter(stays), (faults.cut ?? []).filter(stays));
 }
 
-/** Healing ends all splits and cuts, so those that stay are made again. */
+/** Healing undoes all partitions and cuts, so those that should remain are reapplied. */
 function healedExcept(split: readonly Pair[], cut: readonly Pair[]): WanChange {
   return { heal: true, everywhere: true, ...(split.length > 0 ? { split } : {}), ...(cut.length > 0 ? { cut } : {}) };
 }

@@ -3,8 +3,9 @@ import type { RegionRings } from '@meridian/client/types';
 type Store = Pick<RegionRings['regions'][number]['stores'][number], 'owned' | 'arriving' | 'leaving'>;
 
 /**
- * Gives each partition a position at which those of one first replica are adjacent, with the moving ones last. In their real order,
- * consistent hashing alternates between the stores hundreds of times. Partitions without a replica in the region come after all others.
+ * Assigns each partition a display position, so that partitions with the same first replica are adjacent,
+ * with the moving ones last. In their real order, consistent hashing alternates between the stores hundreds
+ * of times. Partitions without a replica in the region come after all others.
  */
 export function groupedPositions(stores: readonly Store[]): (partition: number) => number {
   const moving = new Set(stores.flatMap(({ arriving, leaving }) => [...arriving, ...leaving]));
@@ -15,7 +16,10 @@ export function groupedPositions(stores: readonly Store[]): (partition: number) 
   return (partition) => positions.get(partition) ?? positions.size;
 }
 
-/** A label of at most two characters for a store's arc: the number that ends its name, if all have different ones, or else its place in the list. */
+/**
+ * A label of at most two characters for each store's arc: the number at the end of the store's name,
+ * if these are all distinct, or else its position in the list.
+ */
 export function labelsOf(names: readonly string[]): readonly string[] {
   const numbers = names.map((name) => /(?<!\d)\d{1,2}$/.exec(name)?.[0] ?? '');
   const areDistinct = new Set([...numbers, '']).size > names.length;

@@ -1,3 +1,5 @@
+// Draws one region's hash ring, with each store's share of the partitions.
+
 import { countText, plural } from '@meridian/client/reports/figures';
 import type { RegionRings } from '@meridian/client/types';
 import type { VNode } from 'preact';
@@ -17,7 +19,7 @@ interface Positions {
 const [RADIUS, MOVING_RADIUS] = [80, 96];
 /** A ring with more stores takes a whole row, and lists them in columns. */
 const STORES_IN_COLUMN = 8;
-/** The golden angle keeps the hues of neighbours apart, however many there are. */
+/** The golden angle keeps the hues of adjacent stores distinct, however many there are. */
 const HUE_STEP = 137.5;
 /** A smaller share of the ring has no room for a label. */
 const LABELLED_SHARE_MIN = 0.03;
@@ -99,7 +101,7 @@ function Circle({ stores, chosen, count, partition }: CircleProps): VNode {
   );
 }
 
-/** The gaps between the stores' arcs, and their labels. Hues alone do not tell many stores apart. */
+/** The gaps between the stores' arcs, and their labels. Hues alone cannot distinguish many stores. */
 function ArcMarks({ stores, count }: Pick<CircleProps, 'stores' | 'count'>): VNode {
   let end = 0;
   const marks = stores.map(({ name, label, owned }) => {
@@ -122,7 +124,7 @@ function ArcMarks({ stores, count }: Pick<CircleProps, 'stores' | 'count'>): VNo
 
 interface ShareProps extends Positions {
   readonly store: Store;
-  /** The partitions of the region's largest store, whose bar is full. */
+  /** The partition count of the region's largest store, whose bar is drawn at full width. */
   readonly heldMax: number;
 }
 

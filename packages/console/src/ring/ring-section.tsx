@@ -11,7 +11,7 @@ interface RingSectionProps {
   readonly layout: Health['layout'];
 }
 
-/** The rings on the overview, with a choice of the namespace. */
+/** The overview's section with the hash rings, and a namespace selector. */
 export function RingSection({ connection, namespaces, layout }: RingSectionProps): VNode {
   const [chosen, setChosen] = useState('default');
   const namespace = (namespaces.find(({ name }) => name === chosen) ?? namespaces[0])?.name;
@@ -41,7 +41,7 @@ export function RingSection({ connection, namespaces, layout }: RingSectionProps
   );
 }
 
-/** It counts the keys of all namespaces. The plan is an estimate, so more keys may be copied. */
+/** The progress of a layout change, counting the keys of all namespaces. The plan is an estimate, so more keys may be copied. */
 function MovedKeys({ copied, planned }: Health['layout']): VNode {
   const total = planned && planned.keys > 0 ? Math.max(planned.keys, copied.keys) : undefined;
   return (

@@ -6,13 +6,13 @@ import { usePolling } from '../use-polling.ts';
 import { RegionRing } from './region-ring.tsx';
 
 const EVERY_MS = 3_000;
-/** A small cluster moves its keys within a few seconds. */
+/** The faster polling interval during a layout change: a small cluster moves its keys within a few seconds. */
 const CHANGING_EVERY_MS = 1_000;
 
 interface RingsProps {
   readonly connection: Connection;
   readonly namespace?: string | undefined;
-  /** Marks this position on each ring, and the stores that hold it. */
+  /** A partition to highlight on each ring, along with the stores that hold it. */
   readonly partition?: number | undefined;
   readonly isChanging?: boolean;
 }
@@ -21,7 +21,7 @@ interface RingsProps {
 export function Rings({ connection, namespace, partition, isChanging }: RingsProps): VNode {
   const ask = useCallback(() => connection.client(namespace).rings(), [connection, namespace]);
   const { value, error } = usePolling(ask, isChanging ? CHANGING_EVERY_MS : EVERY_MS);
-  // The page around the rings renders more often, and they have thousands of arcs.
+  // Memoized, because the surrounding page renders more often, and the rings have thousands of arcs.
   const rings = useMemo(
     () =>
       value?.regions.map((region) => (
