@@ -24,16 +24,15 @@ import { connectComponents, type NodeComponents } from './wiring/connect-compone
 import type { NodeOptions } from './wiring/node-options.ts';
 
 /**
- * One node of the cluster. It starts its parts (components), drives their periodic work, and stops them.
- *
+ * One node of the cluster. It starts its components, drives their periodic work, and stops them.
  * Call the service only after `start` has resolved. Call `stop` once, when no request is running.
  */
 export class MeridianNode {
   readonly #options: NodeOptions;
   readonly #components: NodeComponents;
-  /** The service without access control. Front ends must get theirs from `access`. */
+  /** The service without access control. Front ends must get their service from `access`. */
   readonly service: NodeComponents['service'];
-  /** Gives a front end the service for a client, with that client's rights checked on every call. */
+  /** Gives a front end the service for a client, with that client's permissions checked on every call. */
   readonly access: ServiceAccess;
   /** The rate limits on clients. `undefined` if none are configured. */
   readonly requestLimits: RequestLimits | undefined;
@@ -73,7 +72,7 @@ export class MeridianNode {
     await catalog.load(store);
     membership.start(() => this.#resume());
     if (store.shared) await rejectEmptyDatabase(context, this.#gate);
-    // The store may be another cluster's. Until a peer confirms it, nothing may write to it, back it up or clean it.
+    // The store may belong to another cluster. Until a peer confirms it, nothing may write to it, back it up or clean it.
     if (membership.isUnconfirmed) await this.#gate.listen();
     else await this.#useStore();
     this.#cancelTick = clock.timer(PING_MS, () => this.#tick());
@@ -104,7 +103,7 @@ export class MeridianNode {
     identity.start();
     await repair.corruptStore.beginBootstrap();
     await bootstrap.start();
-    // A store that fails takes no client's write either, and the job tries again.
+    // A failure is tolerable: a failing store accepts no client writes either, and the job retries.
     inBackground(context.log, 'noting that the store is new', this.#components.earlyWrites.recordWriter());
     inBackground(context.log, 'noting that the repaired store needs a new backup', repair.backUpRepairedStore());
     if (lifecycle.isStopping) return;
@@ -122,7 +121,7 @@ export class MeridianNode {
     return this.#components.kv.demand.byNamespace();
   }
 
-  /** Makes the node report that it is not ready. It serves until `stop`. */
+  /** Makes the node report that it is not ready. It keeps serving until `stop`. */
   drain(): void {
     this.#components.context.lifecycle.isDraining = true;
   }
@@ -132,7 +131,7 @@ export class MeridianNode {
     this.drain();
     const { context, replication, heartbeat } = this.#components;
     context.lifecycle.isStopping = true;
-    // Refuse blocked writes, and tell peers to send new requests elsewhere. Requests in flight are still answered.
+    // Reject blocked writes, and ask peers to send new requests elsewhere. Requests in flight still get a response.
     replication.identity.stop();
     heartbeat.leave();
     for (const task of this.#tasks.toReversed()) {
@@ -142,7 +141,7 @@ export class MeridianNode {
     }
     this.#cancelTick();
     await context.links.close();
-    // If the disk takes no write, the next start scans the store again.
+    // If the disk rejects this write, the next start scans the store again.
     if (!context.membership.isUnconfirmed) await context.storeChunks.saveDigests().catch(() => undefined);
     await this.#options.store.close();
   }
@@ -187,7 +186,7 @@ export class MeridianNode {
     return this.#components.context.clusterClock;
   }
 
-  /** The service behind all guards, where its parts call each other. It is only for tests that listen to those calls. */
+  /** The service behind all guards, at the layer where its components call each other. Only for tests that observe those calls. */
   get unguardedService(): Service {
     return this.#components.unguarded;
   }
@@ -196,19 +195,22 @@ export class MeridianNode {
     return this.#components.context.placement.layout.regions.map(({ name }) => name);
   }
 
-  /** Whether the store has all its data. A new one gets it from the other replicas first. */
+  /** Whether the store has all its data. A new store first copies the data from the other replicas. */
   get isBootstrapped(): boolean {
     return this.#components.context.bootstrap.isBootstrapped();
   }
 
-  /** Whether this node has lost the rest of its region. Front ends then close connections, so that a load balancer can move them. */
+  /**
+   * Whether this node is disconnected from the rest of its region. Front ends then close their
+   * connections, so that a load balancer can move the clients.
+   */
   readonly isCutOff = (): boolean => this.#components.context.catchUp.isCutOff;
 
   get layoutProgress(): ReturnType<NodeComponents['layout']['changes']['progress']> {
     return this.#components.layout.changes.progress();
   }
 
-  /** Figures for monitoring and for the simulator. */
+  /** Metrics for monitoring and for the simulator. */
   metrics() {
     const { context, replication, strong, gc, backups, service } = this.#components;
     const isMember = service.status.isMember();
@@ -220,7 +222,7 @@ export class MeridianNode {
       callsPending: context.calls.pendingCount,
       stalenessMs: stalenessMs(context),
       isMember,
-      // Report no peers while this node is outside the layout. They refuse its connections, and would wrongly appear to be down.
+      // Report no peers while this node is outside the layout. They reject its connections, and would wrongly appear to be down.
       peers: isMember ? service.status.peersHealth() : [],
       sequence: this.#options.store.sequence,
       unsettled: strong.unfinished.count,

@@ -50,7 +50,10 @@ export class AccessAdministration implements AccessService {
     await this.#definitions.refresh(ACCESS_NAME, { requestId: 'tokens', level: 'strong', timeoutMs });
   }
 
-  /** Returns the caller's rights in an open cluster, which are all rights. In a closed cluster, `ClientGuard` answers this call instead. */
+  /**
+   * Returns the caller's permissions in an open cluster, which are all permissions. In a cluster with
+   * access control, `ClientGuard` handles this call instead.
+   */
   grants(): readonly Grant[] {
     return ALL_GRANTS;
   }
@@ -157,7 +160,8 @@ export class AccessAdministration implements AccessService {
           'ROLE_NOT_FOUND',
           'There is no role with this name. It was deleted before, or the name is wrong: list the roles to see their names.',
         );
-      // Refuse to delete a role that a token still has. A later role with the same name would give that token unintended rights.
+      // Reject the deletion of a role that a token still has. A later role with the same name would give
+      // that token unintended permissions.
       const user = this.#live(found).find((token) => token.roles.includes(name));
       if (user) throw conflict(`The token "${user.name}" (id ${user.id}) has this role. Revoke it first.`);
       return { ...found, roles };
@@ -173,12 +177,12 @@ export class AccessAdministration implements AccessService {
   }
 
   /**
-   * Changes the stored tokens and roles by consensus, and drops expired tokens on the way.
-   * @throws ACCESS_CONFLICT, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, and what `change` throws
+   * Changes the stored tokens and roles by consensus, and removes expired tokens in the same change.
+   * @throws ACCESS_CONFLICT, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, and whatever `change` throws
    */
   async #change(options: RequestOptions, change: (found: AccessDefinition) => AccessDefinition): Promise<void> {
-    // Refuse changes on an open cluster (one without access control), because anybody could create a token there that would still work
-    // after access control is turned on.
+    // Reject changes on an open cluster (one without access control), because anybody could create a token
+    // there that would still work after access control is enabled.
     if (!this.#rules)
       throw conflict('This cluster has no access control. Add the section "access" to the cluster file first.');
     await this.#definitions.change(ACCESS_NAME, options, (found = NO_ACCESS_DEFINITION) =>
@@ -204,7 +208,7 @@ function conflict(detail: string): MeridianError {
   return new MeridianError('ACCESS_CONFLICT', detail);
 }
 
-/** Tokens are revoked by their ids, because several may have one name while they are rotated. */
+/** Tokens are revoked by id, because several may share a name during rotation. */
 function tokenNotFound(given: string, live: readonly StoredToken[]): MeridianError {
   const ids = live.filter(({ name }) => name === given).map(({ id }) => id);
   const named =

@@ -1,3 +1,5 @@
+// The errors of authentication and authorization.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { RequiredPermission } from '../service/permissions.ts';
 
@@ -10,8 +12,8 @@ export function unauthenticated(): MeridianError {
 }
 
 /**
- * The error for a token that may be valid, but cannot be checked now. It is not `UNAUTHENTICATED`, because clients take that as final and
- * discard the token.
+ * The error for a token that may be valid, but cannot be verified at the moment. It is not
+ * `UNAUTHENTICATED`, because clients treat that as final and discard the token.
  */
 export function uncheckable(): MeridianError {
   return new MeridianError(

@@ -4,14 +4,17 @@ import type { Log } from '../../ports/log.ts';
 import type { RequiredPermission } from '../service/permissions.ts';
 import type { Caller } from '../service/request.ts';
 
-/** The period over which refusals are counted. At its end, the number of refusals that were not logged one by one is logged. */
+/** The period over which rejections are counted. At its end, the number of rejections that were not logged individually is logged. */
 const PERIOD_MS = 10_000;
-/** The most refusals of one client that are logged in one period. */
+/** The maximum number of rejections logged per client and period. */
 const LINES_MAX = 10;
-/** The most clients whose refusals are logged separately in one period. All further clients share one counter, which bounds the log. */
+/**
+ * The maximum number of clients whose rejections are logged separately per period. All further clients
+ * share one counter, which bounds the log volume.
+ */
 const CLIENTS_MAX = 100;
 const LOGGED_TEXT_MAX = 64;
-/** The characters that are replaced in logged text: all but visible ASCII. With a line break, a client could forge lines of the log. */
+/** The characters that are replaced in logged text: everything except visible ASCII. With a line break, a client could forge log lines. */
 const UNSAFE = /[^\x21-\x7e]/g;
 
 interface RejectionCount {
@@ -21,8 +24,8 @@ interface RejectionCount {
 }
 
 /**
- * The audit log. It writes one line for each refused request and each administrative action: who, what, from where, and the request id. In
- * a flood of refusals it logs only the first ones and then a count, so that nobody can fill the disk with log lines.
+ * The audit log. Writes one line per rejected request and per administrative action: who, what, from where, and the request id.
+ * In a flood of rejections, it logs only the first few and then a count, so that nobody can fill the disk with log lines.
  */
 export class AccessLog {
   readonly #log: Log;
@@ -37,7 +40,7 @@ export class AccessLog {
     this.#mode = mode;
   }
 
-  /** Logs a refused request. The requested key is left out, because some applications have secrets in their keys. */
+  /** Logs a rejected request. The requested key is omitted, because some applications have secrets in their keys. */
   rejected(
     client: string,
     { requestId, traceId, address }: Caller,
@@ -79,7 +82,10 @@ export class AccessLog {
     return new Date(this.#clock.wallMs()).toISOString();
   }
 
-  /** Logs an administrative action. A restore to a time before `beganAt` undoes it. `target` is the namespace, token or role that it changed. */
+  /**
+   * Logs an administrative action. A restore to a time before `beganAt` undoes the action. `target` is
+   * the namespace, token or role that was changed.
+   */
   logAction(
     { requestId, traceId, address }: Caller,
     client: string,
@@ -92,7 +98,7 @@ export class AccessLog {
     this.#log.info({ event: 'audit.admin_action', ...fields }, 'administrative act');
   }
 
-  /** Ends the current period, and logs how many refusals were not logged one by one. The next refusal starts a new period. */
+  /** Ends the current period, and logs how many rejections were not logged individually. The next rejection starts a new period. */
   stop(): void {
     this.#cancel?.();
     this.#cancel = undefined;

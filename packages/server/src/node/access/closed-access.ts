@@ -28,11 +28,11 @@ const UNKNOWN = 'unknown credentials';
 const BEARER = /^bearer +([A-Za-z0-9._~+/-]+=*)$/i;
 /** The shape of a JWT: header, payload and signature, separated by dots. */
 const JWT = /^[\w-]+\.[\w-]+\.[\w-]*$/;
-/** The most `Authorization` headers whose verified client is cached. Each entry takes 1 to 8 KiB. */
+/** The maximum number of `Authorization` headers whose verified client is cached. Each entry takes 1 to 8 KiB. */
 const CACHED_HEADERS_MAX = 4_096;
 /**
- * An unknown token makes this node reread all tokens from a quorum. Anybody can send unknown tokens, so the node does that at most once in
- * this time, and the requests share the result. It is also the timeout of that read.
+ * An unknown token makes this node reread all tokens from a quorum. Anybody can send unknown tokens, so the node rereads at
+ * most once per this interval, and requests share the result. It is also the timeout of that read.
  */
 const TOKEN_REFRESH_INTERVAL_MS = 1_000;
 
@@ -44,7 +44,7 @@ export interface AccessDependencies {
   readonly clusterClock: WallClock;
   /** Reads the tokens from a quorum, so that this node learns them. Rejects if no quorum can be reached. */
   readonly readTokens: (timeoutMs: number) => Promise<unknown>;
-  /** Verifies JWTs. `undefined` if the access rules name no issuer of JWTs. */
+  /** Verifies JWTs. `undefined` if the access rules list no JWT issuer. */
   readonly jwtVerifier?: JwtVerifier | undefined;
 }
 
@@ -56,9 +56,9 @@ interface Client extends Identity {
 type Roles = ReadonlyMap<string, readonly Grant[]>;
 
 /**
- * Authenticates the clients of a closed cluster, that is, one whose cluster file has the section `access`. It maps a token, a JWT or a
- * client certificate to an identity, with a view of the service that checks the rights of that identity's roles on each call.
- *
+ * Authenticates the clients of a closed cluster, that is, a cluster whose file has an `access`
+ * section. Maps a token, a JWT or a client certificate to an identity, with a view of the service that
+ * checks the permissions of that identity's roles on each call.
  * Results are cached. Expiry is checked on every use, and the caches are cleared when tokens, roles or an issuer's keys change.
  */
 export class ClosedAccess implements ServiceAccess {
@@ -100,7 +100,7 @@ export class ClosedAccess implements ServiceAccess {
     this.learn(NO_ACCESS_DEFINITION);
   }
 
-  /** Replaces the tokens and roles that were created through the API with the given ones. Those of the cluster file always stay. */
+  /** Replaces the tokens and roles that were created through the API. Those in the cluster file are always kept. */
   learn({ tokens, roles }: AccessDefinition): void {
     // The cluster file's roles come last, so that they override a role of the same name that was created through another node's API.
     this.#roles = new Map([...roles.map(({ name, grants }) => [name, grants] as const), ...this.#rules.roles]);
@@ -113,7 +113,7 @@ export class ClosedAccess implements ServiceAccess {
     this.#clearCaches();
   }
 
-  /** The tokens that are valid now but will end, the earliest first. */
+  /** The tokens that are currently valid and have an expiry time, earliest first. */
   tokenEnds(): readonly TokenExpiry[] {
     const nowMs = this.#dependencies.clusterClock.wallMs();
     return this.#created
@@ -128,8 +128,8 @@ export class ClosedAccess implements ServiceAccess {
   }
 
   /**
-   * The identity of a client that has no rights. It gets no service, so all its requests are refused. In access mode `log` it does get one,
-   * which serves its requests and logs that they would have been refused.
+   * The identity of a client without permissions. It has no service, so all its requests are rejected. In access mode `log`
+   * it does have a service, which serves its requests and logs that they would have been rejected.
    */
   #withoutPermissions(name: string, isUnchecked = false): Identity {
     return { name, isUnchecked, service: this.#rules.mode === 'log' ? this.#serviceWith(name, [], false) : undefined };
@@ -157,7 +157,7 @@ export class ClosedAccess implements ServiceAccess {
     return jwtVerifier && JWT.test(token) ? this.#verify(token, jwtVerifier) : this.#unknown;
   }
 
-  /** An issuer may have withdrawn a key while the machine slept. */
+  /** Reloads the JWT keys, because an issuer may have withdrawn a key while the machine was suspended. */
   onWake(): void {
     this.#dependencies.jwtVerifier?.reloadKeys();
   }
@@ -208,7 +208,10 @@ export class ClosedAccess implements ServiceAccess {
     return identity;
   }
 
-  /** The identity of a client whose certificate is expired or matches no rule. It has the same rights as a client without a certificate. */
+  /**
+   * The identity of a client whose certificate has expired or matches no rule. It has the same
+   * permissions as a client without a certificate.
+   */
   #withoutLogin(problem: string): Identity {
     if (this.#rules.anonymous.length > 0) return this.#anonymous;
     return this.#withoutPermissions(`${UNKNOWN} (certificate: ${problem})`);
@@ -247,7 +250,7 @@ export class ClosedAccess implements ServiceAccess {
   }
 }
 
-/** The access to a cluster whose file has no section `access`: every client gets the service itself. */
+/** Access to a cluster whose file has no `access` section: every client gets the unguarded service. */
 export function openAccess(service: Service): ServiceAccess {
   const anybody = { name: ANONYMOUS, service };
   return { isOpen: true, publicService: service, identify: () => anybody, refuse: unauthenticated, stop: () => {} };

@@ -44,17 +44,20 @@ import { WATCH_PERMISSIONS } from '../service/watch.ts';
 import { forbidden, unauthenticated } from './access-errors.ts';
 import type { AccessLog } from './access-log.ts';
 
-/** Who sends requests, and what they may do. */
+/** A client's identity and permissions. */
 export interface GuardedClient {
   /** The name under which the client appears in the log. */
   readonly name: string;
   readonly roles: readonly string[];
-  /** `false` if the client has no valid credentials. A refusal is then UNAUTHENTICATED, not FORBIDDEN, because logging in might help. */
+  /**
+   * `false` if the client has no valid credentials. A rejection is then UNAUTHENTICATED rather than
+   * FORBIDDEN, because logging in might help.
+   */
   readonly isAuthenticated: boolean;
   readonly permissions: Permissions;
 }
 
-/** The names of the sub-services of `Service`: the members whose methods answer clients' calls. */
+/** The names of the sub-services of `Service`: the members whose methods handle clients' calls. */
 export type ServicePart = Exclude<keyof Service, 'node' | 'region' | 'client' | 'permit' | 'checkAhead' | 'mayChange'>;
 
 export const PERMISSIONS: { readonly [Name in ServicePart]: PermissionRules<Service[Name]> } = {
@@ -87,9 +90,9 @@ export const PERMISSIONS: { readonly [Name in ServicePart]: PermissionRules<Serv
 export type ServiceMethod = (...args: readonly unknown[]) => unknown;
 
 /**
- * Wraps the service so that one client's rights are checked on each call. In a cluster with access control, every request passes through
- * this wrapper before anything is looked up, so a refusal does not reveal whether the key or namespace exists. A refusal is thrown
- * synchronously, even by calls that return a promise.
+ * Wraps the service so that one client's permissions are checked on each call. In a cluster with access control, every
+ * request passes through this wrapper before anything is looked up, so a rejection does not reveal whether the key or
+ * namespace exists. A rejection is thrown synchronously, even by calls that return a promise.
  */
 export function guardedService(service: Service, client: GuardedClient, mode: AccessMode, log: AccessLog): Service {
   const guard = new ClientGuard(client, mode, log);
@@ -127,7 +130,7 @@ class ClientGuard implements Guard {
     this.#log = log;
   }
 
-  /** Wraps one method of the service in the check of its right. The method's last argument must be the `Caller`, who sent the request. */
+  /** Wraps one service method in its permission check. The method's last argument must be the `Caller` that sent the request. */
   guarded(service: Service, part: ServicePart, call: string, rule: PermissionRule): ServiceMethod {
     const { check, checkEach, guardArguments, show, act, target } = rule;
     return (...args) => {
@@ -211,7 +214,7 @@ class ClientGuard implements Guard {
   }
 
   checkAhead(wanted: RequiredPermission | RequiredOnAnyKey, caller: Caller): void {
-    // Mode `log` only logs refusals. Skip this early check there, because the call itself is checked and logged when it follows.
+    // Mode `log` only logs rejections. Skip this early check in that mode, because the call that follows is checked and logged anyway.
     if (this.mode === 'log') return;
     if (!('somewhereIn' in wanted)) {
       this.check(wanted, caller);
@@ -227,7 +230,7 @@ class ClientGuard implements Guard {
     if (this.mode === 'enforce' || strict) throw this.#client.isAuthenticated ? forbidden(wanted) : unauthenticated();
   }
 
-  /** Logs what an administrator does, once its outcome is known. */
+  /** Logs an administrative action once its outcome is known. */
   async #logged(act: string, target: string | undefined, caller: Caller, acting: Promise<unknown>): Promise<unknown> {
     let outcome = 'done';
     const beganAt = this.#log.now();

@@ -3,7 +3,7 @@ import { notInLayout } from '../runtime/errors.ts';
 import type { Service } from '../service/service.ts';
 import { PERMISSIONS, type ServiceMethod, type ServicePart } from './guarded-service.ts';
 
-/** Which parts of the service need the cluster's data. The others always answer, so that an operator can see and fix what is wrong. */
+/** Which sub-services need the cluster's data. The others always respond, so that an operator can diagnose and fix problems. */
 const NEEDS_DATA = {
   keyValues: true,
   severalKeys: true,
@@ -41,9 +41,9 @@ export function guardedByStatus<Whole extends Service>(
   const guarded = (part: ServicePart, call: string): ServiceMethod => {
     const target = service[part];
     return (...args) => {
-      // The method is looked up for each call, because the simulator replaces it to listen.
+      // The method is looked up on each call, because the simulator replaces it to observe calls.
       if (status.mayRead) return (Reflect.get(target, call) as ServiceMethod).call(target, ...args);
-      // This is the only such call that cannot return a promise.
+      // This is the only guarded call that cannot return a promise.
       if (part === 'channels' && call === 'reach') throw notInLayout(status);
       return Promise.reject(notInLayout(status));
     };

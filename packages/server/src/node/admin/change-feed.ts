@@ -14,24 +14,21 @@ import { toPortable } from './portable-record.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'localStore' | 'valueCompressor' | 'store'>;
 
 const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
-/** Applying changes to their object takes as long as listing about so many times their bytes. */
+/** Applying partial updates to their object costs about as much as listing this many times their size. */
 const CHANGES_COST = 16;
 /**
- * How many readers of the change feed are remembered, each by the sequence that it has reached. A forgotten reader may have to start again
- * from sequence 0.
+ * The maximum number of tracked readers of the change feed, each identified by the sequence that it
+ * has reached. An evicted reader may have to restart from sequence 0.
  */
 const READERS_MAX = 10_000;
 
-/**
- * Serves the change feed: the changes of this store in the order of their sequences. A key whose tombstone was removed stays listed for
- * an hour.
- */
+/** Serves the change feed: this store's changes in sequence order. A key whose tombstone was removed stays listed for an hour. */
 export class ChangeFeed implements ChangeService {
   readonly #context: Dependencies;
   readonly #removedKeys: Gc['removedKeys'];
   /**
-   * The readers of the feed, each identified by the sequence that it has reached. The value is the time at which the reader began or last
-   * caught up. It needs to hear only of keys that were removed after that time.
+   * The readers of the feed, each identified by the sequence that it has reached. The value is the time at which the
+   * reader started or last caught up. A reader needs only the keys that were removed after that time.
    */
   readonly #readers = new Map<Sequence, number>();
 
@@ -41,9 +38,10 @@ export class ChangeFeed implements ChangeService {
   }
 
   /**
-   * A page of the changes after the sequence `since`. Each key appears once, with its current record. A removed key has a record without
-   * values. At most `limit` rows are read. The catalog's rows are left out, and so are other namespaces if `namespaceName` is given.
-   * @throws NAMESPACE_NOT_FOUND, STORE_UNAVAILABLE; CHANGES_FORGOTTEN if keys were removed that are not listed any more
+   * A page of the changes after the sequence `since`. Each key appears once, with its current record. A
+   * removed key has a record without values. At most `limit` rows are read. The catalog's rows are
+   * omitted, and so are other namespaces if `namespaceName` is given.
+   * @throws NAMESPACE_NOT_FOUND, STORE_UNAVAILABLE; CHANGES_FORGOTTEN if keys were removed that have dropped out of the feed
    */
   async after(since: number, limit: number, namespaceName: string | undefined): Promise<ChangesResult> {
     const { store, catalog } = this.#context;
@@ -71,8 +69,8 @@ export class ChangeFeed implements ChangeService {
   }
 
   /**
-   * Tells `RemovedKeys` of tombstones that were removed without this process seeing it: by other nodes of a shared store, or by this node
-   * before a restart.
+   * Notifies `RemovedKeys` of tombstone removals that this process did not observe: those by other nodes
+   * of a shared store, or by this node before a restart.
    */
   #noticeRemoved(): void {
     const { catalog, localStore } = this.#context;
@@ -110,7 +108,7 @@ export class ChangeFeed implements ChangeService {
       }
       const shown = decodeStored(record);
       if (!shown) continue;
-      // A record with changes is listed twice: as it is stored, and with the changes applied.
+      // A record with partial updates is listed in two forms: as stored, and with the updates applied.
       bytes += shown.changes ? 2 * plainBytesIn(shown) + CHANGES_COST * shown.changes.bytes : plainBytesIn(shown);
       changes.push({
         sequence,
@@ -132,8 +130,8 @@ export class ChangeFeed implements ChangeService {
 type Change = ChangesResult['changes'][number];
 
 /**
- * Merges a page of rows with the removed keys, in the order of their sequences. A key that was removed after the page was read is in both
- * lists, and is returned once.
+ * Merges a page of rows with the removed keys, in sequence order. A key that was removed after the
+ * page was read is in both lists, and is returned once.
  */
 function withRemoved(rows: readonly StoredRow[], removed: readonly StoredRow[], limit: number): readonly StoredRow[] {
   if (removed.length === 0) return rows;

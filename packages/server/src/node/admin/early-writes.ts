@@ -19,14 +19,18 @@ type Dependencies = Pick<
 >;
 
 const BUILT_IN = namespaceIdFor(DEFAULT_NAMESPACE, DEFAULT_DEFINITION.generation);
-/** The ids under which this store may have written to `BUILT_IN` without knowing whether its cluster still uses it. */
+/**
+ * The metadata entry that lists the ids under which this store may have written to `BUILT_IN` without
+ * knowing whether its cluster still uses that namespace.
+ */
 const WRITERS_ENTRY = 'early-writers';
 const PAGE = { rowsMax: 128, bytesMax: 1024 * 1024 };
 const IMPORT: RequestOptions = { requestId: 'early-writes', level: 'eventual', timeoutMs: 10_000 };
 
 /**
- * Saves the writes that a new store has acknowledged before it met its cluster. They are in the built-in `default`, which the cluster may
- * have replaced by a restore. They are imported into the live one, as concurrent with whatever that holds.
+ * Preserves the writes that a new store acknowledged before its first contact with its cluster. They are
+ * in the built-in `default` namespace, which the cluster may have replaced by a restore. They are
+ * imported into the live `default`, as concurrent with its existing values.
  */
 export class EarlyWrites {
   readonly job: Job;
@@ -45,7 +49,10 @@ export class EarlyWrites {
     });
   }
 
-  /** Call it before the node serves. The job repeats it if the store takes a new id. */
+  /**
+   * Records the store's id as a possible early writer. Must be called before the node serves. The job
+   * repeats it if the store takes a new id.
+   */
   async recordWriter(): Promise<void> {
     const { store } = this.#context;
     if (this.#isUnrecorded) await store.setMetadataEntry(WRITERS_ENTRY, [...this.#writers, store.id].join(' '));
@@ -113,7 +120,10 @@ export class EarlyWrites {
       );
   }
 
-  /** A store that is not bootstrapped takes no partial updates, so only whole values have to be carried over. */
+  /**
+   * Converts a row to a record for import. A store that is not bootstrapped accepts no partial updates,
+   * so only whole values have to be carried over.
+   */
   #carried({ key, record: bytes }: StoredRow): PortableRecord | undefined {
     const { catalog, clusterClock, valueCompressor } = this.#context;
     const { decompress } = valueCompressor.synchronous;
@@ -121,7 +131,8 @@ export class EarlyWrites {
     const last = Math.max(0, ...writers.map((id) => sequenceIn(record.vector, id)));
     if (last === 0) return undefined;
     const ttlSeconds = catalog.get(DEFAULT_NAMESPACE)?.defaultTtlSeconds;
-    // Replicas would drop the original dots as already seen. These are the same in each attempt, so a repeated import changes nothing.
+    // Use new dots, because replicas would drop the original dots as already seen. The new dots are the
+    // same in every attempt, so the import is idempotent.
     const store = `early-writes.${writers[0]?.split('.')[1]}` as StoreId;
     const siblings = shownValues(record, { nowMs: clusterClock.wallMs(), isLww: false, decompress })
       .filter(({ dot }) => writers.includes(dot.store))

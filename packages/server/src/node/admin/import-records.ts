@@ -42,7 +42,7 @@ interface RowGroup {
 }
 
 interface ImportCounts extends SentRows {
-  /** How many rows no replica has confirmed. */
+  /** The number of rows that no replica has confirmed. */
   readonly unconfirmed: number;
   /** Replicas that may lack rows that this store has. */
   readonly behind: readonly StoreName[];
@@ -62,10 +62,10 @@ export class RecordImport implements ImportService {
   }
 
   /**
-   * Merges the records at every replica that can be reached. When it resolves, each record is on at least one disk. Replication streams
-   * do not carry writes of other clusters, so replicas that missed some get them by anti-entropy repair with this store.
-   * @throws REPLICA_UNAVAILABLE if nothing was written; OUTCOME_UNKNOWN if no replica confirmed some of the records; QUOTA_EXCEEDED;
-   * INVALID_BODY for a record with a write that its store has not made, or has made for another key
+   * Merges the records at every reachable replica. When the promise resolves, each record is on at least one disk. Replication
+   * streams do not carry other clusters' writes, so replicas that missed records get them through anti-entropy with this store.
+   * @throws REPLICA_UNAVAILABLE if nothing was written; OUTCOME_UNKNOWN if no replica confirmed some of the records;
+   * QUOTA_EXCEEDED; INVALID_BODY for a record with a write that its store has not made, or has made for another key
    */
   async importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateResult> {
     const rows: RowToMerge[] = [];
@@ -110,8 +110,8 @@ export class RecordImport implements ImportService {
   }
 
   /**
-   * Refuses imported records that name a write (store id, sequence) which that store has not made yet. Otherwise the store's next writes
-   * would look superseded, and no replica could serve a session that has read such a record.
+   * Rejects imported records that reference a write (store id, sequence) that the store has not made yet. Otherwise that store's
+   * next writes would appear superseded, and no replica could serve a session that has read such a record.
    */
   async #rejectFutureWrites(named: ReadonlyMap<StoreId, Sequence>, options: RequestOptions): Promise<void> {
     for (const [store, sequence] of named) {
@@ -127,12 +127,11 @@ export class RecordImport implements ImportService {
   }
 
   /**
-   * Refuses an imported value that every store would silently drop as superseded. That is the case if this store has already merged the
-   * write with the value's dot, but the key's record does not include that write. The dot then belongs to another key, to a dropped
-   * namespace of the same name, or to a write that was lost with a disk.
-   *
-   * The value is not refused if its key may simply have been deleted: the key has no record, and the dot is covered by the version vector
-   * of the namespace's removed records. It is then ignored like any other old value.
+   * Rejects an imported value that every store would silently drop as superseded. That is the case if this store has already
+   * merged the write with the value's dot, but the key's record does not include that write. The dot then belongs to another
+   * key, to a dropped namespace of the same name, or to a write that was lost with a disk.
+   * The value is not rejected if its key may simply have been deleted: the key has no record, and the version vector of the
+   * namespace's removed records covers the dot. The value is then ignored like any other old value.
    */
   async #rejectForeignWrites(key: RecordKey, { siblings, changes }: VersionedRecord): Promise<void> {
     const { catalog, appliedSequences, localStore } = this.#context;
@@ -152,8 +151,9 @@ export class RecordImport implements ImportService {
   }
 
   /**
-   * The latest sequence of a store, to check imported records against. The store's nodes are asked only if the sequence known here is below
-   * `atLeast`. Returns `undefined` if no store of this cluster has the id, in which case no future write can collide with the import.
+   * The latest sequence of a store, for validating imported records. The store's nodes are queried only if
+   * the locally known sequence is below `atLeast`. Returns `undefined` if no store of this cluster has the
+   * id, in which case no future write can collide with the import.
    */
   async #lastSequenceOf(store: StoreId, atLeast: Sequence, options: RequestOptions): Promise<Sequence | undefined> {
     const { peers, calls, appliedSequences } = this.#context;
@@ -214,7 +214,7 @@ export class RecordImport implements ImportService {
     return [...groups.values()];
   }
 
-  /** Whether some replicas may have imported records that others still lack. */
+  /** Whether an import is in progress, so that some replicas may have imported records that others still lack. */
   get isSpreading(): boolean {
     return this.#spreading > 0;
   }
@@ -293,8 +293,8 @@ function addCounts(left: ImportCounts, right: ImportCounts): ImportCounts {
 }
 
 /**
- * Collects in `named` the highest sequence that imported records mention for each store. It looks at this record's version vector, and at
- * the session tokens of its values.
+ * Collects in `named`, per store, the highest sequence that imported records reference. Examines this
+ * record's version vector, and the session tokens of its values.
  */
 function collectSequences(record: VersionedRecord, named: Map<StoreId, Sequence>): void {
   const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];

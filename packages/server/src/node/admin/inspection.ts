@@ -36,7 +36,7 @@ import type { Strong } from '../strong/strong.ts';
 
 type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'localStore' | 'peers' | 'self'>;
 
-/** An operator wants the other replicas' responses promptly, especially during a network partition. */
+/** Kept short, because an operator needs the other replicas' responses promptly, especially during a network partition. */
 const WAIT_MS_MAX = 2_000;
 const NO_RECORD: DescribeResult = [[], false, 0, []];
 
@@ -101,11 +101,11 @@ export class Inspection implements InspectionService {
     const namespace = catalog.byId(namespaceIdOf(key));
     if (!row || !namespace || namespace === 'dropped') return NO_RECORD;
     if (!isReadable(row)) throw corruptRecord(key);
-    // The row of a register may not say yet that its latest value is committed.
+    // A register's stored row may not yet show that its latest value is committed.
     const record = decodeStored(isOwn ? this.#registers.ofBytes(key, row) : row) ?? EMPTY_RECORD;
     const live = shownValues(record, viewOptionsOf(this.#context, namespace, record));
     const values = [];
-    // One at a time, and only a copy of its start is kept, because each may have megabytes.
+    // Values are decompressed one at a time, and only a copy of the first bytes is kept, because each may be megabytes in size.
     for (const value of live.slice(0, DESCRIBED_VALUES_MAX)) {
       const writer = value.writer ?? value.dot.store;
       const [plain] = await valueCompressor.decompress([seenValue(this.#context, value, writer)]);

@@ -4,20 +4,20 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'storeChunks'>;
 
-/** A larger store is left to the background scan, so that polling its status adds no load. */
+/** A store with more records is counted only by the background scan, so that polling its status adds no load. */
 const RECOUNTED_RECORDS_MAX = 10_000;
-/** A recount begins no further chunk after this time. */
+/** A recount starts no further chunk after this time. */
 const RECOUNT_FOR_MS = 50;
-/** How long a status waits for a recount. It is a small part of the time that a peer has to respond. */
+/** How long a status request waits for a recount. This is a small fraction of the time in which a peer must respond. */
 const RECOUNT_WAIT_MS = 250;
 
 /**
- * Counts users' keys in this node's store: those with a value. The store's own count of records also has deleted keys, idempotency
- * records and the catalog.
+ * Counts the user keys in this node's store: the keys that have a value. The store's own record count
+ * also includes deleted keys, idempotency records and the catalog.
  */
 export class KeyCount {
   readonly #context: Dependencies;
-  /** How many records were no keys at the last complete count. */
+  /** The number of records that were not user keys at the last complete count. */
   #otherRecords = 0;
   #recounting: Promise<void> | undefined;
 
@@ -25,13 +25,16 @@ export class KeyCount {
     this.#context = context;
   }
 
-  /** It leaves out the catalog's rows for the layout and `default`, so that an empty cluster has none. */
+  /** The number of records. It excludes the catalog's rows for the layout and `default`, so that an empty cluster reports zero. */
   records({ records }: StoreMetrics): number {
     const { layout, rowsOfDefault } = this.#context.catalog;
     return records - layout.rows - rowsOfDefault;
   }
 
-  /** Until every namespace is scanned, as during a layout change, it is estimated from the number of records. */
+  /**
+   * The number of keys. Until every namespace has been scanned, such as during a layout change, it is
+   * estimated from the number of records.
+   */
   read(metrics: StoreMetrics): number {
     const { catalog, storeChunks } = this.#context;
     const records = this.records(metrics);
@@ -42,7 +45,7 @@ export class KeyCount {
     return keys;
   }
 
-  /** Scans what has changed in a small store, where a user would notice that the last write is missing. It never rejects. */
+  /** Rescans the changed chunks of a small store, where a user would notice that the count misses the last write. Never rejects. */
   async refresh({ records }: StoreMetrics): Promise<void> {
     if (records > RECOUNTED_RECORDS_MAX) return;
     this.#recounting ??= this.#recount().finally(() => {

@@ -24,7 +24,10 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = ValueReader & Pick<NodeContext, 'clock'>;
 
 interface Entry {
-  /** The dot of the value. If it will get a new dot when it is moved to the ledger, the id also has its time, for `movedEntry`. */
+  /**
+   * The value's dot. If the value will get a new dot when it is moved to the ledger, the id also
+   * contains its timestamp, for `movedEntry`.
+   */
   readonly id: string;
   readonly sibling: WholeValue;
   readonly hiddenAtMs: number;
@@ -58,7 +61,7 @@ export class Ledger implements LedgerService {
 
   async list(namespaceName: string, key: string, options: RequestOptions): Promise<LedgerResult> {
     const { entries: all, token } = await this.#find(namespaceName, key, options);
-    // Stores that have moved the same version of an object at once have each given it a dot.
+    // Remove duplicates: stores that concurrently moved the same version of an object to the ledger have each given it their own dot.
     const entries = all.filter((entry) => entry === all.find((other) => isSameValue(entry.sibling, other.sibling)));
     const seen = entries.map(({ sibling }) =>
       seenValue(this.#context, sibling, (sibling.version && sibling.writer) ?? sibling.dot.store),
@@ -89,8 +92,8 @@ export class Ledger implements LedgerService {
   }
 
   /**
-   * Reads the unexpired values of a key that lost against a concurrent write. At level session, the read includes all that the session
-   * has seen.
+   * Reads a key's unexpired values that lost against a concurrent write. At level `session`, the read
+   * includes everything that the session has seen.
    */
   async #find(namespaceName: string, plainKey: string, options: RequestOptions): Promise<FoundLedger> {
     const token = this.#tokens.openSession(options.session);
@@ -110,8 +113,8 @@ export class Ledger implements LedgerService {
       sibling,
       hiddenAtMs: hiddenAtMs ?? sibling.timeMs,
     }));
-    // A version of an object can be both: kept in the ledger since one of its fields was written again, and still losing in another field.
-    // The kept one has all that it had lost.
+    // A version of an object can be in both lists: kept in the ledger because one of its fields was overwritten, and
+    // still losing in another field. The kept entry contains everything that the version had lost.
     const isKept = ({ id }: Entry): boolean => kept.some((entry) => entry.id === id);
     const entries = [...hiddenNow.filter((entry) => !isKept(entry)), ...kept];
     const after = kept.reduce((seen, { sibling }) => join(seen, sibling.session), tokenAfterRead(token, record));
@@ -119,8 +122,8 @@ export class Ledger implements LedgerService {
   }
 
   /**
-   * The remaining TTL of a restored value, in seconds. It is at least a millisecond, because without a TTL a value that has
-   * just expired would live for ever.
+   * The remaining TTL of a restored value, in seconds. It is at least a millisecond, because a value
+   * that has just expired would otherwise get no TTL and live forever.
    */
   #secondsLeft(atMs: number | null): number | null {
     return atMs === null ? null : Math.max(1, atMs - this.#context.clusterClock.wallMs()) / 1000;
@@ -137,7 +140,10 @@ function idOf(key: ShownKey, value: WholeValue): string {
   return parts.join('~');
 }
 
-/** Finds a moved value by the time in its old id. Finds none if this replica lacks that write, or if different values have that time. */
+/**
+ * Finds a value that was moved to the ledger, by the timestamp in its old id. Returns `undefined` if
+ * this replica lacks that write, or if different values have that timestamp.
+ */
 function movedEntry(id: string, entries: readonly Entry[], vector = EMPTY_VECTOR): Entry | undefined {
   const [, store, sequence, timeMs] = /^(.+):(\d+)~(\d+)$/.exec(id) ?? [];
   const [first, ...others] = entries.filter(({ sibling }) => sibling.timeMs === Number(timeMs));

@@ -1,8 +1,10 @@
+// Converts a node's load and storage statistics to and from their form in peer messages.
+
 import type { ReportedLoad, ReportedStorage } from '@meridian/core/protocol/extra-fields';
 import type { ProcessLoad } from '../../ports/machine.ts';
 import { type CacheUse, cacheUseOf, type NodeLoad } from '../service/status.ts';
 
-/** Messages have only whole numbers, so the rate is sent per minute. */
+/** Messages contain only integers, so the rate is sent per minute. */
 export function encodeLoad(load: ProcessLoad | undefined, bytesFree: number | null | undefined): ReportedLoad {
   return [
     rounded(load?.cpuPercent),

@@ -35,7 +35,7 @@ import type { PortableRecord, PortableSibling } from '../service/replication.ts'
 
 /** Converts records to and from the JSON form of `/replicate/`. */
 
-/** The `kind` by which the JSON form names each special type of sibling. */
+/** The `kind` that identifies each special sibling type in the JSON form. */
 const KINDS: ReadonlyMap<string, NonNullable<PortableSibling['kind']>> = new Map([
   [SUBTOTAL, 'part'],
   [OVERWRITE, 'overwrite'],
@@ -66,7 +66,7 @@ export function toPortable(
   };
 }
 
-/** The values with the changes applied, expired or not, and the tombstones. */
+/** The values with partial updates applied, including expired values, plus the tombstones. */
 function siblingsForReaders(record: VersionedRecord, decompress: Decompress): readonly Sibling[] {
   const tombstones = record.siblings.map(plainOf).filter(({ body }) => body === null);
   const values = shownValues(record, { nowMs: 0, isLww: false, decompress });
@@ -161,14 +161,15 @@ function storedRecordFrom(bytes: Uint8Array, vector: VersionVector): VersionedRe
   );
 }
 
-/** Readers trust that a value with the type of JSON is valid. */
+/** Whether a value with the JSON content type is valid JSON, which readers assume. */
 function matchesContentType({ body, contentType }: Sibling): boolean {
   return body === null || contentType !== JSON_MEDIA || isValidJson(body);
 }
 
 /**
- * The latest timestamp that an imported value may have: the year 6429. The limit leaves room for later writes to get higher timestamps.
- * Also, under last-writer-wins, values that lose against the highest possible timestamp would leave the ledger at once.
+ * The latest timestamp that an imported value may have: the year 6429. The limit leaves room for later
+ * writes to get higher timestamps. Also, under last-writer-wins, values that lose against the highest
+ * possible timestamp would leave the ledger immediately.
  */
 const VALUE_TIME_MS_MAX = 2 ** 47;
 

@@ -7,7 +7,7 @@ import type { NodeContext } from '../store/context.ts';
 
 type Lists = Record<Exclude<keyof RingStore, 'name'>, number[]>;
 
-/** The partitions of a namespace at each store. During a layout change, it covers the stores of both layouts. */
+/** Lists a namespace's partitions per store. During a layout change, the result covers the stores of both layouts. */
 export function regionRingsOf(
   { catalog, placement }: Pick<NodeContext, 'catalog' | 'placement'>,
   namespace: Namespace,

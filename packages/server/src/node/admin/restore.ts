@@ -34,10 +34,10 @@ import type { KeyWrite } from '../store/writes/next-record.ts';
 
 type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'placement' | 'seal' | 'upgrade' | 'valueCompressor'>;
 
-/** A namespace that a restore has prepared is removed if the restore is not completed within this time. */
+/** A namespace that was prepared for a restore is removed if the restore does not complete within this time. */
 const RESTORE_MS_MAX = 7 * 24 * 3_600_000;
 
-/** What a read gets if no replica that answers has the writes of its session. */
+/** The error codes of a read for which no responding replica has the session's writes. */
 const NOT_ARRIVED: readonly string[] = ['SESSION_NOT_COVERED', 'REPLICA_UNAVAILABLE'];
 
 interface Collaborators {
@@ -47,7 +47,7 @@ interface Collaborators {
   readonly strong: StrongKeyValues;
 }
 
-/** A key with its values that have not expired, in the order in which they are written. */
+/** A key with its unexpired values, in the order in which they are written. */
 interface LiveRecord extends Omit<RestoredRecord, 'values'> {
   readonly first: RestoredValue;
   readonly others: readonly RestoredValue[];
@@ -56,8 +56,8 @@ interface LiveRecord extends Omit<RestoredRecord, 'values'> {
 type Outcome = 'written' | 'kept' | 'postponed';
 
 /**
- * Restores the values of a backup as new writes. The values cannot keep their original dots, because the stores have already seen those
- * writes and would drop them as superseded. Several nodes can restore at once, each with a share of the backup.
+ * Restores the values of a backup as new writes. The values cannot keep their original dots, because the stores have already seen
+ * those writes and would drop them as superseded. Several nodes can restore concurrently, each with a share of the backup.
  */
 export class Restore implements RestoreService {
   readonly #context: Dependencies;
@@ -97,8 +97,8 @@ export class Restore implements RestoreService {
     options: RequestOptions,
   ): Promise<RestoreCounts> {
     const { catalog } = this.#context;
-    // `into` is the id of a hidden namespace that was prepared for this restore, or the name of a live one. `'dropped'` means that the
-    // namespace's data is to be deleted.
+    // `into` is the id of a hidden namespace that was prepared for this restore, or the name of a live
+    // namespace. `'dropped'` means that the namespace's data is to be deleted.
     const known = catalog.byId(into as NamespaceId) ?? catalog.get(into);
     if (!known || known === 'dropped') throw namespaceNotFound(into, catalog.restorable());
     if (new Set(records.map(({ key }) => key)).size < records.length)
@@ -107,7 +107,7 @@ export class Restore implements RestoreService {
     const keepsOne = known.mode === 'strong' || known.conflict === 'lww';
     const live = records.flatMap(({ values, ...record }) => {
       const alive = values.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
-      // A backup has the winner first. It is written last, because the latest of concurrent values wins.
+      // A backup lists the winner first. The winner is written last, because the latest of concurrent values wins.
       const [first, ...others] = keepsOne ? alive.slice(0, 1) : alive.toReversed();
       return first ? { ...record, first, others } : [];
     });
@@ -123,12 +123,11 @@ export class Restore implements RestoreService {
   }
 
   /**
-   * Restores keys into an eventual namespace, and returns what became of each. A key may have several concurrent values. The
-   * first is written by a put, or by a create if existing keys are to be kept. The others are written with an empty context, so that they
-   * replace nothing and become siblings.
-   *
-   * Where clients see the keys, that must be one write: a later restore cannot tell a key that was cut off between its values from one whose
-   * owner has chosen among them. The values go one by one into a prepared namespace.
+   * Restores keys into an eventual namespace, and returns the outcome per key. A key may have several concurrent
+   * values. The first is written by a put, or by a create if existing keys are to be kept. The others are written
+   * with an empty context, so that they replace nothing and become siblings.
+   * If clients can see the keys, all values of a key must be a single write: a later restore cannot distinguish a partially
+   * restored key from a key whose owner has resolved the conflict. In a prepared namespace, the values are written one by one.
    */
   async #writeAll(
     namespace: Namespace,
@@ -164,7 +163,7 @@ export class Restore implements RestoreService {
     return outcomes;
   }
 
-  /** Says of each write whether it wrote anything. */
+  /** Applies the writes, and returns for each whether it changed anything. */
   async #write(writes: readonly KeyWrite[], request: RunningRequest): Promise<readonly boolean[]> {
     const outcomes = await this.#collaborators.recordWrites.writeEach(writes, request);
     return outcomes.map((outcome) => resultOf(outcome).sequence !== NO_SEQUENCE);
@@ -174,7 +173,7 @@ export class Restore implements RestoreService {
     return this.#context.catalog.get(name)?.id === id;
   }
 
-  /** Writes the first value of each record. Nothing old can arrive in a namespace that was prepared, so no write has to wait there. */
+  /** Writes the first value of each record. No old write can arrive in a prepared namespace, so no restored value has to wait there. */
   async #writeFirsts(
     namespace: Namespace,
     records: readonly LiveRecord[],
@@ -196,8 +195,9 @@ export class Restore implements RestoreService {
   }
 
   /**
-   * Writes a value only once the replica has all writes that it includes, as for a session that has seen them. A put replaces only the
-   * increments that its replica has. One that arrived later would be added to a sum that contains it already.
+   * Writes a value only once the replica has all the writes that the value includes, as for a session
+   * that has seen them. A put replaces only the increments that its replica has. An increment that
+   * arrived later would be added to a sum that already contains it.
    */
   async #writeAfter(
     includes: VersionVector,
@@ -207,7 +207,7 @@ export class Restore implements RestoreService {
   ): Promise<Outcome> {
     const request = begin(this.#context.clock, { ...options, level: 'session' });
     try {
-      // A read is asked first, because a forwarded write that waits in vain would have an unknown outcome.
+      // Wait with a read first, because a forwarded write that timed out while waiting would have an unknown outcome.
       const [session, timeoutMs] = [this.#tokens.session(includes), Math.ceil(options.timeoutMs / 2)];
       await this.#collaborators.keyValues.get(name, plainKeyOf(write.key), {
         ...options,
@@ -224,8 +224,8 @@ export class Restore implements RestoreService {
   }
 
   /**
-   * Returns the concurrent values of a key that an interrupted restore has yet to write. They are written in order, so the key must hold
-   * exactly the first few of them. If it holds anything else, the result is empty.
+   * Returns the concurrent values of a key that an interrupted restore has not written yet. They are written in order, so
+   * the key must hold exactly the first few of them. If it holds anything else, the result is empty.
    */
   async #unwrittenValues(
     namespace: Namespace,
@@ -246,12 +246,15 @@ export class Restore implements RestoreService {
     context: Context | undefined,
     kind: 'put' | 'create',
   ): KeyWrite {
-    // A value that had no TTL gets none, whatever the default of the namespace is.
+    // A value that had no TTL gets none, regardless of the namespace's default.
     const value = withTtl(stored, { expiresAtMs }, { defaultTtlSeconds: null }, this.#context.clusterClock);
     return { key, mutation: { kind, value }, context, session: EMPTY_VECTOR };
   }
 
-  /** Returns what became of the live records. Of the others, the idempotency keys are brought back. */
+  /**
+   * Restores keys into a strong namespace, and returns the outcomes of the live records. For the other
+   * records, only the idempotency keys are restored.
+   */
   async #writeRegisters(
     namespace: Namespace,
     records: readonly RestoredRecord[],
@@ -269,7 +272,10 @@ export class Restore implements RestoreService {
     return outcomes;
   }
 
-  /** A restore of keys deletes nothing, so a key that has a value now stays as it is. */
+  /**
+   * Restores the idempotency keys of a key without a value. Restoring keys never deletes anything, so a
+   * key that currently has a value is left unchanged.
+   */
   async #writePast(namespace: Namespace, key: string, past: RegisterPast, options: RequestOptions): Promise<void> {
     const write = { key: recordKey(namespace.id, key), mutation: DELETE, context: undefined, session: EMPTY_VECTOR };
     const asAsked = { asked: DELETE, sawNoValue: true, refusal: undefined, past };

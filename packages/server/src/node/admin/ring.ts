@@ -8,7 +8,7 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'placement' | 'self'>;
 
-/** The replicas of a key, in the order in which this node asks them, with the reason for each. */
+/** The replicas of a key, in the order in which this node queries them, each with the reason for its position. */
 export function ringOf(context: Dependencies, namespace: Namespace, plainKey: string): RingResult {
   const { catalog, hashes, peers, placement, self } = context;
   const key: RecordKey = recordKey(namespace.id, plainKey);

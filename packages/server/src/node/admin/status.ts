@@ -71,10 +71,10 @@ const STATUS_TIMEOUT_MS = 1_500;
 /** How long a health check waits for the store's statistics. It is less than the one or two seconds that orchestrators allow a probe. */
 const METRICS_TIMEOUT_MS = 800;
 
-/** How many namespaces `/health/` lists, so that its answer stays small in a cluster with thousands. */
+/** The number of namespaces that `/health/` lists, so that its response stays small in a cluster with thousands. */
 const NAMESPACES_SHOWN = 20;
 
-/** `/health/` lists a namespace as near its quota once it uses this fraction of it. */
+/** `/health/` lists a namespace as near its quota once it uses this fraction of the quota. */
 const NEAR_QUOTA = 0.8;
 
 interface NodeStats extends Size {
@@ -95,7 +95,7 @@ export interface StatusSources {
   readonly layoutChange: () => LayoutChangeStatus;
 }
 
-/** Answers /health, /regions and /ring, for operators and load balancers. */
+/** Serves /health, /regions and /ring, for operators and load balancers. */
 export class Status implements StatusService {
   readonly calls: CallHandlers<typeof STATUS> = {
     [STATUS]: (_call, _from, request) =>
@@ -135,9 +135,9 @@ export class Status implements StatusService {
   }
 
   /**
-   * The replication lag from this store to a peer's. This node measures it if it streams changes to that peer. Otherwise it estimates the
-   * lag from the progress that the peer's store reports. That happens before a stream has begun, and with shared stores, where only one
-   * node sends and only one receives.
+   * The replication lag from this store to a peer's store. This node measures the lag if it streams changes to that peer.
+   * Otherwise it estimates the lag from the progress that the peer's store reports. That is the case before a stream has
+   * started, and with shared stores, where only one node sends and only one receives.
    */
   #lagMs(peer: Peer): number | null {
     const { store, peers } = this.#context;
@@ -166,7 +166,7 @@ export class Status implements StatusService {
     return this.isReady() && this.#context.status.isStoreWorking && 2 * working > others.length + 1;
   }
 
-  /** Whether this node is in the cluster's layout. The others may have removed it while it was down. */
+  /** Whether this node is in the cluster's layout. The other nodes may have removed it while it was down. */
   isMember(): boolean {
     return this.#context.status.mayRead && !this.#context.peers.isStranger;
   }
@@ -255,7 +255,7 @@ export class Status implements StatusService {
     };
   }
 
-  /** The store's statistics. `undefined` if it does not answer in time, as when its database is down. */
+  /** The store's statistics. `undefined` if the store does not respond in time, such as when its database is down. */
   async storeMetrics(): Promise<StoreMetrics | undefined> {
     const { store, clock } = this.#context;
     const metrics = await within(clock, METRICS_TIMEOUT_MS, store.metrics(), tooSlow).catch(() => undefined);
@@ -296,7 +296,8 @@ export class Status implements StatusService {
     const isSelf = node.name === self.node;
     const reachable = isSelf || (peer !== undefined && peers.isLive(peer));
     const troubled = isSelf ? troubledLinks(this.#context) : (reachable && peer?.troubledLinks) || [];
-    // A node that serves but answers late is behind a full link. Its last figures are nearer to the truth than "no store".
+    // A node that is serving but responds late is behind a saturated link. Its last known stats are more
+    // accurate than reporting "no store".
     const held = reachable
       ? await this.#statsOf(node).catch((error: unknown) =>
           error instanceof CallFailed ? (this.#lastHeld.get(node.name) ?? 'late') : undefined,
@@ -330,7 +331,7 @@ export class Status implements StatusService {
   async #statsOf(node: LayoutNode): Promise<NodeStats | undefined> {
     const { self, calls, peers } = this.#context;
     if (node.name !== self.node) {
-      // Do not ask a node that has reported that its store does not answer.
+      // Do not query a node that has reported that its store is unresponsive.
       if (peers.get(node.name)?.isServing === false) return undefined;
       const [keys, bytes, , load, storage] = await calls.call(
         node.name,
@@ -362,11 +363,14 @@ export class Status implements StatusService {
     };
   }
 
-  /** The load and the storage are sent only on request, because nodes of 0.8.0 and 0.9.0 reject a longer result than they know. */
+  /**
+   * The load and storage stats are sent only on request, because nodes of 0.8.0 and 0.9.0 reject a
+   * result that is longer than they expect.
+   */
   async #onStatus({ wantsLoad, wantsStorage }: Wanted): Promise<ValueOf<typeof storageStatusResult>> {
     const { store } = this.#context;
     const metrics = await store.metrics();
-    // An import asks only for the sequence.
+    // Skip the recount for an import, which needs only the sequence.
     if (wantsLoad) await this.#keyCount.refresh(metrics);
     const { keys, bytes, load, storage } = this.#ownStats(metrics);
     const status = [keys, bytes, store.sequence] as const;
@@ -401,7 +405,7 @@ function tooSlow(): Error {
   return new Error('The store does not respond.');
 }
 
-/** Keeps one node of each store, so that the keys and bytes of a shared store are counted once. */
+/** Keeps one node per store, so that the keys and bytes of a shared store are counted once. */
 function oneOfEachStore<Status extends { readonly store: string }>(statuses: readonly Status[]): readonly Status[] {
   return [...new Map(statuses.map((status) => [status.store, status])).values()];
 }

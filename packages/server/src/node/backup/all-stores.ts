@@ -11,7 +11,7 @@ import { areEnoughFor } from './enough-stores.ts';
 type Dependencies = ClusterView & Pick<NodeContext, 'calls'> & Parameters<typeof areEnoughFor>[2];
 type OnCall = (call: BackupCall) => readonly BackupResult[];
 
-/** Passes a request about backups on to all nodes, since each store is copied by one of its own, and joins their answers. */
+/** Fans a backup request out to all nodes, because each store is copied by one of its own nodes, and combines their responses. */
 export class AllStores {
   readonly #context: Dependencies;
   readonly #schedules: readonly BackupSchedule[];
@@ -29,7 +29,8 @@ export class AllStores {
 
   async status(options: RequestOptions): Promise<BackupStatus> {
     const status = await this.#ask([BACKUP, null, null], options);
-    // A store that lacks a cut may have answered just before the last store told it of its part.
+    // Query again if a store lacks a cut (a snapshot that is consistent across stores): it may have
+    // responded just before the last store reported its part of the cut.
     const lacking = new Set(status.stores.flatMap(({ target, problem }) => (problem === NO_CUT ? [target] : [])));
     for (const { target, state } of status.stores) if (state === 'running') lacking.delete(target);
     return lacking.size > 0 ? this.#ask([BACKUP, null, null], options) : status;
@@ -65,7 +66,10 @@ export class AllStores {
     return { stores: stores.sort((a, b) => (a.store < b.store ? -1 : 1)), missing, uncovered, targets };
   }
 
-  /** A backup is as old as its oldest store. Those that are retired or do not answer count only if the others lack keys without them. */
+  /**
+   * The status of a target over all stores. A backup is as old as its oldest store copy. Retired or
+   * unresponsive stores count only if the other stores do not cover all keys.
+   */
   #targetStatus(target: string, all: readonly StoreBackup[]): TargetBackup {
     const { catalog, peers } = this.#context;
     const retired = new Set([...peers.all()].flatMap((peer) => (peers.isRetired(peer) ? peer.node : [])));

@@ -7,7 +7,7 @@ import type { Copy } from './copy-state.ts';
 import type { DueCopies } from './due-copies.ts';
 import { strongAmong } from './enough-stores.ts';
 
-/** A problem names at most this many namespaces. */
+/** A problem message lists at most this many namespaces. */
 const NAMES_MAX = 5;
 const LATE_CUT = 'the target has no recent snapshot of transactions from enough stores';
 
@@ -16,7 +16,7 @@ const namesText = (names: readonly string[]): string =>
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'self'>;
 
-/** What the checks read of the copying. */
+/** The backup state that the checks read. */
 interface BackupState {
   readonly schedules: readonly BackupSchedule[];
   readonly copies: ReadonlyMap<string, Copy>;
@@ -27,7 +27,7 @@ interface BackupState {
   maintenanceProblems(target: string): readonly string[];
 }
 
-/** Judges the backups of this node's store, for its status and its metrics. */
+/** Evaluates the health of the backups of this node's store, for the node's status and metrics. */
 export class BackupChecks {
   readonly #context: Dependencies;
   readonly #checked: BackupState;
@@ -38,8 +38,9 @@ export class BackupChecks {
   }
 
   /**
-   * For each backup target, the age of the newest moment that can be restored, and its error, if any. It covers the targets in the cluster file, and any others
-   * that were used since the node started. Of the nodes that share a store, only the one that copies it knows.
+   * For each backup target, the age of the latest restore point, and the error, if any. Covers the
+   * targets in the cluster file, and any others used since the node started. Of the nodes that share a
+   * store, only the node that copies it has this information.
    */
   health(): readonly BackupHealth[] {
     if (!this.#checked.isDoneHere()) return [];
@@ -53,7 +54,7 @@ export class BackupChecks {
     });
   }
 
-  /** Describes for operators what keeps the scheduled backups from having all data, and which backups have a second writer. */
+  /** Describes for operators why scheduled backups are incomplete, and which backups have a second writer. */
   problems(): readonly string[] {
     if (!this.#checked.isDoneHere()) return [];
     return [
@@ -62,7 +63,7 @@ export class BackupChecks {
     ];
   }
 
-  /** Risks of the backups that work. They fail no health check. */
+  /** Risks in backups that are working. They fail no health check. */
   warnings(): readonly string[] {
     if (!this.#checked.isDoneHere()) return [];
     return [...this.#checked.copies.values()].flatMap(
@@ -88,7 +89,7 @@ export class BackupChecks {
     ];
   }
 
-  /** Names the namespaces that the target gets from this node's region. Only strong ones need a snapshot of transactions. */
+  /** Lists the namespaces that the target receives from this node's region. Only strong namespaces need a snapshot of transactions. */
   #affected({ region }: BackupSchedule, isOnlyCut = false): string {
     const { catalog, self } = this.#context;
     const names = (isOnlyCut ? strongAmong(catalog.all()) : catalog.all())
@@ -97,14 +98,14 @@ export class BackupChecks {
     return names.length > 0 ? ` (this affects ${namesText(names)})` : '';
   }
 
-  /** The targets of the cluster file that have missed a copy of this store. */
+  /** The targets in the cluster file whose copy of this store is overdue. */
   late(): readonly string[] {
     return this.#checked.schedules
       .filter((one) => this.whyLate(one) && this.#checked.isDoneHere())
       .map(({ name }) => name);
   }
 
-  /** Says why the copy of this schedule is late, or returns `undefined`. */
+  /** The reason why this schedule's copy is late, or `undefined` if it is not. */
   whyLate(schedule: BackupSchedule): string | undefined {
     const copy = this.#checked.copies.get(schedule.name);
     const ageOf = (atMs?: number | null) => (atMs ? this.#context.clusterClock.wallMs() - atMs : undefined);
@@ -114,7 +115,7 @@ export class BackupChecks {
     return this.#checked.due.whyLate(schedule, ageOf(copy?.completeAtMs)) ?? (isCutLate ? LATE_CUT : undefined);
   }
 
-  /** The namespaces that no target gets, in a cluster whose file has some. */
+  /** The namespaces that no target covers. Empty if the cluster file has no targets. */
   uncovered(): readonly string[] {
     return this.#checked.schedules.length === 0 ? [] : unscheduled(this.#context, this.#checked.schedules);
   }

@@ -1,27 +1,28 @@
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 
 /*
- * A place has the backup of one cluster. If that is lost, the cluster that is restored from it may go on in the same place. It has other
- * stores and generations, so it gets a folder of its own, `clusters/2/`, which is a complete place by itself. The next one gets number 3.
+ * A backup location holds the backup of one cluster. If that cluster is lost, the cluster restored from the backup may
+ * continue in the same location. It has different stores and generations, so it gets its own directory, `clusters/2/`,
+ * which is a complete backup location in itself. The next cluster gets number 3.
  */
 
 const FIRST_CLUSTER = 1;
 const LATER_CLUSTERS = 'clusters/';
 
-/** The number of the later cluster whose folder has this object. */
+/** The number of the later cluster whose directory contains this object. */
 export function clusterNumberOf(name: string): number | undefined {
   const number = /^clusters\/([1-9]\d*)\/(?:stores\/|meridian-backup\.json$)/.exec(name)?.[1];
   return number === undefined ? undefined : Number(number);
 }
 
-/** The numbers of the clusters that may have objects in this place, the latest first. The first cluster is always among them. */
+/** The numbers of the clusters that may have objects in this location, latest first. The first cluster is always included. */
 export async function clusterNumbersIn(place: BackupTarget): Promise<readonly number[]> {
   const numbers = new Set([FIRST_CLUSTER]);
   for await (const { name } of place.list(LATER_CLUSTERS)) numbers.add(clusterNumberOf(name) ?? FIRST_CLUSTER);
   return [...numbers].sort((a, b) => b - a);
 }
 
-/** The part of a place that belongs to the cluster with this number. */
+/** The part of a backup location that belongs to the cluster with this number. */
 export function targetOfCluster(place: BackupTarget, number: number): BackupTarget {
   if (number === FIRST_CLUSTER) return place;
   const directory = `${LATER_CLUSTERS}${number}/`;

@@ -1,12 +1,17 @@
+// Reads and removes the objects of a backup target with concurrent requests.
+
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import type { Segment } from './listing.ts';
 
-/* A request to a bucket takes some 30 ms, however small its object is. So many are sent at once. */
+/* A request to a bucket takes about 30 ms, however small its object is, so many requests are sent concurrently. */
 
 const REQUESTS_MAX = 32;
 const BYTES_AHEAD_MAX = 32 * 1024 * 1024;
 
-/** Yields each segment in order, with its stored bytes, which are `undefined` if the object is gone. @throws BackupTargetError */
+/**
+ * Yields each segment in order with its stored bytes, which are `undefined` if the object no longer exists.
+ * @throws BackupTargetError
+ */
 export async function* readInOrder(
   target: BackupTarget,
   segments: readonly Segment[],
@@ -17,7 +22,7 @@ export async function* readInOrder(
     for (; asked < segments.length && ahead.length < REQUESTS_MAX && bytesAhead < BYTES_AHEAD_MAX; asked++) {
       const next = segments[asked] as Segment;
       const reading = next.stored ? Promise.resolve(next.stored) : readIfThere(target, next.object.name);
-      // Its error is thrown when its turn comes.
+      // Avoid an unhandled rejection. The error is thrown when this read is awaited.
       reading.catch(() => undefined);
       ahead.push(reading);
       bytesAhead += next.object.bytes;
@@ -35,7 +40,10 @@ export function readIfThere(target: BackupTarget, name: string): Promise<Uint8Ar
   });
 }
 
-/** Removes objects in groups, in the given order. `beforeGroup` can end the work by throwing. @throws BackupTargetError */
+/**
+ * Removes objects in groups, in the given order. `beforeGroup` can abort the work by throwing.
+ * @throws BackupTargetError
+ */
 export async function removeAll(
   target: BackupTarget,
   names: readonly string[],

@@ -1,3 +1,5 @@
+// Computes how far all backups have copied the store, which limits the removal of tombstones.
+
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import type { BackupSchedule } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -7,22 +9,22 @@ import type { Renewal } from './renewal.ts';
 
 const EVERYTHING = Number.MAX_SAFE_INTEGER as Sequence;
 /**
- * Tombstones are kept until every scheduled backup has copied them, but a failing backup holds them back for at most this long. The time
- * counts from the last segment or complete copy that its target got, or else from the node's start.
+ * Tombstones are kept until every scheduled backup has copied them, but a failing backup delays their removal for at most this
+ * long. The time counts from the last segment or complete copy that its target received, or else from the node's start.
  */
 const HOLD_MS_MAX = 3_600_000;
-/** An interrupted backup by hand keeps them for this long, also over a restart, so that it can be resumed. */
+/** An interrupted manual backup retains tombstones for this long, even across a restart, so that it can be resumed. */
 const RESUME_MS_MAX = 600_000;
 
 interface CopyingState {
   readonly schedules: readonly BackupSchedule[];
   readonly copies: ReadonlyMap<string, Copy>;
   readonly renewals: ReadonlyMap<string, Renewal>;
-  /** When the node has started. */
+  /** When the node started. */
   readonly startedAtMs: number;
 }
 
-/** The sequence up to which the store is copied by all backups that are still waited for. */
+/** The sequence up to which the store has been copied by all backups that tombstone removal still waits for. */
 export function copiedByAll(
   { clusterClock, store }: Pick<NodeContext, 'clusterClock' | 'store'>,
   { schedules, copies, renewals, startedAtMs }: CopyingState,
@@ -32,8 +34,8 @@ export function copiedByAll(
   for (const { state, progress } of copies.values())
     if (state === 'running' && progress.upTo < upTo) upTo = progress.upTo;
   for (const { name } of schedules) {
-    // After a restart, the node does not know what the target holds until it has begun a copy. So it assumes that nothing was copied,
-    // which holds back the removal of all tombstones.
+    // After a restart, the node does not know what the target holds until it has started a copy. So it
+    // assumes that nothing was copied, which blocks the removal of all tombstones.
     const { completeAtMs, uploadedAtMs = 0, progress } = copies.get(name) ?? {};
     const copied = Math.min(progress?.upTo ?? NO_SEQUENCE, renewals.get(name)?.progress.upTo ?? EVERYTHING);
     const isWorking = nowMs - Math.max(completeAtMs ?? startedAtMs, uploadedAtMs) < HOLD_MS_MAX;

@@ -5,11 +5,14 @@ import type { BackupTarget } from '../../ports/backup-target.ts';
 import { readIfThere } from './concurrent-requests.ts';
 import type { BackupListing } from './listing.ts';
 
-/* The small objects that may lie beside the segments of a copy. Release 0.3.0 ignores them. */
+/* Sidecars: the small objects that may be stored next to the segments of a copy. Release 0.3.0 ignores them. */
 
 type Copy = Pick<SegmentName, 'store' | 'copy' | 'epoch'>;
 
-/** What a copy was made with. A copy with neither has no such note, and nor has one that release 0.3.0 began. */
+/**
+ * The settings with which a copy was made. A copy with neither setting has no settings sidecar, nor
+ * does a copy that release 0.3.0 started.
+ */
 export interface CopySettings {
   readonly publicKey?: string | undefined;
   /** The copy has only the namespaces that had replicas in this region. */
@@ -25,13 +28,13 @@ export function isCovered(region: string | undefined, placement: 'all' | Readonl
 
 const settingsName = (copy: Copy): string => `${folderOf(copy)}settings.json`;
 
-/** `meridian backup verify` writes an object of this name to ask for a new copy. */
+/** `meridian backup verify` writes an object with this name to request a new copy. */
 export const corruptionName = (copy: Copy): string => `${folderOf(copy)}damaged`;
 
-/** A store writes an object of this name if it begins the copy because its disk does not know how the one before has ended. */
+/** A store writes an object with this name if it starts the copy because its disk has no record of how the previous copy ended. */
 export const forkName = (copy: Copy): string => `${folderOf(copy)}forked`;
 
-/** The numbers of the store's copies that have that note. It counts even if its copy never got a segment. */
+/** The numbers of the store's copies that have a `forked` sidecar. The sidecar counts even if its copy never got a segment. */
 export function forksOf(store: StoreId, { notes: sidecars }: BackupListing): readonly number[] {
   const directory = segmentsOf(store);
   return [...sidecars]
@@ -40,8 +43,8 @@ export function forksOf(store: StoreId, { notes: sidecars }: BackupListing): rea
 }
 
 /**
- * Each store adds this note to its own copy for every store id that has lost rows. A summary would not do: a restore to a time before the
- * loss was detected reads no later segment.
+ * Each store adds this sidecar to its own copy for every store id that has lost rows. A segment summary would
+ * not be enough: a restore to a time before the loss was detected reads no later segment.
  */
 export const incompleteName = (copy: Copy, id: StoreId): string => `${folderOf(copy)}incomplete.${id}`;
 
@@ -61,7 +64,10 @@ export async function writeSettings(
   await target.write(settingsName(copy), Buffer.from(`${JSON.stringify({ publicKey, region })}\n`));
 }
 
-/** A damaged note counts as none. @throws BackupTargetError */
+/**
+ * Reads a copy's settings. A corrupt sidecar is treated as missing.
+ * @throws BackupTargetError
+ */
 export async function settingsOf(
   target: BackupTarget,
   copy: Copy,
@@ -71,7 +77,7 @@ export async function settingsOf(
   return orUndefined(() => Object(JSON.parse(Buffer.from(bytes ?? []).toString()))) ?? {};
 }
 
-/** The names of the objects that are not needed to restore any moment since `fromMs`, in the order in which to remove them. */
+/** The names of the objects that no restore point since `fromMs` needs, in the order in which to remove them. */
 export function namesToPrune(listing: BackupListing, fromMs: number): readonly string[] {
   const [{ segments, packed, notes: sidecars }, incomplete] = [listing, [...incompleteIn(listing)]];
   const needless = obsoleteSegments([...segments, ...packed], fromMs);

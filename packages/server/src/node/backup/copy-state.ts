@@ -1,3 +1,5 @@
+// The in-memory state of this store's copy to a backup target, and the status that is reported for it.
+
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { BackupResult } from '@meridian/core/protocol/calls';
 import type { Backup, BackupPlace, BackupSchedule } from '../../ports/backup-target.ts';
@@ -9,7 +11,7 @@ import { ReadAhead } from './read-ahead.ts';
 import { StoredCuts } from './stored-cuts.ts';
 import { WriterWatch } from './writer-watch.ts';
 
-/** For this long after a request that was fulfilled, a store reports `done` even while it makes a further copy. */
+/** For this long after a request that was fulfilled, a store reports `done` even while it makes another copy. */
 const FULFILLED_MS = 600_000;
 export const NO_CUT = 'too few stores have ended their copies together';
 
@@ -19,11 +21,14 @@ export interface Copy {
   readonly schedule: BackupSchedule | undefined;
   state: 'running' | 'done' | 'failed';
   /**
-   * Whether another backup to this target was requested while this copy ran. The running copy then continues until it includes the writes
-   * made before that request.
+   * Whether another backup to this target was requested while this copy was running. The running copy
+   * then continues until it includes the writes made before that request.
    */
   isAskedAgain: boolean;
-  /** Whether only a cut has asked for this copy. It then leaves the schedule as it is, and leads to no further cut. */
+  /**
+   * Whether this copy was started only for a cut (a snapshot that is consistent across stores). Such a
+   * copy does not affect the schedule, and triggers no further cut.
+   */
   isForCut: boolean;
   startedAtMs: number;
   /** When a backup to this target was last requested, or 0. */
@@ -31,27 +36,27 @@ export interface Copy {
   readonly ahead: ReadAhead;
   readonly stored: StoredCuts;
   readonly writers: WriterWatch;
-  /** The names of the notes about incomplete stores that the target's current copy has. */
+  /** The names of the sidecar objects for incomplete stores that exist in the target's current copy. */
   incompleteSidecars: readonly string[];
   progress: CopyProgress;
   /** The target has every write that the store had at this time. `null` until a copy has finished. */
   completeAtMs: number | null;
-  /** When the target was last listed to see that the copy is intact. */
+  /** When the target was last listed to verify that the copy is intact. */
   checkedAtMs: number;
-  /** When the target last took a segment, or 0. */
+  /** When a segment was last uploaded to the target, or 0. */
   uploadedAtMs: number;
-  /** Whether the previous copy has failed, and the target has taken nothing since. */
+  /** Whether the previous copy failed, and no upload has succeeded since. */
   isTargetFailing: boolean;
   /** The last segment (backup file) of the latest finished copy. */
   last: OwnSegment | undefined;
-  /** The open target of a schedule. It is kept, so that credentials are not fetched for each copy. */
+  /** The open target of a schedule. It is cached, so that credentials are not fetched for each copy. */
   backup: Backup | undefined;
-  /** Why the copy has failed. A retry keeps it until the target takes a segment, or the retry ends. */
+  /** Why the copy failed. A retry keeps this until it uploads a segment or ends. */
   problem: string | null;
   ended: Promise<PassEnd>;
 }
 
-/** A copy that starts now. It takes over what the one before it knows of the target. */
+/** Creates the state of a new copy, which inherits what the previous copy knows about the target. */
 export function nextCopy(
   context: ConstructorParameters<typeof WriterWatch>[0] & ConstructorParameters<typeof StoredCuts>[0],
   { place, schedule, isForCut }: Pick<Copy, 'place' | 'schedule' | 'isForCut'>,
@@ -83,11 +88,11 @@ export function nextCopy(
   };
 }
 
-/** What a node reports of a copy. `isAwaited` says that a request or a cut for its target has not ended yet. */
+/** The status that a node reports for a copy. `isAwaited` means that a request or a cut for the target is still in progress. */
 export function resultOf(copy: Copy, restorableAtMs: number | null, isAwaited: boolean, nowMs: number): BackupResult {
   const { place, progress, completeAtMs, requestedAtMs } = copy;
   const lacksCut = restorableAtMs !== completeAtMs && (restorableAtMs ?? 0) < requestedAtMs;
-  // With a slow target, the stores are hardly ever idle at the same time. So later copies do not hide that a request was fulfilled.
+  // With a slow target, the stores are hardly ever idle at the same time. So later copies must not hide that a request was fulfilled.
   const isFulfilled = !lacksCut && !copy.problem && nowMs - requestedAtMs < FULFILLED_MS;
   const hasEnded = copy.state === 'done' ? !(lacksCut && copy.stored.isNotifying) : isFulfilled;
   const state = copy.state === 'failed' ? 'failed' : hasEnded && !isAwaited ? 'done' : 'running';

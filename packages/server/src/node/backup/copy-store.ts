@@ -1,3 +1,6 @@
+// Copies this node's store to a backup target. A copy is one full backup followed by incremental ones,
+// stored as a chain of segments (files).
+
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { backupFormatWith, folderOf, segmentName } from '@meridian/core/protocol/backup-names';
 import { NULL_FIELDS_SINCE } from '@meridian/core/protocol/protocol';
@@ -22,34 +25,34 @@ export interface CopyProgress {
   upTo: Sequence;
   records: number;
   bytes: number;
-  /** About how much of the store the target has, from 0 to 1. */
+  /** The approximate fraction of the store that the target has, from 0 to 1. */
   share: number;
 }
 
 export interface CopyOptions extends CopySearch, ReadOptions, Pick<PaceOptions, 'hurryAfterMs' | 'isTargetFailing'> {
   readonly throttle: CommitThrottle;
-  /** The name or URL of the target, under which the store remembers its last segments. */
+  /** The name or URL of the target, under which the store records its last segments. */
   readonly targetName: string;
   /** The last segment of the previous copy, if this process made it. Otherwise the target is listed to find out where to continue. */
   readonly last: OwnSegment | undefined;
   readonly progress: CopyProgress;
   readonly summarize?: Summarize | undefined;
-  /** Called when the target has taken a segment. */
+  /** Called when a segment has been uploaded. */
   readonly onUploaded: () => void;
   readonly ahead: ReadAhead;
   readonly bytesPerSecond: number | undefined;
 }
 
-/** The copy to which segments are added, its last segment unless it is new, and where the store is read on. */
+/** The copy to which segments are appended, its last segment (unless the copy is new), and the position from which the store is read. */
 interface Start extends Pick<OwnSegment, 'store' | 'copy' | 'epoch' | 'beganAt'> {
   readonly before: OwnSegment | undefined;
   readonly from: ReadFrom;
 }
 
 /**
- * Brings a backup target up to date with this node's store, incrementally if possible, and resumes an interrupted copy. Returns the last
- * segment written, and the time up to which the target now has all writes.
- * @throws BackupTargetError, StoreFailedError, and what `ensureGoingOn` throws
+ * Brings a backup target up to date with this node's store, incrementally if possible, and resumes an interrupted
+ * copy. Returns the last segment written, and the time up to which the target has all writes.
+ * @throws BackupTargetError, StoreFailedError, and whatever `ensureMayContinue` throws
  */
 export async function copyStore(
   context: Dependencies,
@@ -68,7 +71,11 @@ export async function copyStore(
   return copyStore(context, backup, { ...options, last: undefined });
 }
 
-/** Reads the store from `place` to its end, before all writes and without a call of the target. @throws as `copyStore` */
+/**
+ * Reads the store from `place` to its end for a cut (a snapshot that is consistent across stores). The
+ * read has priority over all writes, and does not contact the target.
+ * @throws the same errors as `copyStore`
+ */
 export async function* readForCut(
   context: Dependencies,
   place: ReadPlace,
@@ -117,15 +124,16 @@ async function startOf(context: Dependencies, target: BackupTarget, options: Cop
   while (writers?.avoids({ store: store.id, copy })) copy += 1;
   const begun = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
   await writeSettings(target, begun, options);
-  // During an upgrade, the unknown segment is one of release 0.6.0. During a renewal, the old copy has moved on.
+  // An unknown segment does not indicate a fork in two cases. During an upgrade, release 0.6.0 wrote it.
+  // During a renewal, the old copy has advanced.
   const mayBeFork = latest && context.upgrade.isOn(NULL_FIELDS_SINCE) && options.replaces === undefined;
   if (mayBeFork && isAheadOfDisk(store, options.targetName, latest))
     await target.write(forkName(begun), Buffer.from(`${segmentName(latest)}\n`));
-  // If a copy in key order could not be resumed, the next is read in sequence order. That is slower, but can always be resumed.
+  // If a copy in key order could not be resumed, the next copy is read in sequence order. That is slower, but can always be resumed.
   return { ...begun, before: undefined, from: latest?.isByKey ? { after: NO_SEQUENCE } : readAll(begun.beganAt) };
 }
 
-/** Returns the last segment, or `undefined` if the copy has become useless. */
+/** Appends segments to a copy. Returns the last segment, or `undefined` if the copy has become unusable. */
 async function addSegments(
   context: Dependencies,
   backup: Backup,
@@ -139,16 +147,16 @@ async function addSegments(
   const start = { store: id, copy, upTo: before?.upTo ?? NO_SEQUENCE };
   const segments = ahead.segments(start, segmentReader(context, from, pace, options, !before?.isEnd), pace);
   progress.upTo = before && !before.isByKey ? before.upTo : NO_SEQUENCE;
-  // One segment is written while the next one is read.
+  // One segment is uploaded while the next is read.
   let writing: Promise<void> | undefined;
   let isWriting = false;
   let recent = before ? [before] : [];
   let oldest = before;
   for await (const { segment, upTo, atMs, isEnd, share, landmarks, cut } of segments) {
     const after = recent.at(-1)?.upTo ?? NO_SEQUENCE;
-    // A segment is normally named by the range of sequences that it covers. Segments read in key order have no such range, so they get the
-    // serial numbers 1, 2, 3 and so on instead. These never exceed `beganAt`, because each numbered segment has a row that no later one
-    // repeats, and each row has used up a sequence.
+    // A segment is normally named by the range of sequences that it covers. Segments read in key order have no such range,
+    // so they get the serial numbers 1, 2, 3 and so on instead. These never exceed `beganAt`, because each numbered segment
+    // has a row that no later segment repeats, and each row has consumed a sequence.
     const range =
       upTo === undefined ? ({ upTo: (after + 1) as Sequence, isByKey: true, landmarks } as const) : { upTo };
     const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
@@ -162,7 +170,8 @@ async function addSegments(
     if (writing) await pace.waitFor(isWriting ? writing : undefined);
     ensureMayContinue();
     if (store.id !== id) throw new Error('the store has taken a new id');
-    // Most removals wait for a running copy. The exceptions are those that began earlier, and those made by anti-entropy repair.
+    // Most tombstone removals wait for a running copy. The exceptions are removals that started earlier,
+    // and those made by anti-entropy repair.
     if (hasRemovedSince({ copy, beganAt, upTo: after }, context)) return undefined;
     if (options.writers?.avoids(name)) return undefined;
     options.writers?.onSegment(name);
@@ -182,7 +191,7 @@ async function addSegments(
     oldest ??= name;
     if (!isEnd) continue;
     await writing;
-    // If the target was emptied meanwhile, the next call would find the last segment, and build on a copy that lacks its beginning.
+    // If the target was emptied in the meantime, the next call would find the last segment and extend a copy that lacks its beginning.
     const isWhole = oldest === name || (await target.has(segmentName(oldest))) || (await hasAllUpTo(target, name));
     return isWhole ? name : undefined;
   }

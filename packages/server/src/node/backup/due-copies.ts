@@ -1,14 +1,17 @@
 import type { BackupSchedule } from '../../ports/backup-target.ts';
 import type { Clock } from '../../ports/clock.ts';
 
-/** A copy that is due is late if the target has taken nothing for this long. */
+/** A due copy is late if nothing has been uploaded to the target for this long. */
 const STALLED_MS = 45_000;
-/** It is also late if the last restore point is older than both of these: so many pauses of its schedule, and this time. */
+/** A copy is also late if the last restore point is older than both this many intervals of its schedule and this time. */
 const [PAUSES_MAX, AGE_MS_MAX] = [3, 45_000];
-/** The time to catch up for a node that has just started, or has taken over from another node of its store. */
+/** The grace period for catching up, for a node that has just started or has taken over from another node of its store. */
 const GRACE_MS = 20_000;
 
-/** Knows which scheduled copies are due, and which of them are late. A copy stays due, through all its attempts, until it has ended. */
+/**
+ * Tracks which scheduled backup copies are due, and which of them are late. A copy stays due, across
+ * all its attempts, until it has finished.
+ */
 export class DueCopies {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #due = new Map<string, { readonly sinceMs: number; movedAtMs: number }>();
@@ -31,7 +34,7 @@ export class DueCopies {
     this.#due.delete(target);
   }
 
-  /** Says why the copy is late, or returns `undefined`. `ageMs` is that of the last restore point, if one is known. */
+  /** The reason why the copy is late, or `undefined` if it is not. `ageMs` is the age of the last restore point, if known. */
   whyLate(schedule: BackupSchedule, ageMs: number | undefined): string | undefined {
     const due = this.#due.get(schedule.name);
     if (due && this.#clock.monotonicMs() - due.movedAtMs > STALLED_MS)

@@ -4,7 +4,10 @@ import type { ClusterView } from '../store/context.ts';
 
 type Namespaces = ReturnType<ClusterView['catalog']['all']>;
 
-/** Whether the copies of these stores have all keys of the namespaces. That takes one replica of each key, or a majority of a strong one. */
+/**
+ * Whether the backup copies of these stores cover all keys of the namespaces. That requires one
+ * replica of each eventual key, and a majority of the replicas of each strong key.
+ */
 export function areEnoughFor(
   namespaces: Namespaces,
   stores: ReadonlySet<StoreName | undefined>,

@@ -8,29 +8,29 @@ import { type BackupListing, copiesOf, isChain, listBackup } from './listing.ts'
 import { asOwn, type OwnSegment } from './own-segments.ts';
 import type { WriterWatch } from './writer-watch.ts';
 
-/* Decides whether a store adds to a copy that the target has, or begins a new full copy. */
+/* Decides whether a store appends to a copy that exists in the backup target, or starts a new full copy. */
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'localStore' | 'store'>;
 
-/** After this time a new full copy is begun, so that a restore never has to read more than a week of incremental segments. */
+/** After this time a new full copy is started, so that a restore never has to read more than a week of incremental segments. */
 const COPY_AGAIN_MS = 7 * 24 * 3_600_000;
-/** A scheduled backup begins the next copy so much earlier, and goes on with the old one meanwhile. */
+/** A scheduled backup starts the next full copy this much earlier, and continues the old copy in the meantime. */
 const RENEWAL_MS = 12 * 3_600_000;
 /** If the store has not changed for this long, an empty segment is written, to show that backups are still running. */
 const QUIET_MS_MAX = 3_600_000;
 
 export interface CopySearch extends CopySettings {
-  /** If set, only a later copy than the one with this number is continued. */
+  /** If set, only a copy with a higher number than this is continued. */
   readonly replaces?: number;
   readonly writers?: WriterWatch;
-  /** Learns up to when the target has this store, as soon as the target was listed. */
+  /** Called as soon as the target has been listed, with the time up to which the target covers this store. */
   readonly onCovered: (untilMs: number | null) => void;
 }
 
 export interface FoundCopy {
   /** The last segment of the store's latest copy. */
   readonly latest: SegmentName | undefined;
-  /** The segment after which the store may go on. */
+  /** The segment after which the store may continue the copy. */
   readonly usable: OwnSegment | undefined;
 }
 
@@ -41,7 +41,7 @@ export async function findCopy(context: Dependencies, target: BackupTarget, sear
   const nowMs = clusterClock.wallMs();
   const segments = listing.segments.filter((segment) => !search.writers?.avoids(segment));
   const copies = copiesOf(segments);
-  // A complete copy comes before an unfinished one that is to replace it, because it gives a restore point at once.
+  // A complete copy is preferred to an unfinished copy that is to replace it, because it provides a restore point immediately.
   const complete = copies.findLast((copy) => copy.some(({ isEnd }) => isEnd));
   const ends = segments.filter(({ isEnd, atMs }) => isEnd && atMs <= nowMs);
   const isCovered = ends.length > 0 && complete && isIntact(complete, listing);
@@ -58,7 +58,10 @@ export async function findCopy(context: Dependencies, target: BackupTarget, sear
   return { latest, usable: undefined };
 }
 
-/** Lists only the copy that has this segment. @throws BackupTargetError */
+/**
+ * Whether the copy that contains this segment is intact. Lists only that copy.
+ * @throws BackupTargetError
+ */
 export async function isStillIntact(target: BackupTarget, segment: SegmentName): Promise<boolean> {
   const listing = await listBackup(target, folderOf(segment));
   return listing.segments.length > 0 && isIntact(listing.segments, listing);
@@ -76,7 +79,10 @@ function lastOf(copy: readonly SegmentName[]): SegmentName {
   return copy.reduce((last, segment) => (segment.upTo >= last.upTo ? segment : last));
 }
 
-/** A copy is usable if it is this disk's own, no segment is missing or too old, nobody has reported damage, and its settings are the same. */
+/**
+ * The last segment of a copy, if the copy is usable: this disk wrote it, no segment is missing or too
+ * old, no corruption has been reported, and its settings are unchanged.
+ */
 async function usableEnd(
   context: Dependencies,
   target: BackupTarget,
@@ -86,7 +92,7 @@ async function usableEnd(
 ): Promise<OwnSegment | undefined> {
   const last = asOwn(context.store, lastOf(copy));
   const nowMs = context.clusterClock.wallMs();
-  // The number of a copy does not tell its age if a clock was ahead, now or at any earlier copy.
+  // A copy's number does not indicate its age if a clock was ahead, at this or any earlier copy.
   const isOld = copy.some((segment) => nowMs - firstMsOf(segment) > COPY_AGAIN_MS);
   if (!last || isOld || !isIntact(copy, listing)) return undefined;
   const settings = await settingsOf(target, last, listing);
@@ -110,8 +116,8 @@ export function canBeContinued(last: OwnSegment, context: Dependencies): boolean
 }
 
 /**
- * Whether the store has removed tombstones that a copy needs and lacks. A restore from it would bring the deleted keys back. It needs none
- * from before it began, because it never had their values.
+ * Whether the store has removed tombstones that a copy needs and lacks. A restore from that copy would resurrect the deleted
+ * keys. A copy needs no tombstones from before it started, because it never had the deleted values.
  */
 export function hasRemovedSince(
   { upTo, copy, beganAt }: Pick<OwnSegment, 'upTo' | 'copy' | 'beganAt'>,

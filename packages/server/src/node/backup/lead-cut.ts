@@ -1,28 +1,33 @@
+// The leader's side of a cut: the protocol that ends the backups of all stores at a transactionally consistent point. See `snapshots.ts`.
+
 import type { NodeName } from '@meridian/core/base/ids';
 import { type CutResult, type CutStep, cutResult } from '@meridian/core/protocol/calls';
 
 /** How long the backup of a store may take to catch up before a cut. No writes are blocked during this step. */
 export const PREPARE_MS = 5_000;
-/** Writes pile up at the stores that wait for the slowest one. So after a longer wait than this they catch up again, at most so often. */
+/**
+ * Writes accumulate at the stores that wait for the slowest store. So after a wait longer than this,
+ * they catch up again, at most this many times.
+ */
 const [PREPARED_MS, REPEATS_MAX] = [1_000, 2];
 /**
- * The timeouts of the steps `hold` and `copy` add up to less than `HOLD_MS_MAX`. So the holds of the other stores do not expire while the
- * leader waits for a store that does not answer.
+ * The timeouts of the `hold` and `copy` steps add up to less than `HOLD_MS_MAX`, so the other stores'
+ * holds do not expire while the leader waits for an unresponsive store.
  */
 const HOLD_CALL_MS = 1_000;
 const COPY_CALL_MS = 1_500;
 const RELEASE_CALL_MS = 1_000;
 
-/** The text in the answer of a store that is not prepared only because its part of an earlier cut still waits for the target. */
+/** The remark in the response of a store that is unprepared only because its part of an earlier cut has not been uploaded yet. */
 export const BUSY = 'busy';
 
 /** Asks a node to perform one step of the cut. Resolves with `undefined` after a timeout or an error. */
 export type CallStep = (node: NodeName, step: CutStep, timeoutMs: number) => Promise<CutResult | undefined>;
 
 /**
- * Makes one cut, and returns the nodes whose stores are in it. Each step begins only when the previous step has ended on all nodes. If a
- * store were released right after its own copy, it could resolve a transaction while other stores are still being copied, and those later
- * copies could show the transaction without the markers that a restore needs.
+ * Makes one cut, and returns the nodes whose stores are in it. Each step starts only when the previous step has ended on all
+ * nodes. If a store were released right after its own copy, it could resolve a transaction while other stores are still being
+ * copied, and those later copies could show the transaction without the markers that a restore needs.
  */
 export async function leadCut(
   nodes: readonly NodeName[],
@@ -41,14 +46,14 @@ export async function leadCut(
   const lasted = await Promise.all(
     ready.map(async (node) => {
       const end = () => call(node, copied.includes(node) ? 'release' : 'abandon', RELEASE_CALL_MS);
-      // Writes are blocked until the release arrives, so a call without an answer is retried once.
+      // Writes are blocked until the release arrives, so a call without a response is retried once.
       return (await end()) ?? (await end());
     }),
   );
   return copied.filter((node) => isDone(lasted[ready.indexOf(node)]));
 }
 
-/** Lets the copies catch up. Returns the nodes whose copies have, and the cuts at which these end. */
+/** Lets the copies catch up. Returns the nodes whose copies have caught up, and the cuts at which those copies end. */
 async function prepare(
   nodes: readonly NodeName[],
   call: CallStep,
@@ -61,7 +66,8 @@ async function prepare(
   const ready = nodes.filter((_node, at) => isDone(responses[at]));
   const again = (asked: readonly NodeName[]) => prepare(asked, call, nowMs, areEnough, repeatsLeft - 1);
   const busy = nodes.filter((_node, at) => responses[at]?.[cutResult.field.remark] === BUSY);
-  // A cut of too few stores would keep these busy while the others get ready, and so they could miss each other for ever.
+  // A cut of too few stores would keep those stores busy while the others get ready, so the two groups
+  // might never be ready at the same time.
   if (busy.length > 0 && !areEnough(ready))
     return repeatsLeft > 0 ? again([...ready, ...busy]) : { ready: [], lastCuts: new Set() };
   if (repeatsLeft > 0 && nowMs() - beganAtMs > PREPARED_MS) return again(ready);

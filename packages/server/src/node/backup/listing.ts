@@ -1,30 +1,34 @@
+// Lists the objects of a backup, and classifies them by name as segments, packs (tar files of segments) and sidecars.
+
 import { covers, folderOf, parseSegmentName, type SegmentName } from '@meridian/core/protocol/backup-names';
 import type { BackupObject, BackupTarget } from '../../ports/backup-target.ts';
 
 export interface Segment extends SegmentName {
   readonly object: BackupObject;
-  /** Its bytes, if they were taken out of a pack. No object of its name needs to exist then. */
+  /** The segment's bytes, if they were extracted from a pack. In that case no object with its name needs to exist. */
   readonly stored?: Uint8Array;
   /**
-   * Of a pack and its segments: the remaining objects whose sequences and times lie within the pack. Most were copied into it. But another
-   * node of a shared store may have written some at the same time. Those are not in the pack, and that node's later segments need them.
+   * Set on a pack and its segments: the remaining objects whose sequences and times are within the pack's
+   * range. Most were copied into the pack. But another node of a shared store may have written some
+   * concurrently. Those are not in the pack, and that node's later segments need them.
    */
   readonly originals?: readonly Segment[];
 }
 
-/** What the names of the objects say about a backup. */
+/** The structure of a backup, as derived from its object names. */
 export interface BackupListing {
-  /** The segments and packs, in the order of their names, without those that are `packed`. */
+  /** The segments and packs in name order, excluding those in `packed`. */
   readonly segments: readonly Segment[];
-  /** What a pack has too, but was not removed yet. */
+  /** Objects that a pack also contains, but that have not been removed yet. */
   readonly packed: readonly Segment[];
-  /** The names of all other objects. */
+  /** The names of all other objects, such as a copy's settings. */
   readonly notes: ReadonlySet<string>;
 }
 
 /**
- * Lists the objects whose names begin with `prefix`. A node may pack segments meanwhile, so that the list has neither them nor their pack.
- * So if there is a gap, what a second list has is added. @throws BackupTargetError
+ * Lists the objects whose names start with `prefix`. A node may pack segments concurrently, so that the listing contains neither
+ * the segments nor their pack. If there is a gap, the results of a second listing are therefore added.
+ * @throws BackupTargetError
  */
 export async function listBackup(target: BackupTarget, prefix = 'stores/'): Promise<BackupListing> {
   const objects = new Map<string, BackupObject>();
@@ -40,7 +44,7 @@ export function copiesOf<One extends SegmentName>(segments: readonly One[]): rea
   return [...Map.groupBy(segments, folderOf).values()];
 }
 
-/** Whether none is missing among these segments of one copy: each begins where an earlier one ends. */
+/** Whether these segments of one copy have no gap: each starts where an earlier segment ends. */
 export function isChain(segments: readonly SegmentName[]): boolean {
   return firstAfterGap(segments) === undefined;
 }
@@ -76,7 +80,7 @@ function listingOf(objects: Iterable<BackupObject>): BackupListing {
   return { segments, packed, notes: sidecars };
 }
 
-/** Whether the pack makes this segment, or smaller pack, of the same copy needless. */
+/** Whether the pack makes this segment, or smaller pack, of the same copy redundant. */
 export function holds(pack: SegmentName, segment: SegmentName): boolean {
   return (pack.pack?.segments ?? 0) > (segment.pack?.segments ?? 1) && covers(pack, segment);
 }

@@ -13,14 +13,17 @@ type Dependencies = Pick<NodeContext, 'clusterClock' | 'peers' | 'self' | 'store
 export interface MaintenanceOptions {
   readonly keepMs: number;
   readonly periods: PackPeriods;
-  /** Is called between the steps. @throws to end the work */
+  /**
+   * Called between steps.
+   * @throws to abort the work
+   */
   readonly ensureMayContinue: () => void;
 }
 
 /**
- * Removes what is too old among the objects of this node's store and its former disks, and packs the rest, so that the work of a restore
- * does not grow with the age of the backup. Copying goes on meanwhile. If the target refuses to remove objects, packs are still made.
- * @throws BackupTargetError, and what `ensureGoingOn` throws
+ * Prunes the expired backup objects of this node's store and its former disks, and packs the rest, so that the cost of a restore
+ * does not grow with the age of the backup. Copying continues meanwhile. Packs are made even if the target rejects removals.
+ * @throws BackupTargetError, and whatever `ensureMayContinue` throws
  */
 export async function maintainBackup(
   context: Dependencies,
@@ -30,7 +33,7 @@ export async function maintainBackup(
   const { keepMs, periods, ensureMayContinue } = options;
   const nowMs = context.clusterClock.wallMs();
   const listing = await listBackup(target, `stores/${context.self.store}.`);
-  // To a node whose clock is far ahead, everything is old.
+  // Prune only if the clock is agreed: to a node whose clock is far ahead, everything appears old.
   const pruned = new Set(context.clusterClock.isAgreed ? namesToPrune(listing, nowMs - keepMs) : []);
   const isKept = ({ object }: Segment): boolean => !pruned.has(object.name);
   let rejection: unknown;
@@ -58,7 +61,7 @@ export async function maintainBackup(
 
 const namesOf = (segments: readonly Segment[]): readonly string[] => segments.map(({ object }) => object.name);
 
-/** The live stores of which the target has no object. Their nodes do not copy to it, or mean another place by its URL. */
+/** The live stores that have no object in the target. Their nodes either do not copy to it, or resolve its URL to a different location. */
 export async function storesNotIn(target: BackupTarget, { peers, store }: Dependencies): Promise<readonly StoreName[]> {
   const missing = new Set<StoreName>();
   for (const peer of peers.all()) {

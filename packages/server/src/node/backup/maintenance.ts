@@ -8,7 +8,7 @@ import type { PackPeriods } from './pack-segments.ts';
 type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'peers' | 'self' | 'store'>;
 
 const PERIODS: PackPeriods = { shortMs: 3_600_000, longMs: 86_400_000 };
-/** The time that other stores get to write their first object. It is also the pause between two looks while one is missing. */
+/** The time that other stores get to write their first object. It is also the interval between checks while a store is missing. */
 const OTHERS_MS = 60_000;
 
 interface MaintenanceOptions {
@@ -17,14 +17,17 @@ interface MaintenanceOptions {
   readonly periods: PackPeriods | undefined;
 }
 
-/** Maintains a scheduled target once an hour, beside the copying, and notices if other stores do not write to it. */
+/** Maintains a scheduled target once an hour, concurrently with copying, and detects other stores that do not write to it. */
 export class BackupMaintenance {
   readonly job: Job;
   readonly #context: Dependencies;
   readonly #schedule: BackupSchedule;
   readonly #ensureMayContinue: () => void;
   readonly #periods: PackPeriods;
-  /** The stores that were not in the target in the last pass, and those that were not in the pass before either. */
+  /**
+   * The stores that were absent from the target in the last pass (`#unseen`), and those that were also
+   * absent in the pass before (`#missing`).
+   */
   #unseen: readonly StoreName[] = [];
   #missing: readonly StoreName[] = [];
 
@@ -38,7 +41,7 @@ export class BackupMaintenance {
       name: `backup-pruning:${schedule.name}`,
       isDue: isDoneHere,
       retryMs: { min: Math.min(periods.shortMs, OTHERS_MS), max: periods.shortMs },
-      // The backup stays whole without it, and the node may lack the right to remove objects on purpose.
+      // The backup stays intact without maintenance, and the node may deliberately lack the permission to remove objects.
       isOptional: true,
     });
   }

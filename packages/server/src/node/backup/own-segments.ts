@@ -3,24 +3,27 @@ import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { type Store, StoreFailedError, StoreFullError, type UpdateView } from '../../ports/store.ts';
 
 /*
- * A store remembers its last segments in its own metadata, and continues only a copy that ends with one of them. Its id and sequence
- * would not do: a disk that is put back from an older copy can keep its id, and gives the same sequences to other writes. Release 0.6.0
- * remembers no segments, so nothing that it has written is continued.
+ * A store records its last backup segments in its own metadata, and continues only a copy that ends with one of them. Its id and
+ * sequence would not be enough: a disk that is rolled back to a snapshot can keep its id, and assigns the same sequences to
+ * different writes. Release 0.6.0 records no segments, so no copy that it wrote is continued.
  */
 
 const SEGMENTS_ENTRY = 'backup-segments';
-/** One segment that the target has, one that is being uploaded, and the next. Two nodes of a shared store may copy at once. */
+/**
+ * Three segments per node: one that the target has, one that is being uploaded, and the next. Two
+ * nodes of a shared store may copy concurrently.
+ */
 const OF_TARGET_MAX = 6;
-/** The segments of the targets that were used longest ago are forgotten. That costs only a new full copy. */
+/** The segments of the least recently used targets are evicted. That costs only a new full copy. */
 const IN_ALL_MAX = 16 * OF_TARGET_MAX;
 
 /** What is needed to continue a copy after one of its segments. */
 export interface CopyPlace {
-  /** The store's sequence when the copy began. */
+  /** The store's sequence when the copy started. */
   readonly beganAt: Sequence;
   /**
-   * Of a segment in key order: the sequences of some of its rows, the last key first. The scan can go on behind any of them that has not
-   * changed. A key itself would stay in the metadata after it was erased.
+   * For a segment in key order: the sequences of some of its rows, last key first. The scan can resume after any of these rows
+   * that has not changed. Keys are not stored, because they would stay in the metadata after being erased.
    */
   readonly landmarks?: readonly Sequence[] | undefined;
 }
@@ -38,13 +41,16 @@ const rememberedIn = (store: MetadataReader): readonly Remembered[] =>
   JSON.parse(store.metadataEntry(SEGMENTS_ENTRY) ?? '[]');
 const isSame = (a: Identity, b: Identity): boolean => a.copy === b.copy && a.upTo === b.upTo && a.atMs === b.atMs;
 
-/** Returns `undefined` unless the segment is among the last that were read from this very disk. */
+/** Returns `undefined` unless the segment is among the last that were read from this same disk. */
 export function asOwn(store: MetadataReader, segment: SegmentName): OwnSegment | undefined {
   const found = rememberedIn(store).findLast((one) => isSame(one, segment));
   return found && { ...segment, beganAt: found.beganAt, landmarks: found.landmarks };
 }
 
-/** Whether the target has got this segment after all that this disk remembers. An earlier one may merely have been forgotten. */
+/**
+ * Whether the target received this segment after all the segments that this disk has recorded. An
+ * earlier segment may merely have been evicted.
+ */
 export function isAheadOfDisk(store: MetadataReader, target: string, segment: SegmentName): boolean {
   return !asOwn(store, segment) && !rememberedIn(store).some((one) => one.target === target && one.atMs > segment.atMs);
 }
@@ -55,8 +61,9 @@ export function unfinishedCopies(store: MetadataReader): readonly Remembered[] {
 }
 
 /**
- * Call it before the upload, so that a crash after the upload loses nothing. `segments` are all with which the copy may end then. A store
- * that takes no writes needs its backup most, so its failure is ignored.
+ * Records segments in the store's metadata. Call it before the upload, so that a crash after the upload
+ * loses nothing. `segments` are all those with which the copy could then end. A store that accepts no
+ * writes needs its backup most, so a failure of the store is ignored.
  */
 export async function recordSegments(store: Store, target: string, segments: readonly OwnSegment[]): Promise<void> {
   const added = segments.map(

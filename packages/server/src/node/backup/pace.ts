@@ -1,3 +1,5 @@
+// Balances the speed of a backup copy against client load, and throttles commits if the copy falls behind.
+
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { PageLimits, StoredRow } from '../../ports/store.ts';
 import { restAfter, yieldToOthers } from '../runtime/timing.ts';
@@ -14,30 +16,38 @@ const BUSY_DIVISOR = 16;
  * waiting for the disk, which delays no client.
  */
 const REST_MS_MAX = 20;
-/** A copy reads this many times as much as is written meanwhile. So it catches up with ten seconds of steady writes within five. */
+/**
+ * A copy reads this many times as much as is written in the same time. So it catches up with ten
+ * seconds of steady writes within five seconds.
+ */
 const LEAD = 3;
-/** In pages: how far a copy can be ahead of that rate, how far behind it may be before commits wait, and the most that it has to make up. */
+/**
+ * Bounds on the debt, in pages: how far a copy can be ahead of that rate, how far behind it may be
+ * before commits are throttled, and the most that it has to make up.
+ */
 const DEBT = { min: -1, throttling: 4, max: 32 };
 /** A commit waits for a copy for at most this long, so that the store never counts as stalled. */
 const PAUSE_MS_MAX = 1_000;
-/** The target is the slower part if a segment waits for it longer than this, and so many times as long as it took to make. */
+/**
+ * The target is the bottleneck if a segment waits for it longer than this time, and this many times as long as the segment took to build.
+ */
 const [TARGET_WAIT_MS, TARGET_WAIT_TIMES] = [400, 2];
 /**
- * The bytes of a page grow with the debt up to this factor, since beginning a page costs much where values are large. In a shared store
- * its rows grow too, because the other nodes do not wait.
+ * A page's size in bytes grows with the debt up to this factor, because starting a page is expensive if values are
+ * large. In a shared store its row count grows too, because the other nodes are not throttled.
  */
 const GROWTH_MAX = 8;
 
 export interface PaceOptions {
   readonly page: PageLimits;
-  /** For how long changes may be read with pauses for clients. */
+  /** How long changes may be read with pauses in favor of clients. */
   readonly hurryAfterMs: number;
-  /** Whether the copy comes before all writes, because a cut is waiting for it. */
+  /** Whether the copy has priority over all writes, because a cut (a snapshot across stores) is waiting for it. */
   readonly isUrgent: boolean;
   readonly isTargetFailing: boolean;
 }
 
-/** Pauses the commits of the store while any of its running copies is behind. */
+/** Pauses the store's commits while any of its running copies is behind. */
 export class CommitThrottle {
   readonly #context: Dependencies;
   readonly #paces = new Set<CopyPace>();
@@ -78,7 +88,7 @@ export class CommitThrottle {
     const { store, clock } = this.#context;
     store.queue.setPaused(true);
     this.#cancelPause = clock.timer(PAUSE_MS_MAX, () => {
-      // This lets one commit begin.
+      // This lets one commit start.
       this.#release();
       clock.soon(() => this.#pauseIfNeeded());
     });
@@ -92,21 +102,19 @@ export class CommitThrottle {
 }
 
 /**
- * The speed of one running copy. A store keeps only the latest row of each key, so a copy has a state that can be restored only when it
- * reaches the last write. It therefore has to be faster than the writers:
- *
- * 1. While it is, it reads small pages, and leaves half of the time to clients.
+ * Controls the speed of one running copy. A store keeps only the latest row of each key, so a copy is restorable
+ * only once it reaches the last write. The copy therefore has to be faster than the writers:
+ * 1. While it is faster, it reads small pages, and leaves half of the time to clients.
  * 2. Otherwise it reads full pages without a pause.
- * 3. If that is not enough, commits wait for it. Larger pages would not help, since a page takes several turns of the event loop for each
- *    few hundred rows, and each turn can commit a thousand.
- *
- * Commits wait only for the work of this node. They never wait for the target, nor for a copy whose target is the slower part.
+ * 3. If that is not enough, commits wait for the copy. Larger pages would not help, because a page takes several
+ * event loop iterations per few hundred rows, and each iteration can commit a thousand rows.
+ * Commits wait only for this node's own work. They never wait for the target, nor for a copy whose bottleneck is the target.
  */
 export class CopyPace {
   readonly #context: Dependencies;
   readonly #throttle: CommitThrottle;
   readonly #options: PaceOptions;
-  /** How many pages the copy should have read by now, and has not. */
+  /** The number of pages that the copy should have read by now, but has not. */
   #debt: number;
   #isHeldByTarget: boolean;
   #served = 0;
@@ -126,7 +134,7 @@ export class CopyPace {
     throttle.add(this);
   }
 
-  /** Call it when the last page is read, or the copy has failed. */
+  /** Call this when the last page has been read, or the copy has failed. */
   end(): void {
     this.#throttle.remove(this);
   }
@@ -140,7 +148,7 @@ export class CopyPace {
     this.#debt = Math.min(most, this.#debt + LEAD * this.#pagesIn(rows));
   }
 
-  /** Call it when only the changes are left to read. */
+  /** Call this when only the changes are left to read. */
   beginChanges(): void {
     this.#hurriesFromMs = this.#context.clock.monotonicMs() + this.#options.hurryAfterMs;
   }
@@ -166,7 +174,7 @@ export class CopyPace {
     return restAfter(clock, Math.max(this.#pageBeganAtMs, clock.monotonicMs() - REST_MS_MAX));
   }
 
-  /** Waits for the upload of the previous segment, once the next is ready. `undefined`: it has ended already. */
+  /** Waits for the upload of the previous segment, once the next segment is ready. `upload` is `undefined` if it has already finished. */
   async waitFor(upload: Promise<unknown> | undefined): Promise<void> {
     const { clock } = this.#context;
     const readyAtMs = clock.monotonicMs();

@@ -2,22 +2,25 @@ import { folderOf, parseSegmentName } from '@meridian/core/protocol/backup-names
 import { createTar } from 'nanotar';
 import type { Segment } from './listing.ts';
 
-/* A pack is a plain tar file of segments as they were stored. So a node needs no secret key to make one, and `tar` can take it apart. */
+/*
+ * A pack is a plain tar file of backup segments in their stored form. So a node needs no secret key to
+ * create a pack, and `tar` can extract it.
+ */
 
 const BLOCK_BYTES = 512;
-/** A header begins with the name of its file. It has the size in octal digits. */
+/** A tar header starts with the file name, and contains the size in octal digits. */
 const [NAME_BYTES, SIZE_FROM, SIZE_TO] = [100, 124, 136];
 /** Two empty blocks end a tar file. */
 const END_BYTES = 2 * BLOCK_BYTES;
 
 export type StoredSegment = Segment & { readonly stored: Uint8Array };
 
-/** The room that a segment, or all segments of a smaller pack, take in a pack. */
+/** The space that a segment, or all segments of a smaller pack, take in a pack. */
 export function bytesInPack({ object, pack }: Segment): number {
   return pack ? object.bytes - END_BYTES : BLOCK_BYTES * (1 + Math.ceil(object.bytes / BLOCK_BYTES));
 }
 
-/** The blocks that stand for a segment in a pack, or for all segments of a smaller pack. */
+/** The tar blocks that represent a segment, or all segments of a smaller pack, in a pack. */
 export function blocksOf(segment: StoredSegment): Uint8Array {
   const { object, stored, pack, atMs } = segment;
   const name = object.name.slice(folderOf(segment).length);
@@ -29,7 +32,7 @@ export function packOf(blocks: readonly Uint8Array[]): Uint8Array {
   return Buffer.concat([...blocks, new Uint8Array(END_BYTES)]);
 }
 
-/** The segments in a pack. If the pack is damaged, these are fewer than its name says. */
+/** The segments in a pack. If the pack is corrupt, there are fewer than its name states. */
 export function segmentsOfPack(pack: StoredSegment): readonly StoredSegment[] {
   const directory = folderOf(pack);
   return filesIn(pack.stored).flatMap(({ name: file, data }) => {
@@ -38,7 +41,7 @@ export function segmentsOfPack(pack: StoredSegment): readonly StoredSegment[] {
   });
 }
 
-/** Whether a pack has all its segments and nothing else. One that has not would make the rest of a larger pack unreadable. */
+/** Whether a pack contains all its segments and nothing else. Otherwise it would make the rest of a larger pack unreadable. */
 export function isIntact(pack: StoredSegment): boolean {
   const segments = segmentsOfPack(pack);
   const bytes = segments.reduce((sum, segment) => sum + bytesInPack(segment), END_BYTES);
@@ -46,8 +49,8 @@ export function isIntact(pack: StoredSegment): boolean {
 }
 
 /**
- * Reads the names and sizes in the headers, up to the first damaged one. The library's reader takes longer for a header than zstd for a
- * small segment, and returns nothing at all of a pack that was cut short.
+ * Parses the names and sizes in the tar headers, up to the first corrupt header. The library's reader takes longer for a
+ * header than zstd takes for a small segment, and returns nothing at all for a truncated pack.
  */
 function filesIn(pack: Uint8Array): readonly { readonly name: string; readonly data: Uint8Array }[] {
   const bytes = Buffer.from(pack.buffer, pack.byteOffset, pack.length);

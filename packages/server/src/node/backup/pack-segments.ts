@@ -1,3 +1,5 @@
+// Combines old backup segments into packs (tar files), so that a restore has fewer objects to read.
+
 import { sameBytes } from '@meridian/core/base/bytes';
 import { firstMsOf, type SegmentName, segmentName } from '@meridian/core/protocol/backup-names';
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
@@ -5,7 +7,7 @@ import { readInOrder } from './concurrent-requests.ts';
 import { copiesOf, type Segment } from './listing.ts';
 import { blocksOf, bytesInPack, isIntact, packOf, segmentsOfPack } from './pack-file.ts';
 
-/** The spans of time whose segments are packed together, once they are past. The simulator sets short ones. */
+/** The periods whose segments are packed together, once the period is over. The simulator sets short periods. */
 export interface PackPeriods {
   readonly shortMs: number;
   /** A multiple of `shortMs`. */
@@ -16,8 +18,8 @@ export interface PackPeriods {
 const PACK_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
- * Chooses what to pack: runs of consecutive segments of one past period. Those of a past long period may be packs themselves. The last
- * segment of a copy stays as it is, because the node looks for it before it goes on.
+ * Chooses what to pack: runs of consecutive segments from one past period. For a past long period, these may be packs themselves.
+ * The last segment of a copy stays unpacked, because the node checks that it exists before continuing the copy.
  */
 export function runsToPack(
   segments: readonly Segment[],
@@ -47,8 +49,9 @@ export function runsToPack(
 }
 
 /**
- * Writes the pack of a run, and reads it back. Returns whether the objects of the run may go now. They stay if one of them is missing, or a
- * damaged pack. @throws BackupTargetError
+ * Writes the pack of a run, and reads it back. Returns whether the run's objects may be removed. They
+ * are kept if one of them is missing, or is a corrupt pack.
+ * @throws BackupTargetError
  */
 export async function writePack(target: BackupTarget, run: readonly Segment[]): Promise<boolean> {
   const blocks: Uint8Array[] = [];
@@ -64,8 +67,9 @@ export async function writePack(target: BackupTarget, run: readonly Segment[]): 
 }
 
 /**
- * Returns the originals that can be removed, because the pack holds the same bytes. Originals remain if the node that packed them was
- * interrupted. Returns none if the pack is damaged. @throws BackupTargetError
+ * Returns the originals that can be removed because the pack holds the same bytes. Originals remain if
+ * the node that packed them was interrupted. Returns none if the pack is corrupt.
+ * @throws BackupTargetError
  */
 export async function redundantOriginals(target: BackupTarget, pack: Segment): Promise<readonly Segment[]> {
   const members = segmentsOfPack({ ...pack, stored: await target.read(pack.object.name) });

@@ -1,3 +1,5 @@
+// Reads this node's store page by page for a backup: in key order for a full copy, then in sequence order for changes.
+
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import type { RowPage, Store, StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -15,7 +17,7 @@ export interface PageToCopy {
   readonly atMs: number;
   /** The store has no further rows. */
   readonly isEnd: boolean;
-  /** About how much of the store has been read, from 0 to 1. */
+  /** The approximate fraction of the store that has been read, from 0 to 1. */
   readonly share: number;
 }
 
@@ -24,14 +26,20 @@ const [FIRST_KEY, BEYOND_ALL_KEYS] = ['\0', '\u{10ffff}'] as [RecordKey, RecordK
 export interface ReadFrom {
   /** The rows above this sequence are read in sequence order. */
   readonly after: Sequence;
-  /** If set, the other rows from this key on are read first, in key order. That is their order on disk, so it is several times faster. */
+  /**
+   * If set, the remaining rows from this key onward are read first, in key order. That is their order on
+   * disk, so it is several times faster.
+   */
   readonly key?: RecordKey;
 }
 
-/** Where a full copy begins, of a store that has this sequence. */
+/** The start position of a full copy of a store that is at this sequence. */
 export const readAll = (sequence: Sequence): ReadFrom => ({ after: sequence, key: FIRST_KEY });
 
-/** Where a copy goes on after this segment. `undefined` if it was read in key order, and all its landmarks have changed. */
+/**
+ * The position at which a copy resumes after this segment. `undefined` if the segment was read in key
+ * order, and all its landmarks (rows recorded as resume points) have changed.
+ */
 export async function resumePositionAfter(store: Store, segment: OwnSegment): Promise<ReadFrom | undefined> {
   if (!segment.isByKey) return { after: segment.upTo };
   for (const sequence of segment.landmarks ?? []) {
@@ -81,7 +89,7 @@ async function* pagesByKey(
     const last = isComplete ? undefined : rows.at(-1);
     if (last) {
       await pace.restAfter(rows);
-      // The disk reads the next page while this one is used.
+      // Prefetch the next page while this page is processed.
       scanning = scan(above(last.key));
     }
     read += rows.length;

@@ -2,13 +2,13 @@ import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import type { CopyPace } from './pace.ts';
 import type { ReadSegment } from './read-segment.ts';
 
-/** A store that has changed by more than this since its copy last read it stays out of a cut. */
+/** A store that has changed by more than this since its copy last read it is left out of a cut. */
 const AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 
-/** How far the store has been read for a copy. The target may not have all of that yet. */
+/** How far the store has been read for a copy. Not all of that may have been uploaded yet. */
 export type ReadPlace = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'cut'>;
 
-/** Gives the cut's id once the store is released, or `undefined` if the store is not in the cut after all. */
+/** Resolves with the cut's id once the store is released, or with `undefined` if the store is not in the cut after all. */
 export type OnRead = () => Promise<string | undefined>;
 
 interface BufferedCut {
@@ -19,8 +19,9 @@ interface BufferedCut {
 }
 
 /**
- * Lets a cut read the store without waiting for the target, whatever the copy to that target is doing. The cut reads what the copy has not
- * read yet into memory, and the copy takes these segments as its next ones. One cut can wait like this, while the one before is uploaded.
+ * Lets a cut (a snapshot across stores, see `snapshots.ts`) read the store without waiting for the backup target,
+ * whatever the copy to that target is doing. The cut buffers in memory what the copy has not read yet, and the copy
+ * uploads these segments next. One cut can be buffered while the previous cut is being uploaded.
  */
 export class ReadAhead {
   #place: ReadPlace | undefined;
@@ -31,7 +32,7 @@ export class ReadAhead {
     return this.#place;
   }
 
-  /** Since when the segments of a cut have waited for the copy to take them. */
+  /** The time since which a cut's segments have been waiting for the copy to consume them. */
   get waitingSinceMs(): number | undefined {
     return this.#waiting?.sinceMs;
   }
@@ -40,12 +41,15 @@ export class ReadAhead {
     return this.#waiting !== undefined;
   }
 
-  /** Call it when a copy has failed. */
+  /** Call this when a copy has failed. */
   clear(): void {
     [this.#place, this.#waiting] = [undefined, undefined];
   }
 
-  /** Reads to the end of the store, and then calls `onRead`. Does nothing if there is no place, or if another cut waits. Never fails. */
+  /**
+   * Reads to the end of the store, and then calls `onRead`. Does nothing if there is no read position,
+   * or if another cut is buffered. Never fails.
+   */
   async read(nowMs: number, from: (place: ReadPlace) => AsyncIterable<ReadSegment>, onRead: OnRead): Promise<void> {
     if (!this.#place || this.#waiting) return;
     const segments = readToEnd(from(this.#place), onRead).catch(() => undefined);
@@ -53,7 +57,7 @@ export class ReadAhead {
     await segments;
   }
 
-  /** Yields the segments of a copy that goes on from `start`: those of `readNext`, until a cut has read the rest. */
+  /** Yields the segments of a copy that continues from `start`: those from `readNext`, until a cut has read the rest. */
   async *segments(
     start: ReadPlace,
     readNext: () => Promise<ReadSegment>,
@@ -63,7 +67,7 @@ export class ReadAhead {
     if (store !== start.store || copy !== start.copy || upTo !== start.upTo) this.#place = undefined;
     for (;;) {
       const own = this.#waiting ? undefined : await readNext();
-      // If a cut has begun meanwhile, `own` may have rows from after the cut, and must not come before its segments.
+      // If a cut has started in the meantime, `own` may contain rows from after the cut, and must not precede the cut's segments.
       const ahead = this.#waiting && (await this.#take(this.#waiting, pace));
       this.#waiting = undefined;
       const last = ahead?.at(-1) ?? own;
@@ -76,7 +80,7 @@ export class ReadAhead {
     }
   }
 
-  /** The segments of a cut fit only at the place from which they were read. */
+  /** A cut's segments are valid only at the position from which they were read. */
   async #take({ after, segments }: BufferedCut, pace: CopyPace): Promise<readonly ReadSegment[] | undefined> {
     await pace.waitFor(segments);
     return after === this.#place ? segments : undefined;

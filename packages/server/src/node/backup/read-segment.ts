@@ -10,7 +10,7 @@ import type { StoreSummary } from './segment-summary.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog'>;
 
-/** The sizes of segments (the files of a backup) and of the pages read for them. The simulator sets small ones to get many segments. */
+/** The sizes of segments (the files of a backup) and of the pages read for them. The simulator sets small sizes to get many segments. */
 export interface SegmentLimits {
   /** Bytes of keys and records in a segment, before they are compressed. */
   readonly segmentBytes: number;
@@ -22,7 +22,7 @@ export const SEGMENT_LIMITS: SegmentLimits = {
   segmentBytes: 8 * 1024 * 1024,
   page: { rowsMax: 2_000, bytesMax: 1024 * 1024 },
 };
-/** How many rows of a segment in key order are remembered, so that the scan can be resumed. */
+/** The number of landmarks per segment in key order: rows that are recorded so that the scan can be resumed. */
 const LANDMARKS_MAX = 8;
 
 export interface ReadOptions {
@@ -30,19 +30,22 @@ export interface ReadOptions {
   readonly limits?: SegmentLimits | undefined;
   /** Called for each row of a key that has been in a transaction. */
   readonly onTransacted: () => void;
-  /** Called before each page is read and each segment is written. @throws to abort the copy */
+  /**
+   * Called before each page is read and each segment is written.
+   * @throws to abort the copy
+   */
   readonly ensureMayContinue: () => void;
 }
 
-/** A segment that was read from the store, with what its last page says. */
+/** A segment that was read from the store, with the position and time of its last page. */
 export interface ReadSegment extends Omit<PageToCopy, 'rows'> {
   readonly segment: SegmentWriter;
   readonly landmarks: readonly Sequence[];
-  /** The id of the cut at which it ends. */
+  /** The id of the cut at which the segment ends. */
   readonly cut?: string | undefined;
 }
 
-/** Reads pages until a segment is full or the store has no more. In that case the segment ends with the `summary`. */
+/** Reads pages until a segment is full or the store has no more rows. In the latter case the segment ends with the `summary`. */
 export async function readSegment(
   context: Dependencies,
   pages: AsyncGenerator<PageToCopy, never>,
@@ -63,7 +66,7 @@ export async function readSegment(
     if (lastRow) pageEnds.push(lastRow.sequence);
     if (!page.isEnd && segment.bytes < limits.segmentBytes) continue;
     if (page.isEnd && summary) segment.addSummary(summary());
-    // Neighbouring keys often change together, so the landmarks are spread over the segment.
+    // Adjacent keys often change together, so the landmarks are spread over the segment.
     const step = Math.ceil(pageEnds.length / LANDMARKS_MAX);
     return { ...page, segment, landmarks: pageEnds.reverse().filter((_sequence, at) => at % step === 0) };
   }

@@ -5,18 +5,21 @@ import { canBeContinued } from './find-copy.ts';
 import type { OwnSegment } from './own-segments.ts';
 import { ReadAhead } from './read-ahead.ts';
 
-/** The weekly full copy of a scheduled backup. It is made while the old copy goes on, so that restore points keep coming. */
+/** The weekly full copy of a scheduled backup. It is made while the old copy continues, so that new restore points are still created. */
 export class Renewal {
   readonly progress: CopyProgress = { upTo: NO_SEQUENCE, records: 0, bytes: 0, share: 0 };
   isDone = false;
-  /** The last segment of the scheduled copies. The renewal gives up once they have to begin a full copy themselves. */
+  /** The last segment of the scheduled copies. The renewal is aborted once they have to start a full copy themselves. */
   old: OwnSegment;
 
   constructor(old: OwnSegment) {
     this.old = old;
   }
 
-  /** Begins the new copy, or resumes it. `options` are those of the scheduled copies. @throws as `copyStore` */
+  /**
+   * Starts or resumes the new copy. `options` are those of the scheduled copies.
+   * @throws the same errors as `copyStore`
+   */
   async run(context: Parameters<typeof copyStore>[0], backup: Backup, options: CopyOptions): Promise<void> {
     const { copy } = this.old;
     await copyStore(context, backup, {

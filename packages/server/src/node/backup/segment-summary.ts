@@ -1,3 +1,5 @@
+// The format of the store summary that ends each complete backup copy.
+
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { orUndefined } from '@meridian/core/base/or-undefined';
@@ -7,37 +9,49 @@ import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Hashes } from '../../ports/hash.ts';
 
-/** What a store remembers of the tombstones that were removed from one namespace. */
+/** What a store records about the tombstones that were removed from one namespace. */
 export interface Removals {
   /** The entries of a version vector that covers the removed records. The store had merged every write that it covers. */
   readonly seen: readonly (readonly [StoreId, Sequence])[];
-  /** Whether `seen` covers the deletes too. It may not if they arrived while the store was read. Releases up to 0.9.0 do not say that. */
+  /**
+   * Whether `seen` also covers the deletes. It may not if they arrived while the store was being read.
+   * Releases up to 0.9.0 omit this field.
+   */
   readonly coversDeletes?: boolean;
   /** No removed register had a higher round. */
   readonly round: number;
-  /** Whether this disk has removed any itself. A new one takes the figures over from its peers. */
+  /** Whether this disk has removed any tombstones itself. A new disk inherits these values from its peers. */
   readonly isOwn: boolean;
-  /** Each removed register above `aboveRound` had one of these keys, by `shortHashOf`. Releases up to 0.7.0 do not say that. */
+  /** Each removed register above `aboveRound` had one of these keys, hashed by `shortHashOf`. Releases up to 0.7.0 omit this field. */
   readonly latest?: { readonly aboveRound: number; readonly keys: readonly number[] } | undefined;
 }
 
-/** Too short to show which key it was. Two keys with the same hash only cause a doubt. */
+/** A hash that is too short to reveal the key. A collision only makes a restore report a possible risk. */
 export const shortHashOf = (hashes: Hashes, key: RecordKey): number => Number(BigInt.asUintN(24, hashes.text(key)));
 
-/** Ends each complete copy. With it, a restore can tell whether a key that the copy lacks was deleted, lost, or had not arrived. */
+/**
+ * The summary that ends each complete copy. With it, a restore can determine whether a key that is
+ * missing from the copy was deleted, was lost, or had not arrived.
+ */
 export interface StoreSummary {
   readonly isBootstrapped: boolean;
-  /** What the disk had when its node started. If another store had seen more before that, the disk was put back from an older copy. */
+  /**
+   * The disk's id and sequence when its node started. If another store had seen more before that time,
+   * the disk was rolled back to a snapshot.
+   */
   readonly start: { readonly id: StoreId; readonly sequence: Sequence; readonly atMs: number };
   /** By store id. */
   readonly claims: Readonly<Record<string, Sequence>>;
   /** By namespace id. */
   readonly removed: Readonly<Record<string, Removals>>;
-  /** Without rollbacks, whose undone writes must stay undone. */
+  /** Excludes rollbacks, whose undone writes must stay undone. */
   readonly losses: readonly Pick<Loss, 'stores' | 'namespaces' | 'mark'>[];
 }
 
-/** In a segment, the summary looks like a definition that is no namespace. So earlier releases read such a segment, and ignore that row. */
+/**
+ * In a segment, the summary has the form of a catalog definition that is not a namespace. So earlier
+ * releases can read such a segment, and ignore that row.
+ */
 export const SUMMARY_KEY = definitionKey('_summary');
 const DOT = { store: 'backup.summary' as StoreId, sequence: 1 as Sequence };
 

@@ -44,13 +44,13 @@ export class SegmentWriter {
     this.#rows += 1;
   }
 
-  /** It counts as no row. */
+  /** The summary does not count as a row. */
   addSummary(summary: StoreSummary): void {
     this.#writer.blob(encoder.encode(SUMMARY_KEY));
     this.#writer.blob(encodeSummary(summary));
   }
 
-  /** Returns the segment. Its format is given only now, because an upgrade may have been finished while its rows were read. */
+  /** Returns the segment. The format is passed only at this point, because an upgrade may have finished while the rows were being read. */
   take(format = BACKUP_FORMAT): Uint8Array {
     const bytes = this.#writer.view();
     bytes[0] = format;
@@ -87,7 +87,7 @@ export class UnknownSegmentFormat extends Error {
   }
 }
 
-/** Whether this is the row of a key that has been in a transaction. A damaged row is not. */
+/** Whether this is the row of a key that has been in a transaction. `false` for a corrupt row. */
 export function isTransacted(record: Uint8Array): boolean {
   try {
     return isRegisterBytes(record) && wasInTransaction(record);

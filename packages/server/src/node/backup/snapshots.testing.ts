@@ -6,7 +6,7 @@ import { readBackup } from '../../restore/read/read-backup.ts';
 const FAR_FUTURE_MS = 4e12;
 const SILENT = { warn: async () => {}, progress: () => ({ update: () => {}, stop: () => {} }) };
 
-/** Whether a restore is sure of the keys of `bank` with this prefix. @throws RestoreRefused */
+/** Whether a restore is sure of the keys of `bank` with this prefix. @throws RestoreRejected */
 export async function isSureOf(backup: SimulatedTarget, prefix: string, allowsMissing = false): Promise<boolean> {
   const { rows, check } = await readBackup(
     { backup, allowsMissing, nowMs: FAR_FUTURE_MS, scratchDirectory: tmpdir() },

@@ -1,3 +1,5 @@
+// Cuts: points at which the backups of all stores end together, so that transactions are restored atomically.
+
 import { compareKeys, type NodeName } from '@meridian/core/base/ids';
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import { CUT, type CutCall, type CutResult, cutResult } from '@meridian/core/protocol/calls';
@@ -11,20 +13,20 @@ import { STORED_ACK, type StoredCuts } from './stored-cuts.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'hashes'>;
 
-/** The timeout for asking a leader to make a cut. It allows for a cut that is already running, and then for the requested one. */
+/** The timeout for asking a leader to make a cut. It allows for a cut that is already running, followed by the requested cut. */
 const LEAD_CALL_MS = 25_000;
 /** How many times a manually requested backup asks for a cut, until it gets one that includes this node's store. */
 const ATTEMPTS_MAX = 3;
-/** The minimum time between scheduled cuts, as a share of the backup interval. It is below 1 to allow for jitter in the calls. */
+/** The minimum time between scheduled cuts, as a fraction of the backup interval. It is below 1 to allow for jitter in the calls. */
 const PAUSE_SHARE = 0.9;
 
-/** The leader's answer if the cut includes a majority of the replicas of every strong key. Nodes of release 0.7.0 go by it. */
+/** The leader's response if the cut includes a majority of the replicas of every strong key. Nodes of release 0.7.0 rely on it. */
 const ENOUGH = 'enough';
 
 /** A store that has made more writes than this since its copy last read it catches up before a cut, so that the hold is short. */
 const WRITES_IN_HOLD_MAX = 500;
 
-/** `copying`: a copy has not yet reached the end of the store. `busy`: the store's part of an earlier cut still waits for the target. */
+/** `copying`: a copy has not yet reached the end of the store. `busy`: the store's part of an earlier cut has not been uploaded yet. */
 export type Readiness = { readonly state: 'copying' | 'busy' | 'unable' } | ({ readonly state: 'ready' } & ReadPlace);
 
 /** The interface through which cuts control the backups of this node's store. */
@@ -34,7 +36,7 @@ export interface CutCopies {
   readiness(target: string): Readiness;
   /** Starts a copy, unless one is running. */
   catchUp(target: string): void;
-  /** Reads the rest of the store into memory, calls `onRead` if it could, and then has it uploaded. */
+  /** Reads the rest of the store into memory, calls `onRead` if that succeeded, and then starts the upload. */
   read(target: string, onRead: OnRead): Promise<void>;
   stored(target: string): StoredCuts | undefined;
 }
@@ -54,7 +56,7 @@ interface LedCut {
 
 /**
  * Coordinates the backups of all stores, so that a restore never contains only part of a transaction. First all stores are held (see
- * `node/store/notes/backup-holds.ts`), then all read their last page, and then all are released. The point at which the copies end is a *cut*.
+ * `node/store/metadata/backup-holds.ts`), then all read their last page, and then all are released. The point at which the copies end is a *cut*.
  * A hold never waits for the target: the pages are uploaded afterwards (`read-ahead.ts`).
  *
  * After its own backup, a node asks the live node whose name sorts first to lead a cut. Nodes need not agree on the leader, because each
@@ -78,7 +80,8 @@ export class BackupSnapshots {
   readonly onTransacted = (): void => {
     const wereNeeded = this.areNeeded;
     this.#hasSeenTransactions = true;
-    // After a restart, no copy reads this row again. A store that takes no writes cannot be held either.
+    // Persist that cuts are needed, because after a restart no copy reads this row again. A failure is
+    // ignored: a store that accepts no writes cannot be held either.
     if (!wereNeeded && this.areNeeded) expectHolds(this.#context.store).catch(() => undefined);
   };
 
@@ -88,7 +91,7 @@ export class BackupSnapshots {
     return (this.#hasSeenTransactions || wasEverHeld(store)) && peers.otherStores().length > 0;
   }
 
-  /** Whether a requested backup to this target still waits for its cut. */
+  /** Whether a requested backup to this target is still waiting for its cut. */
   isAwaited(target: string): boolean {
     return this.#awaited.has(target);
   }
@@ -190,7 +193,7 @@ export class BackupSnapshots {
     if (before && !before.hasBegun) return before.members;
     const members = Promise.resolve(before?.members).then(() => {
       led.hasBegun = true;
-      // The id tells the time of the cut, so it is made only when the stores are prepared.
+      // The id encodes the time of the cut, so it is generated only once the stores are prepared.
       let id = '';
       const call: CallStep = (node, step, timeoutMs) => {
         if (step !== 'prepare') id ||= this.#newId();

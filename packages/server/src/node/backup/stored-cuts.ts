@@ -9,28 +9,29 @@ import { listBackup } from './listing.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle'>;
 
-/** The text in the answer to the step `stored`. Release 0.7.0 does not know that step, and answers without a text. */
+/** The remark in the response to the `stored` step. Release 0.7.0 does not know that step, and responds without a remark. */
 export const STORED_ACK = 'noted';
-/** Goes before the cut's id in that step. Release 0.7.0 takes an unknown step for `abandon`, and must not find a hold of that id. */
+/** The prefix of the cut's id in that step. Release 0.7.0 treats an unknown step as `abandon`, and must not find a hold with that id. */
 const MARK = '+';
 const CUTS_MAX = 16;
 const CALL_MS = 1_000;
-/** How often the target is searched for the part of a store whose node runs release 0.7.0, and the pause between two searches. */
+/** How many times the target is searched for the part of a store whose node runs release 0.7.0, and the interval between searches. */
 const [SEARCHES_MAX, SEARCH_PAUSE_MS] = [5, 2_000];
-/** The id of a cut begins with its time. */
+/** A cut's id starts with its timestamp. */
 const TIME_DIGITS = 13;
 
 interface StoredCut {
   /** The stores whose part of the cut is in the target. */
   readonly stores: Set<StoreName>;
-  /** When this store was read for the cut. If it was not, a time before any store was. */
+  /** When this store was read for the cut. If it was not read, a time before any store was read. */
   atMs: number;
   isUsable: boolean;
 }
 
 /**
- * Knows which of the recent cuts a restore can use: those of which one target has enough parts for the strong namespaces of this store.
- * It is not enough that a cut was made, since its parts are uploaded afterwards. So each store tells the others when its part is there.
+ * Tracks which of the recent cuts (snapshots across stores, see `snapshots.ts`) a restore can use: those for which one
+ * target has enough parts to cover this store's strong namespaces. Making a cut is not enough, because its parts are
+ * uploaded afterwards. So each store notifies the others once its part is uploaded.
  */
 export class StoredCuts {
   readonly #context: Dependencies;
@@ -50,16 +51,16 @@ export class StoredCuts {
   }
 
   /**
-   * The newest time up to which this store's keys can be restored, or `null` if none is known. The target has all writes of the store up to
-   * `completeAtMs`, and its copy ends with `last`. Call it whenever these change.
+   * The latest time up to which this store's keys can be restored, or `null` if none is known. The target has all of the
+   * store's writes up to `completeAtMs`, and its copy ends with `last`. Call this whenever either changes.
    */
   restorableAtMs(completeAtMs: number | null, last: SegmentName | undefined, needsCut: boolean): number | null {
-    // A store that has not changed since a usable cut needs no later one.
+    // A store that has not changed since a usable cut needs no later cut.
     if (!needsCut || (last?.cut && this.#cuts.get(last.cut)?.isUsable)) this.#usableAtMs = completeAtMs;
     return this.#usableAtMs === null || completeAtMs === null ? null : Math.min(this.#usableAtMs, completeAtMs);
   }
 
-  /** Call it when the target has a copy that ends with `end`, and again from time to time, because messages get lost. */
+  /** Call this when the target has a copy that ends with the given segment, and again periodically, because messages can be lost. */
   onCopied({ cut, atMs }: SegmentName, target: BackupTarget): void {
     const isNew = cut !== this.#own;
     if (cut === undefined || (!isNew && (this.isNotifying || this.#cuts.get(cut)?.isUsable))) return;
@@ -71,13 +72,13 @@ export class StoredCuts {
     });
   }
 
-  /** Call it if the target has no complete copy of this store. */
+  /** Call this if the target has no complete copy of this store. */
   clear(): void {
     this.#cuts.clear();
     this.#usableAtMs = null;
   }
 
-  /** Notes that the target has the part of another store. Returns whether it has this store's part too. */
+  /** Records that the target has another store's part of a cut. Returns whether it also has this store's part. */
   onPeerStored(store: StoreName, markedId: string): boolean {
     return this.#add(markedId.slice(MARK.length), store).stores.has(this.#context.self.store);
   }

@@ -1,3 +1,5 @@
+// Builds the store summary that ends each complete backup copy (see `segment-summary.ts`).
+
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { rollbackMarks } from '@meridian/core/cluster/definitions/loss';
 import { descends, EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
@@ -11,17 +13,17 @@ type Dependencies = Pick<
 >;
 
 /**
- * Call it before a copy reads its first page, and call the result when it has read the last. Only the first summary of a copy lists
- * the latest removals, because the copy has the tombstones of all later ones.
+ * Call this before a copy reads its first page, and call the returned function after the last page. Only the first summary of
+ * a copy lists the latest removals, because the copy contains the tombstones of all later removals.
  */
 export type Summarize = (isFirst: boolean) => () => StoreSummary;
 
-/** Call it when the node starts. */
+/** Call this when the node starts. */
 export function summarizerOf(context: Dependencies): Summarize {
   const { bootstrap, catalog, clock, clusterClock, appliedSequences, localStore, losses, store } = context;
   const [{ id, sequence }, startedMs, startedAtMs] = [store, clock.monotonicMs(), clock.wallMs()];
   return (isFirst) => {
-    // The copy is sure to have only the writes that were merged before it began.
+    // The copy is guaranteed to contain only the writes that were merged before it started.
     const [claims, wasBootstrapped] = [appliedSequences.allClaims(), bootstrap.isBootstrapped()];
     return () => {
       const removed: Record<string, Removals> = {};
@@ -40,7 +42,7 @@ export function summarizerOf(context: Dependencies): Summarize {
       }
       return {
         isBootstrapped: wasBootstrapped && bootstrap.isBootstrapped(),
-        // The clock may have been set since. The earlier of both dates is safe.
+        // The clock may have been adjusted since the start. The earlier of the two times is safe.
         start: {
           id,
           sequence,

@@ -1,3 +1,5 @@
+// Keeps a replaced or rolled-back disk from writing to its store's backup.
+
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import { OLD_COPY_HELLOS_MS } from '../runtime/limits.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
@@ -7,7 +9,7 @@ import { isAheadOfDisk } from './own-segments.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'self' | 'status' | 'store'>;
 
-/** A rolled-back disk that reaches its peers takes writes within this time, so it raises no alarm. */
+/** A rolled-back disk that reaches its peers accepts writes within this time, so it raises no alarm. */
 const VERIFIED_MS_MAX = 2 * OLD_COPY_HELLOS_MS;
 
 /** Whether another disk has backed up this store since this disk last did. @throws BackupTargetError */
@@ -27,8 +29,9 @@ export async function isSuperseded(
 }
 
 /**
- * Keeps a replaced machine that boots again out of the backup. Its peers may be unreachable, so only the backup tells it from a store that
- * restarts during a network partition. Once a disk takes writes, they need a backup, and it becomes a second writer.
+ * Keeps a replaced machine that boots again from writing to the backup. Its peers may be unreachable, so only
+ * the backup distinguishes it from a store that restarts during a network partition. Once a disk accepts
+ * writes, those writes need a backup, and the disk becomes a second writer.
  * @throws if the disk must not write to the target, BackupTargetError
  */
 export async function ensureNotReplaced(

@@ -3,10 +3,13 @@ import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 
 /*
- * A clone has every id and note of its original, so only their behaviour tells them apart. Each process adds an entry to the target before
- * it first writes to a copy, and names the last entry that its disk remembers. The entries form a tree, like PostgreSQL's timelines. A
- * rollback makes a branch too. It is a *conflict* only if a running process has seen an entry of another disk appear. An operator
- * resolves a conflict with an *exclusion*, an object that names one entry of each branch. Release 0.9.0 ignores those.
+ * The writer log of a backup target, which reveals two machines that write as the same store. A clone has every id and metadata
+ * entry of its original, so only their behaviour distinguishes them. Each process adds an entry to the target before it first
+ * writes to a copy, and references the last entry that its disk has recorded. The entries form a tree, like PostgreSQL's
+ * timelines.
+ * A rollback also creates a branch. A branch is a *conflict* only if a running process has seen
+ * another disk's entry appear. An operator resolves a conflict with an *exclusion*: an object that
+ * references one entry of each branch. Release 0.9.0 ignores exclusions.
  */
 
 const WRITERS = 'writers/';
@@ -14,21 +17,21 @@ const NONE = '0';
 const NAME = /^writers\/([^/]+)\/(\d+)-(\w+)-(\w+)-(\w+)-(\d+)-(\d+)-(\d+)$/;
 const EXCLUSION = /^writers\/[^/]+\/excluded-(\d+)-(\w+)-(\w+)$/;
 
-/** The last segment of a copy. `upTo` and `atMs` are 0 if it has none. */
+/** The last segment of a copy. `upTo` and `atMs` are 0 if the copy has no segment. */
 export type CopyEnd = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'atMs'>;
 
-/** The name of its object has all of this, so one listing reads the log. */
+/** An entry of the log. All fields are encoded in its object's name, so one listing reads the whole log. */
 export interface WriterEntry {
   readonly id: string;
   readonly parent: string | undefined;
-  /** Set if this entry reports a conflict with the one that has this id. */
+  /** Set if this entry reports a conflict with the entry that has this id. */
   readonly rival: string | undefined;
   readonly atMs: number;
-  /** Where the writer continues. */
+  /** The position from which the writer continues. */
   readonly after: CopyEnd;
 }
 
-/** The first entries of two branches that were written at the same time. */
+/** The first entries of two branches that were written concurrently. */
 export type Conflict = readonly [WriterEntry, WriterEntry];
 
 interface Exclusion {
@@ -44,7 +47,7 @@ const conflictKey = (conflict: Conflict): string =>
     .sort()
     .join();
 
-/** A `catch` handler. Credentials that were made for releases up to 0.8.0 may not cover the log. */
+/** A `catch` handler that ignores a denied request. Credentials created for releases up to 0.8.0 may not cover the log. */
 export function unlessDenied(error: unknown): undefined {
   if (error instanceof BackupTargetError && error.problem === 'DENIED') return undefined;
   throw error;
@@ -68,20 +71,20 @@ function parseEntry(name: string): WriterEntry | undefined {
   };
 }
 
-/** What operators call the branch that begins with this entry. */
+/** The name that operators see for the branch that starts with this entry. */
 export const writerName = ({ id, after }: WriterEntry): string => `${storeNameOf(after.store)}@${id}`;
 
 export const copyKey = ({ store, copy }: Pick<CopyEnd, 'store' | 'copy'>): string => `${store}/${copy}`;
 
-/** Whether `one` comes later in the same copy. */
+/** Whether `one` comes after `other` in the same copy. */
 export const isAfter = (one: CopyEnd, other: CopyEnd): boolean =>
   one.store === other.store && one.copy === other.copy && (one.upTo - other.upTo || one.atMs - other.atMs) > 0;
 
 export class WriterLog {
-  /** The oldest comes first. */
+  /** Oldest first. */
   readonly entries: readonly WriterEntry[];
   readonly #byId: ReadonlyMap<string | undefined, WriterEntry>;
-  /** In the order of their numbers. */
+  /** Sorted by number. */
   readonly #exclusions: readonly Exclusion[];
 
   private constructor(entries: readonly WriterEntry[], exclusions: readonly Exclusion[]) {
@@ -90,7 +93,10 @@ export class WriterLog {
     this.#byId = new Map(entries.map((entry) => [entry.id, entry]));
   }
 
-  /** Reads the entries of one store, or of all. @throws BackupTargetError */
+  /**
+   * Reads the entries of one store, or of all stores.
+   * @throws BackupTargetError
+   */
   static async read(target: BackupTarget, store?: StoreName): Promise<WriterLog> {
     const entries: WriterEntry[] = [];
     const exclusions: Exclusion[] = [];
@@ -106,7 +112,7 @@ export class WriterLog {
     );
   }
 
-  /** The entry with this id, and then its ancestors. */
+  /** The entry with this id, followed by its ancestors. */
   ancestryOf(id: string | undefined): ReadonlySet<WriterEntry> {
     const line = new Set<WriterEntry>();
     for (let one = this.#byId.get(id); one && !line.has(one); one = this.#byId.get(one.parent)) line.add(one);
@@ -129,7 +135,7 @@ export class WriterLog {
     return [...conflicts.values()];
   }
 
-  /** The first entries of the branches that lead to these two. */
+  /** The first entries of the branches that lead to these two entries. */
   #forkOf(id: string, otherId: string): Conflict | undefined {
     const [own, other] = [this.ancestryOf(id), this.ancestryOf(otherId)];
     const one = [...own].findLast((entry) => !other.has(entry));
@@ -144,7 +150,10 @@ export class WriterLog {
       .findLast((fork) => fork && conflictKey(fork) === conflictKey(conflict));
   }
 
-  /** The objects that exclude this writer. Each report of a conflict gets one, because older reports are pruned first. */
+  /**
+   * The names of the objects that exclude this writer. Each report of a conflict gets its own exclusion,
+   * because older reports are pruned first.
+   */
   namesToExclude(writer: string): readonly string[] {
     const number = 1 + (this.#exclusions.at(-1)?.number ?? 0);
     return this.entries.flatMap(({ id, rival, after }) => {
@@ -154,7 +163,7 @@ export class WriterLog {
     });
   }
 
-  /** The places from which a rival has continued the copy of a running writer. With `isMixed`, both have added segments there. */
+  /** The positions from which a rival writer has continued the copy of a running writer. If `isMixed`, both have added segments there. */
   contested(): readonly (CopyEnd & { readonly isMixed: boolean })[] {
     return this.entries.flatMap(({ rival, after }) => {
       const taken = this.#byId.get(rival)?.after;
@@ -162,7 +171,10 @@ export class WriterLog {
     });
   }
 
-  /** The oldest entries, up to the first that is from `fromMs` or later, or whose copy is still kept. A gap would split a branch. */
+  /**
+   * The oldest entries, up to the first that is dated `fromMs` or later, or whose copy is still kept.
+   * Pruning stops there because a gap would split a branch.
+   */
   namesToPrune(kept: readonly SegmentName[], fromMs: number): readonly string[] {
     const copies = new Set(kept.map(copyKey));
     const firstNeeded = this.entries.findIndex(({ atMs, after }) => atMs >= fromMs || copies.has(copyKey(after)));

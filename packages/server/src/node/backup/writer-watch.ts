@@ -16,35 +16,38 @@ import {
 
 type Dependencies = Clocks & Pick<NodeContext, 'log' | 'self' | 'store'>;
 
-/** The ids of the last entries that this store has added, with their targets. The nodes of a shared store are thus one writer. */
+/**
+ * The metadata entry with the ids and targets of the last log entries that this store has added.
+ * Because it is kept in the store, the nodes of a shared store count as one writer.
+ */
 const WRITERS_ENTRY = 'backup-writers';
 const [OF_TARGET_MAX, IN_ALL_MAX] = [8, 128];
 const ID_LENGTH = 8;
-/** The current copy, and the weekly one that will replace it. */
+/** The current copy, and the weekly copy that will replace it. */
 const COPIES_MAX = 2;
 
 const rememberedIn = (store: Pick<UpdateView, 'metadataEntry'>): readonly (readonly [target: string, id: string])[] =>
   JSON.parse(store.metadataEntry(WRITERS_ENTRY) ?? '[]');
 
 /**
- * Keeps this store's part of the `WriterLog` of one target, and detects a second writer. Neither writer can know which one is production,
- * so both continue, in separate copies.
+ * Maintains this store's part of one target's `WriterLog`, and detects a second writer. Neither writer
+ * can know which of them is production, so both continue, in separate copies.
  */
 export class WriterWatch {
   readonly #context: Dependencies;
   readonly #random: Random;
   readonly #targetName: string;
   #target: BackupTarget | undefined;
-  /** When this process first read the log, by the monotonic clock, and the store's id then. */
+  /** When this process first read the log, by the monotonic clock, and the store's id at that time. */
   #since: { readonly ms: number; readonly store: StoreId } | undefined;
   #seen: ReadonlySet<string> = new Set();
-  /** The copies for which this process has added an entry, the last used one last. */
+  /** The copies for which this process has added an entry, most recently used last. */
   #ends: readonly CopyEnd[] = [];
   #avoided: ReadonlySet<string> = new Set();
-  /** The writers that conflict with this one, and are not excluded. */
+  /** The writers that conflict with this writer, and are not excluded. */
   #rivals: readonly string[] = [];
   #denied: 'list' | 'write' | undefined;
-  /** A retry uses the same id, so that failures do not push the useful ids out of the note. */
+  /** A retry uses the same id, so that failures do not evict the useful ids from the metadata entry. */
   #pendingId: string | undefined;
   #lastStep: Promise<unknown> = Promise.resolve();
   #recheck: Promise<void> | undefined;
@@ -55,7 +58,7 @@ export class WriterWatch {
     this.#targetName = targetName;
   }
 
-  /** It lasts until the other writer is excluded or pruned, because restores are rejected until then. */
+  /** The problem persists until the other writer is excluded or pruned, because restores are rejected until then. */
   get problem(): string | undefined {
     if (this.#rivals.length === 0) return undefined;
     return `a second machine, such as a clone, has written to its backup as ${this.#context.self.store}; stop that machine, and if this node is production, run: meridian backup exclude ${this.#targetName} ${this.#rivals.join(' ')}`;
@@ -73,16 +76,19 @@ export class WriterWatch {
     return this.#avoided.has(copyKey(copy));
   }
 
-  /** Call it before a copy decides where to continue. @throws BackupTargetError, StoreFailedError */
+  /**
+   * Call this before a copy decides where to continue.
+   * @throws BackupTargetError, StoreFailedError
+   */
   check(target: BackupTarget): Promise<void> {
     this.#target = target;
     return this.#enqueue(() => this.#check(target));
   }
 
-  /** Checks the target that was last used. Its errors are left to the next copy. */
+  /** Checks the most recently used target. Errors are left for the next copy to report. */
   recheck(): Promise<void> | undefined {
     const onEnd = (error: unknown): void => {
-      // Nobody can exclude a writer from a location that has been deleted.
+      // A writer cannot be excluded from a location that has been deleted.
       if (error instanceof BackupTargetError && error.problem !== 'UNREACHABLE') this.#rivals = [];
       this.#recheck = undefined;
     };
@@ -90,16 +96,19 @@ export class WriterWatch {
     return this.#recheck;
   }
 
-  /** Call it before segments are added to a copy. @throws BackupTargetError */
+  /**
+   * Call this before segments are added to a copy.
+   * @throws BackupTargetError
+   */
   async enter(target: BackupTarget, after: CopyEnd): Promise<void> {
-    // Without the log, an entry could not name its parent.
+    // Without read access to the log, an entry could not reference its parent.
     if (this.#endOf(after) || this.#denied === 'list') return;
     await this.#enqueue(async () => {
       if (await this.#add(target, after)) this.#ends = [...this.#ends, after].slice(-COPIES_MAX);
     });
   }
 
-  /** Call it before the upload. */
+  /** Call this before the segment is uploaded. */
   onSegment(end: CopyEnd): void {
     const before = this.#endOf(end);
     if (before) this.#ends = [...this.#ends.filter((one) => one !== before), end];
@@ -124,9 +133,9 @@ export class WriterWatch {
       return;
     }
     if (this.#denied === 'list') this.#denied = undefined;
-    // Another node of the store notes its entry before it writes it.
+    // Another node of the store records its entry in the store's metadata before writing it to the target.
     if (log.entries.some(({ id }) => !this.#seen.has(id))) await store.shared?.refresh();
-    // A database that has lost commits takes a new id, and may have forgotten such a note.
+    // A database that has lost commits takes a new id, and may have lost such a metadata entry.
     if (!this.#since || (store.shared && this.#since.store !== store.id)) {
       this.#since = { ms: startedMs, store: store.id };
       this.#seen = new Set(log.entries.map(({ id }) => id));
@@ -137,15 +146,15 @@ export class WriterWatch {
     for (const { id, after } of rivals)
       if (!(await this.#add(target, this.#endOf(after) ?? this.#ends.at(-1) ?? noCopy, id))) return;
     const reported = rivals.length > 0 ? await WriterLog.read(target, self.store) : log;
-    // An entry that only the second listing has is judged by the next check.
+    // An entry that appears only in the second listing is evaluated by the next check.
     const own = this.#ownIds.filter((id) => reported.entries.some((entry) => entry.id === id));
     this.#seen = new Set([...log.entries.map(({ id }) => id), ...own]);
     this.#learnFrom(reported);
   }
 
   /**
-   * The entries of other disks that have appeared since the last check, except their reports. One that is dated before the first
-   * check is a late upload of a former process. If that process still runs, it reports the conflict itself.
+   * The entries of other disks that have appeared since the last check, except their conflict reports. An entry dated before the
+   * first check is a late upload by a former process. If that process is still running, it reports the conflict itself.
    */
   #foreignIn(log: WriterLog, sinceMs: number): readonly WriterEntry[] {
     const { clock, clusterClock } = this.#context;
@@ -187,7 +196,10 @@ export class WriterWatch {
     return this.#ownIds.findLast((id) => this.#seen.has(id));
   }
 
-  /** Returns false if the store takes no writes, or the target denies the entry. The backup matters more, so it continues without one. */
+  /**
+   * Adds an entry to the log. Returns false if the store accepts no writes, or the target denies the
+   * write. The backup matters more, so it continues without the entry.
+   */
   async #add(target: BackupTarget, after: CopyEnd, rival?: string): Promise<boolean> {
     const { store, clusterClock } = this.#context;
     if (this.#pendingId === undefined || this.#seen.has(this.#pendingId)) this.#pendingId = this.#random.id(ID_LENGTH);

@@ -36,7 +36,7 @@ import type { Traffic } from '../service/status.ts';
 import type { MessageHandlers } from './handlers.ts';
 import { WritePermits } from './write-permits.ts';
 
-/** A call to a peer got no answer. `wasSent` is false only if the peer cannot have received the call, and so did not execute it. */
+/** A call to a peer got no response. `wasSent` is false only if the peer cannot have received the call, and so did not execute it. */
 export class CallFailed extends Error {
   override readonly name = 'CallFailed';
   readonly wasSent: boolean;
@@ -48,12 +48,12 @@ export class CallFailed extends Error {
 }
 
 /**
- * A timeout that starts anew while the call or its answer may still be crossing the link. With a fixed one, whatever takes longer to send
- * would be sent again and again, and never arrive in time.
+ * A timeout that restarts while the call or its response may still be in transit. With a fixed timeout, a
+ * message that takes longer to send would be retried forever, and never arrive in time.
  */
 export interface SlidingTimeout {
   readonly timeoutMs: number;
-  /** Once this is false, the call is dropped unless it has begun to cross. */
+  /** Once this returns false, the call is dropped unless its transfer has started. */
   readonly isWanted?: () => boolean;
 }
 
@@ -63,7 +63,7 @@ const SLIDING_TIMEOUT_MS_MAX = 15 * 60_000;
 interface Forwarding {
   /** Set for a transaction that writes nothing, and so needs no permit. */
   readonly isRead?: boolean;
-  /** The permit of a write that was itself forwarded to this node. The next node gets no more than is left of it. */
+  /** The permit of a write that was itself forwarded to this node. The next node gets at most its remaining time. */
   readonly permit?: WritePermit | undefined;
 }
 
@@ -73,7 +73,7 @@ interface Pending {
   readonly timeout: number | SlidingTimeout;
   readonly hasPermit: boolean;
   transfer: Transfer | undefined;
-  /** Whether the request was on its way when the present timeout began. */
+  /** Whether the request was in transit when the current timeout started. */
   wasMoving: boolean;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: Error) => void;
@@ -83,11 +83,11 @@ interface Pending {
 /** How many call ids are remembered per peer to detect duplicates. It is more than a peer can have pending at once. */
 const REMEMBERED_MAX = 2 * CALLS_PENDING_MAX;
 
-/** The delay before retrying an answer that did not fit into the link's queue. */
+/** The delay before retrying a response that did not fit in the link's queue. */
 const RESEND_MS = 50;
 /**
- * The calls whose answers are sent again if the link's queue is full. Their answers are small, and a caller must not believe
- * that a completed write was lost. Any other call gets the error `NO_ROOM` instead of its answer.
+ * The calls whose responses are retried if the link's queue is full. These responses are small, and a caller must not
+ * conclude that a completed write was lost. Any other call gets the error `NO_ROOM` instead of its response.
  */
 const RESPONSES_RESENT: ReadonlySet<CallKind> = new Set([
   MERGE,
@@ -113,12 +113,11 @@ export type RequestHandler = (from: NodeName, request: Request, permit?: WritePe
 
 /**
  * Remote procedure calls between nodes, in both directions.
- *
  * Invariants:
  * - Every outgoing call ends exactly once: with a result, with the peer's error, or with `CallFailed`. It is never retried here.
- * - What has not crossed the link when a call ends is not sent: neither of the call, nor of its answer.
+ * - When a call ends, any part of its request or response that has not been transmitted is discarded.
  * - A duplicate of a forwarded write or of a Paxos call is recognized by its id and is not executed again.
- * - A forwarded write that may have arrived fails only after its permit has ended (`WritePermits`).
+ * - A forwarded write that may have arrived fails only after its permit has expired (`WritePermits`).
  */
 export class Calls {
   readonly messages: MessageHandlers<typeof REQUEST | typeof RESPONSE | typeof CANCEL> = {
@@ -132,21 +131,22 @@ export class Calls {
   readonly #handler: RequestHandler;
   readonly #epoch: () => number;
   readonly #pending = new Map<number, Pending>();
-  /** The number of pending calls to each peer. The limit applies per peer, so that one that never answers cannot block calls to others. */
+  /** The number of pending calls to each peer. The limit applies per peer, so that an unresponsive peer cannot block calls to others. */
   readonly #pendingCounts = new Map<NodeName, number>();
   /** For each peer, the ids of its calls that must not be executed twice. */
   readonly #executed = new Map<NodeName, { readonly recent: Set<number>; readonly earlier: Set<number> | undefined }>();
-  /** The large answers that are on their way, by peer and id of the call, oldest first. */
+  /** The large responses that are in transit, by peer and call id, oldest first. */
   readonly #responses = new Map<string, Transfer>();
-  /** One for each open connection. */
+  /** The write permits of each open connection. */
   readonly #permits = new Map<NodeName, WritePermits>();
   #lastId: number;
   /** The number of calls from peers that this node is executing. */
   #executing = 0;
 
   /**
-   * `firstId` is random, so that late answers to calls from before a restart match no new call. `epoch` returns the number of the current
-   * phase of the layout, or 0 if the layout was never changed online. Each call carries it, because the peer may be in another phase.
+   * `firstId` is random, so that late responses to calls from before a restart match no new call. `epoch`
+   * returns the number of the layout's current phase, or 0 if the layout was never changed online. Each
+   * call carries the epoch, because the peer may be in another phase.
    */
   constructor(
     links: Links,
@@ -168,14 +168,14 @@ export class Calls {
     return this.#pending.size;
   }
 
-  /** Whether a call of a peer is being executed here. */
+  /** Whether this node is executing a peer's call. */
   get isWorking(): boolean {
     return this.#executing > 0;
   }
 
   /**
-   * Sends a call to a peer, and resolves with the peer's result. A number as `timeout` is a limit in ms for all of it.
-   * @throws CallFailed if no answer came; MeridianError if the peer answered with an error
+   * Sends a call to a peer, and resolves with the peer's result. A numeric `timeout` is a fixed limit in ms for the whole call.
+   * @throws CallFailed if no response arrived; MeridianError if the peer responded with an error
    */
   async call<Result>(
     to: NodeName,
@@ -276,13 +276,16 @@ export class Calls {
       if (to !== node) continue;
       const wasSent = !transfer?.cancel();
       const fail = (): void => this.#settle(id)?.reject(new CallFailed(reason, wasSent));
-      // The peer may be running, and not know yet that the connection is gone.
+      // The peer may still be running, unaware that the connection is gone.
       if (hasPermit && wasSent) this.#clock.timer(SUSPECT_MS, fail);
       else fail();
     }
   }
 
-  /** For a peer that has sent nothing for `SUSPECT_MS`. Fails the calls that have waited as long, to spare them the full timeout. */
+  /**
+   * Called for a peer that has sent nothing for `SUSPECT_MS`. Fails the calls that have waited at least
+   * that long, instead of letting them run into their full timeout.
+   */
   giveUp(node: NodeName): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [id, { to, sentAtMs }] of this.#pending) {
@@ -316,8 +319,8 @@ export class Calls {
 
   onRequest(from: NodeName, request: Request): void {
     const [, id, , timeoutMs, call] = request;
-    // Ignore a duplicate of a forwarded write. Executing it again would overwrite whatever was written in between.
-    // The same goes for Paxos: the refusal of an offer must prove that the replica has not accepted it before.
+    // Ignore a duplicate of a forwarded write. Executing it again would overwrite whatever was written in between. The same
+    // applies to Paxos: the rejection of a proposal must prove that the replica has not accepted it before.
     if ((isForwardedWrite(call) || call[KIND] === REGISTER) && this.#isRepeat(from, id)) return;
     const untilMs = this.#clock.monotonicMs() + timeoutMs;
     const traffic = trafficOfCall(call);
@@ -333,14 +336,14 @@ export class Calls {
       },
       (error: unknown) => {
         this.#executing--;
-        // The write may still wait for the disk.
+        // End the permit, because the write may still be waiting for the disk.
         permit?.end();
         this.#sendResponse(from, [RESPONSE, id, failureOf(error), null], traffic, untilMs);
       },
     );
   }
 
-  /** The caller has given up. */
+  /** Cancels the response to a call that the caller has abandoned. */
   onCancel(from: NodeName, id: number): void {
     this.#responses.get(`${from} ${id}`)?.cancel();
   }
@@ -355,7 +358,7 @@ export class Calls {
     for (const [name, { isMoving }] of this.#responses) if (!isMoving) this.#responses.delete(name);
   }
 
-  /** Sends an answer, and retries until the link takes it, the peer disconnects, or the call has timed out. */
+  /** Sends a response, and retries until the link accepts it, the peer disconnects, or the call has timed out. */
   #sendResponse(to: NodeName, response: CallResponse, traffic: Traffic, untilMs: number): void {
     if (this.#trySend(to, response, traffic) || !this.#links.isUp(to) || this.#clock.monotonicMs() >= untilMs) return;
     this.#clock.timer(RESEND_MS, () => this.#sendResponse(to, response, traffic, untilMs));

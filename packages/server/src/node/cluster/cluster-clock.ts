@@ -6,11 +6,10 @@ import type { Peers } from './peers.ts';
 const ERROR_MS_MAX = 1_000;
 
 /**
- * The cluster's wall clock: the median of all nodes' clocks. It is used for every time that nodes must agree on, such as when a value was
- * written and when it expires. So a single clock that is an hour off has no effect.
- *
- * Each ping carries its sender's time. That is kept as an offset from this node's monotonic clock, so it stays valid while the sender is
- * cut off.
+ * The cluster's wall clock: the median of all nodes' clocks. It is used for every timestamp that nodes must agree on, such as
+ * when a value was written and when it expires. So a single clock that is an hour off has no effect.
+ * Each ping carries its sender's time. That time is kept as an offset from this node's monotonic
+ * clock, so it stays valid while the sender is unreachable.
  */
 export class ClusterClock implements WallClock {
   readonly #clock: Clock;
@@ -19,8 +18,8 @@ export class ClusterClock implements WallClock {
   readonly #rough = new Set<Peer>();
   #knownCount = 0;
   /**
-   * The two middle clocks among the peers, as offsets from this node's monotonic clock. They give the median of all nodes' clocks: it is
-   * this node's own clock if that lies between the two, and otherwise the nearer of them.
+   * The two middle clocks among the peers, as offsets from this node's monotonic clock. They determine the median of all
+   * nodes' clocks: this node's own clock if it is between the two, and otherwise the nearer of the two.
    */
   #lowestAheadMs = Number.NEGATIVE_INFINITY;
   #highestAheadMs = Number.POSITIVE_INFINITY;
@@ -58,8 +57,9 @@ export class ClusterClock implements WallClock {
   }
 
   /**
-   * After a sleep, the estimates are behind by its length, so any later time in a ping is better. Until one comes, the cluster's time is
-   * behind too. Following the own clock instead would let one clock that is set ahead end all values.
+   * After the machine was suspended, the estimates are behind by the length of the suspension, so any later
+   * time in a ping is better. Until a ping arrives, the cluster's time is behind too. Following the local
+   * clock instead would let a single clock that is set ahead expire all values.
    */
   onWake(): void {
     for (const peer of this.#peers.all()) this.#rough.add(peer);
@@ -68,11 +68,11 @@ export class ClusterClock implements WallClock {
   /** Updates the estimate of a peer's clock. `wallMs` is the time at which the peer sent the ping, by its own clock. */
   onPing(peer: Peer, wallMs: number): void {
     const nowMs = this.#clock.monotonicMs();
-    // Estimate the ping's travel time from the shortest round trip, because the average is inflated by answers that waited while this
-    // process was paused.
+    // Estimate the ping's travel time from the shortest round trip, because the average is inflated by
+    // responses that waited while this process was paused.
     const { nearestRttMs = 0 } = peer;
-    // The ping may have been delayed, in this process or on a blocked link. So trust its time only if the peer has recently answered a ping
-    // of this node.
+    // The ping may have been delayed, in this process or on a blocked link. So trust its time only if the
+    // peer has recently responded to a ping from this node.
     const isFresh = nowMs - peer.ackedPingSentAtMs <= ERROR_MS_MAX + nearestRttMs;
     const clockAheadMs = wallMs + nearestRttMs / 2 - nowMs;
     // Use a possibly delayed ping only if there is no better measurement. A delay makes a clock look slow, so keep the highest estimate.

@@ -7,26 +7,29 @@ import type { Lane, TransportHandler } from '../../ports/transport.ts';
 import type { Membership } from './membership.ts';
 import { WrappedTransport } from './wrapped-transport.ts';
 
-/** How many messages of a peer are kept until it is admitted. Further ones are dropped, which the protocol tolerates. */
+/**
+ * The number of messages that are buffered per peer until the peer is admitted. Further messages are
+ * dropped, which the protocol tolerates.
+ */
 const HELD_MAX = 256;
 
-/** A connection whose incoming messages do not reach the node. */
+/** A connection whose incoming messages are not delivered to the node. */
 interface Unadmitted {
   readonly held: Message[];
-  /** Whether the node was told that the connection is up, and may send on it. */
+  /** Whether the node has been notified that the connection is up, and may send on it. */
   isUp: boolean;
 }
 
-/** What a peer has reported before this node's start. */
+/** What a peer reported before this node finished starting. */
 interface EarlyReport {
   readonly storeId: StoreId | undefined;
   readonly reachesStore: boolean;
 }
 
 /**
- * A transport that passes on no message of a peer whose store belongs to another cluster. Each connection begins with an ORIGIN message in
- * both directions, which `Membership` judges. A node may send before that verdict, because the gate at the other end holds its messages.
- * So the check adds no round trip.
+ * A transport that drops all messages from a peer whose store belongs to another cluster. Each connection starts with
+ * an ORIGIN message in both directions, which `Membership` evaluates. A node may send before that verdict, because
+ * the gate at the other end buffers its messages. So the check adds no round trip.
  */
 export class ClusterGate extends WrappedTransport {
   /** Kept when a connection ends, because peers replace connections on which this node is silent. */
@@ -38,7 +41,7 @@ export class ClusterGate extends WrappedTransport {
   readonly #versions = new Map<NodeName, number>();
   readonly #unadmitted = new Map<NodeName, Unadmitted>();
 
-  /** Call it before any other method. */
+  /** Must be called before any other method. */
   setMembership(membership: Membership): void {
     this.#membership = membership;
   }
@@ -74,7 +77,7 @@ export class ClusterGate extends WrappedTransport {
     return this.listen();
   }
 
-  /** Asks again where an ORIGIN message may have been lost. */
+  /** Requests the origin again from peers whose ORIGIN message may have been lost. */
   onTick(): void {
     this.#review();
     for (const node of this.#unadmitted.keys()) this.#sendOrigin(node, true);
@@ -123,7 +126,7 @@ export class ClusterGate extends WrappedTransport {
         reachesStore: message[PING_FIELD.isServing],
       });
     if (this.#supportsOrigin(from) || (message[KIND] !== HELLO && message[KIND] !== PING)) return;
-    // A greeting has these fields in the same places.
+    // A hello has these fields at the same positions as a ping.
     const [storeId, claims] = [message[PING_FIELD.storeId], message[PING_FIELD.claims]];
     this.#onOrigin(from, this.#membership.originOfOlderRelease([storeId, ...claims.map(([id]) => id)]));
   }

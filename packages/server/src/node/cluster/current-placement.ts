@@ -16,13 +16,13 @@ const NO_RING = { stores: [], tokens: [] } as const;
 export class CurrentPlacement extends PlacementTable {
   readonly #hash: Hash64;
   /**
-   * The table that answers lookups of regions, stores and nodes by name. During a change of the layout it lists those of both layouts, and
-   * has no hash rings, so it cannot be used to find a key's replicas.
+   * The table for looking up regions, stores and nodes by name. During a layout change it lists those of
+   * both layouts, and has no hash rings, so it cannot be used to find a key's replicas.
    */
   #named: PlacementTable;
-  /** The table that maps keys to replicas. It is `undefined` during a change of the layout, when the field `change` is used instead. */
+  /** The table that maps keys to replicas. It is `undefined` during a layout change, when `change` is used instead. */
   #stable: PlacementTable | undefined;
-  /** Maps keys to their old and new replicas during a change of the layout. `undefined` at all other times. */
+  /** Maps keys to their old and new replicas during a layout change. `undefined` at all other times. */
   change: ChangingPlacement | undefined;
   /** Caches the tables of the old and the new layout, keyed by the JSON of their regions. */
   #tables = new Map<string, PlacementTable>();
@@ -61,7 +61,7 @@ export class CurrentPlacement extends PlacementTable {
     return this.#stable?.replicas(placement, partition) ?? this.change!.replicas({ placement }, partition);
   }
 
-  /** Whether the store gets the writes of a partition. */
+  /** Whether the store receives the writes of a partition. */
   override hosts(store: StoreName, placement: Placement, partition: Partition): boolean {
     return this.#stable?.hosts(store, placement, partition) ?? this.change!.hosts(store, { placement }, partition);
   }

@@ -1,24 +1,24 @@
-/** How well a node, its disk or a link delivers. A higher grade is worse. */
+/** How well a component (a node, its disk or a link) performs. A higher grade is worse. */
 export type Grade = typeof WELL | typeof SLOW | typeof VERY_SLOW | typeof AWAY;
 
 export const WELL = 0;
-/** Its work goes to others, wherever that changes nothing but the speed. */
+/** The component's work is routed to others wherever that affects only speed. */
 export const SLOW = 1;
-/** It is the last choice, even after a replica in another region, which may lack the latest writes. */
+/** The component is the last choice, even after a replica in another region, which may lack the latest writes. */
 export const VERY_SLOW = 2;
-/** It is down, has missed a ping, or says that it does not serve. */
+/** The component is down, has missed a ping, or reports that it is not serving. */
 export const AWAY = 3;
 
-/** A part that adds this much is slower than the way to another continent. */
+/** A component that adds this much latency is slower than a trip to another continent. */
 const VERY_SLOW_MS = 300;
-/** A part is doubted once it has so many strikes within so many ticks, and stays so with one less. */
+/** A component is downgraded once it has this many strikes within this many ticks, and stays downgraded with one strike fewer. */
 const STRIKES = 4;
 const WINDOW_TICKS = 24;
-/** So a single outage raises no doubt, and a second one does. */
+/** With this weight, a single outage does not downgrade a component, but a second outage does. */
 const OUTAGE_STRIKES = 2;
-/** The shortest time without a strike after which a part is trusted again. */
+/** The minimum time without a strike after which a component is trusted again. */
 const STABLE_TICKS = 5;
-/** Operators hear of trouble that has gone on for so long after it was noticed. */
+/** A problem is reported to operators once it has lasted this long after being detected. */
 const LASTING_TICKS = 10;
 
 export function worse(one: Grade, other: Grade): Grade {
@@ -30,7 +30,10 @@ export function gradeIn(sent: number): Grade {
   return Math.min(sent, VERY_SLOW) as Grade;
 }
 
-/** Grades one part by what it has delivered in the last seconds. It measures time in ticks, which stand still while this process does. */
+/**
+ * Grades one component by its performance in the last few seconds. Time is measured in ticks, which do
+ * not advance while this process is paused.
+ */
 export class Grading {
   readonly #slowMs: number;
   readonly #slow = new StrikeCounter();
@@ -51,7 +54,7 @@ export class Grading {
     return this.grade !== WELL && this.#slow.lastedTicks >= LASTING_TICKS;
   }
 
-  /** `delayMs` is how much longer than it should the part has taken since the last tick. Two `outages` raise a doubt at once. */
+  /** `delayMs` is the component's excess latency since the last tick. Two `outages` downgrade it immediately. */
   onTick(delayMs: number, outages = 0): void {
     this.#tick += 1;
     const strikes = Math.min(outages * OUTAGE_STRIKES, STRIKES) || 1;
@@ -73,7 +76,8 @@ class StrikeCounter {
     if (strikes.length < (isRaised ? STRIKES - 1 : STRIKES)) return;
     if (!isRaised) this.#sinceTick = tick;
     this.lastedTicks = tick - this.#sinceTick;
-    // A part that comes and goes must stay well for clearly longer than it has between its strikes. One stray strike shows no such pattern.
+    // A flapping component must stay healthy for clearly longer than the gaps between its strikes. A
+    // single stray strike does not indicate flapping.
     const gaps = strikes.map((at, place) => at - (strikes[place - 1] ?? at)).sort((one, other) => other - one);
     const gap = gaps[count >= OUTAGE_STRIKES ? 0 : 1] ?? 0;
     this.untilTick = Math.max(this.untilTick, tick + Math.max(STABLE_TICKS, 3 * gap));

@@ -22,17 +22,17 @@ export type CallHandler<Asked extends Call = Call> = (
   deadline: Deadline,
 ) => Promise<unknown>;
 
-/** How a subsystem answers the calls of peers, by their kind. A failure is returned to the caller with its error code. */
+/** A subsystem's handlers for peers' calls, by call kind. A failure is returned to the caller with its error code. */
 export type CallHandlers<Kinds extends CallKind = CallKind> = {
   readonly [Kind in Kinds]: CallHandler<Extract<Call, { readonly [KIND]: Kind }>>;
 };
 
-/** These messages end in the links or in the transport. */
+/** These messages are consumed by the links or by the transport. */
 type OfLinks = typeof FRAGMENT | typeof MARK | typeof MARK_SEEN | typeof BACKLOG | typeof ECHO | typeof ORIGIN;
 
 export type MessageHandler<Sent extends Message = Message> = (message: Sent, peer: Peer) => void;
 
-/** What a subsystem does with the messages of peers, by their kind. */
+/** A subsystem's handlers for peers' messages, by message kind. */
 export type MessageHandlers<Kinds extends MessageKind = Exclude<MessageKind, OfLinks>> = {
   readonly [Kind in Kinds]: MessageHandler<Extract<Message, { readonly [KIND]: Kind }>>;
 };

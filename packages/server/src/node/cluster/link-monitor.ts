@@ -1,12 +1,15 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { Grading } from './grade.ts';
 
-/** An answer that is this late has met a lost packet or a starved process. The queue of a full link is shorter. */
+/** A response that is this late indicates a lost packet or a CPU-starved process. The queueing delay of a saturated link is shorter. */
 export const LATE_MS = 100;
-/** Between regions, the shortest of so many round trips counts as the distance. So a route that has become longer is soon no trouble. */
+/**
+ * Between regions, the shortest of this many round trips is the baseline. So a route that has become
+ * longer soon stops counting as a problem.
+ */
 const ROUND_TRIPS_KEPT = 12;
 
-/** Grades the way to a peer and back: by late answers to pings, by outages, and by bulk data that stands still. */
+/** Grades the round trip to a peer, by late ping responses, outages, and stalled bulk data. */
 export class LinkMonitor {
   grading = new Grading(LATE_MS);
   readonly #isFar: boolean;
@@ -20,7 +23,7 @@ export class LinkMonitor {
     this.#isFar = isFar;
   }
 
-  /** Of the latest round trips. */
+  /** The shortest of the latest round trips. */
   get shortestMs(): number {
     return Math.min(...this.#roundTripsMs);
   }
@@ -30,17 +33,17 @@ export class LinkMonitor {
     this.#isNewConnection = true;
   }
 
-  /** The end of a connection is an outage even if no tick has seen it work. */
+  /** A closed connection counts as an outage even if no tick has observed it working. */
   onDown(): void {
     this.#wasWorking ||= this.#isNewConnection;
   }
 
-  /** Forgets what has happened since the last tick, as for a peer that has announced its stop. */
+  /** Discards what has happened since the last tick, such as for a peer that has announced its shutdown. */
   excuse(): void {
     [this.#wasWorking, this.#lateMs] = [false, 0];
   }
 
-  /** A way that the transport has just tried and chosen does not inherit the strikes of the former one. */
+  /** A route that the transport has just probed and chosen does not inherit the strikes of the previous route. */
   onRoute(via: NodeName | null): void {
     if (via === this.#via) return;
     this.#via = via;

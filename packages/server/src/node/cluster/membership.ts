@@ -17,9 +17,12 @@ import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 import type { Rejections } from './rejections.ts';
 
-/** How long the report of another cluster's use outlasts the last sign of it, so that monitoring sees it. */
+/** How long the report that another cluster has used the database persists after the last sign of that use, so that monitoring sees it. */
 const FOREIGN_USE_MS = 300_000;
-/** The note with the name of the store's cluster. Stores of release 0.2.0 lack it, and releases before 0.9.0 overwrite it at each start. */
+/**
+ * The metadata entry with the name of the store's cluster. Stores of release 0.2.0 lack it, and
+ * releases before 0.9.0 overwrite it at each start.
+ */
 export const CLUSTER_ENTRY = 'cluster';
 const FORMER_NAMES_ENTRY = 'former-cluster-names';
 
@@ -30,17 +33,23 @@ interface Dependencies {
   readonly rejections: Rejections;
   readonly layout: KnownLayout;
   readonly isNeverBootstrapped: () => boolean;
-  /** Whether a store takes the file's cluster name if all others are blank, as it does in releases before 0.9.0. */
+  /**
+   * Whether a store adopts the cluster file's name if all other stores are blank (have never joined a
+   * cluster), as in releases before 0.9.0.
+   */
   readonly blanksConfirmRename: boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** Keeps the identity of the cluster to which this node's store belongs, and compares it with those of the connected peers. */
+/** Maintains the identity of the cluster to which this node's store belongs, and compares it with the identities of the connected peers. */
 export class Membership {
-  /** The store remembers another cluster name than the file has, and no peer has confirmed a rename. The node must not use it yet. */
+  /**
+   * The store has recorded a different cluster name than the cluster file has, and no peer has confirmed
+   * a rename. The node must not use the store yet.
+   */
   isUnconfirmed = false;
-  /** Peers belong to another cluster, and this node is probably the one with the wrong store. */
+  /** Peers belong to another cluster, and it is probably this node that has the wrong store. */
   isOutvoted = false;
   readonly #dependencies: Dependencies;
   readonly #origins = new Map<NodeName, StoreOrigin>();
@@ -67,7 +76,10 @@ export class Membership {
     };
   }
 
-  /** Call it once the catalog is loaded. If the store then `isUnconfirmed`, `onConfirmed` is called when that ends. It must not reject. */
+  /**
+   * Call this once the catalog is loaded. If the store then `isUnconfirmed`, `onConfirmed` is called
+   * when it is confirmed. `onConfirmed` must not reject.
+   */
   start(onConfirmed: () => Promise<void>): void {
     const { nameInFile, layout, log } = this.#dependencies;
     if (this.#isBlank) this.#identity = { id: null, name: nameInFile, formerNames: [] };
@@ -81,7 +93,7 @@ export class Membership {
       );
   }
 
-  /** Resolves when the node has finished its start. */
+  /** Resolves when the node has finished starting. */
   async confirm(): Promise<void> {
     if (!this.isUnconfirmed) return;
     this.isUnconfirmed = false;
@@ -90,7 +102,7 @@ export class Membership {
     this.#isResuming = false;
   }
 
-  /** Whether the node must reject requests. After a confirmation, that lasts until it has finished its start. */
+  /** Whether the node must reject requests. After a confirmation, that lasts until the node has finished starting. */
   get isBarred(): boolean {
     return this.isUnconfirmed || this.#isResuming || this.isOutvoted;
   }
@@ -117,14 +129,14 @@ export class Membership {
     };
   }
 
-  /** Such a node tells no origin, but has stored the name in its cluster file. */
+  /** A node of an older release sends no origin, but has stored the name that is in its cluster file. */
   originOfOlderRelease(storeIds: readonly StoreId[]): StoreOrigin {
     return { id: null, name: this.#dependencies.nameInFile, formerNames: [], isBlank: false, storeIds };
   }
 
   meet(node: NodeName, origin: StoreOrigin): void {
     const { store, peers } = this.#dependencies;
-    // That node waits to hear whether this one still reaches its database, which an idle node would not check.
+    // That node is waiting to learn whether this node still reaches its database, which an idle node would not check.
     if (origin.storeIds[0] !== store.id && peers.sharingStore().some((peer) => peer.node === node))
       store.shared?.refresh().catch(() => undefined);
     this.#origins.set(node, origin);
@@ -136,7 +148,7 @@ export class Membership {
     this.#foreign.delete(node);
   }
 
-  /** Lets a node that waits for confirmation report why its peers do not connect. */
+  /** Lets a node that is waiting for confirmation report why its peers do not connect. */
   onRejected(node: NodeName, rejection: ConnectionRejection | undefined): void {
     const peer = this.#dependencies.peers.get(node);
     if (peer) this.#dependencies.rejections.record(peer, rejection);
@@ -154,12 +166,15 @@ export class Membership {
     return storeCount(witnesses.filter(({ node }) => this.verdictOn(node) === 'same')) === storeCount(witnesses);
   }
 
-  /** Draws the conclusions from what is known now. Returns whether the identity has changed, so that the peers must be told. */
+  /**
+   * Re-evaluates the membership from the current information. Returns whether the identity has changed,
+   * so that the peers must be notified.
+   */
   update(): boolean {
     const { blanksConfirmRename, layout, nameInFile } = this.#dependencies;
     if (this.id === null && layout.clusterId) this.#identity = { ...this.#identity, id: layout.clusterId };
     const mayRename = blanksConfirmRename || !this.isUnconfirmed;
-    // A majority would not do: two wrong disks of three would take this cluster's name.
+    // A majority would not be enough: two wrong disks out of three would adopt this cluster's name.
     if (this.hasOtherName && mayRename && this.isUnanimous) this.#identity = renamed(this.#identity, nameInFile);
     const text = JSON.stringify([this.#isBlank, this.id, this.#identity.name, this.#identity.formerNames]);
     const isChanged = text !== this.#announced;
@@ -172,7 +187,7 @@ export class Membership {
     return isChanged;
   }
 
-  /** This store's cluster, and the one in which its node runs. */
+  /** Describes this store's cluster, and the cluster in which its node runs. */
   bothClusters(): string {
     const { nameInFile } = this.#dependencies;
     const other = [...this.#foreign.values()].find(({ name }) => name === nameInFile);
@@ -185,8 +200,8 @@ export class Membership {
   }
 
   /**
-   * If a node of another cluster has got past the database's check, only the name that it stores there reveals it. `#save` restores the
-   * name, and that node replaces it again for as long as it runs.
+   * If a node of another cluster has bypassed the database's check, only the name that it stores there reveals it.
+   * `#save` restores the name, and that node overwrites it again for as long as it runs.
    */
   #checkStoredName(): void {
     const { store, nameInFile, clock, log } = this.#dependencies;
@@ -224,7 +239,10 @@ export class Membership {
     this.#foreign.set(node, origin);
   }
 
-  /** A blank store does not follow a single store that contradicts the cluster file. It waits for a second opinion. */
+  /**
+   * A blank store does not adopt the cluster name of a single store that contradicts the cluster file.
+   * It waits until a second store agrees.
+   */
   #isDoubtful({ name }: StoreOrigin): boolean {
     if (name === this.#dependencies.nameInFile || !this.#isBlank) return false;
     return storeCount(this.#witnesses().filter(({ node }) => this.#origins.get(node)?.name === name)) < 2;
@@ -239,7 +257,7 @@ export class Membership {
         ({ node }) => this.verdictOn(node) === 'same' && !(this.hasOtherName && this.#origins.get(node)?.isBlank),
       ),
     );
-    // A store that contradicts its own cluster file is no evidence against this one.
+    // A store that contradicts its own cluster file is no evidence against this store.
     const against = storeCount(
       witnesses.filter(({ node }) => this.#foreign.get(node)?.name === this.#dependencies.nameInFile),
     );
@@ -247,7 +265,10 @@ export class Membership {
     this.isOutvoted = against > (this.hasOtherName || !this.#hasMetWitness ? 0 : agreeing + 1);
   }
 
-  /** The peers that can vouch for this store. Nodes that share it may share the mistake, so they count only if it is the only store. */
+  /**
+   * The peers that can vouch for this store. Nodes that share the store may share the mistake, so they
+   * count only if it is the only store.
+   */
   #witnesses(): readonly Peer[] {
     const { peers, layout } = this.#dependencies;
     const others = peers.otherStores().flatMap(([name, nodes]) => (layout.isRetiredAndAway(name) ? [] : nodes));
@@ -261,12 +282,12 @@ export class Membership {
     const metadata = new Map<string, string>();
     if (id !== null && store.metadataEntry(CLUSTER_ID_METADATA) === undefined) metadata.set(CLUSTER_ID_METADATA, id);
     if (formerNames.some((former) => !stored.includes(former))) metadata.set(FORMER_NAMES_ENTRY, formerNames.join(' '));
-    // Another node of a shared store may have renamed it, which this one must not undo.
+    // Another node of a shared store may have renamed the cluster, which this node must not undo.
     const isOutdated = this.hasOtherName && stored.includes(name) && !metadata.has(FORMER_NAMES_ENTRY);
     if (store.metadataEntry(CLUSTER_ENTRY) !== name && !isOutdated) metadata.set(CLUSTER_ENTRY, name);
     if (metadata.size === 0 || this.#isSaving) return;
     this.#isSaving = true;
-    // After a failure, as on a full disk, the next tick tries again.
+    // After a failure, such as on a full disk, the next tick retries.
     const end = (): void => {
       this.#isSaving = false;
     };

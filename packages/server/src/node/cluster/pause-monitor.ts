@@ -2,14 +2,14 @@ import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { PING_MS } from '../runtime/limits.ts';
 import type { Grading } from './grade.ts';
 
-/** Each sample is taken this much later in its tick than the one before. */
+/** Each sample is taken this much later in its tick than the previous sample. */
 const STEP_MS = 191;
-/** A late tick counts as one outage for each full second. So after a long pause, a node does not take its work back at once. */
+/** A late tick counts as one outage per full second. So after a long pause, a node does not get its work back immediately. */
 const OUTAGE_MS = 1_000;
 
 /**
- * Grades this node's processor by how late a timer fires. The ticks and pings themselves can miss a limit on processor time, because they
- * fall into step with it.
+ * Grades this node's CPU by how late a timer fires. The ticks and pings themselves can miss CPU
+ * throttling, because they become synchronized with it.
  */
 export class PauseMonitor {
   readonly #clock: Clock;

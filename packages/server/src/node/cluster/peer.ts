@@ -17,7 +17,7 @@ import { type Grade, WELL } from './grade.ts';
 import { LinkMonitor } from './link-monitor.ts';
 import { NoticeCount } from './notice-count.ts';
 
-/** What this node knows about one other node: its connection, its distance, and the state of its store as it last reported it. */
+/** What this node knows about one other node: its connection, its latency, and the last reported state of its store. */
 export class Peer {
   readonly node: NodeName;
   readonly region: RegionName;
@@ -31,20 +31,20 @@ export class Peer {
   slowLinks: readonly NodeName[] = [];
   /** The monotonic time of the last sign that the peer's store may decide any key without announcing it, or is deciding one. */
   decidingAtMs = Number.NEGATIVE_INFINITY;
-  /** The state in its last ping. */
+  /** The state in the peer's last ping. */
   state: string | undefined;
-  /** The problems that the peer reports for operators, as `problemsOf` words them. */
+  /** The problems that the peer reports for operators, as formatted by `problemsOf`. */
   problems: readonly string[] = [];
   warnings: readonly string[] = [];
   troubledLinks: AnnouncedLinks = [];
-  /** The reason why the peer refuses connections from this node, if it does. */
+  /** The reason why the peer rejects connections from this node, if it does. */
   rejection: ConnectionRejection | undefined;
   lastMessageAtMs = Number.NEGATIVE_INFINITY;
-  /** When the peer's last message arrived, on a clock that stands still while this process is paused (see `Peers`). */
+  /** When the peer's last message arrived, on a clock that does not advance while this process is paused (see `Peers`). */
   receivedAtMs = Number.NEGATIVE_INFINITY;
-  /** When the peer last proved that it receives this node's messages, on the same clock as `heardAtMs`. `undefined` before it connected. */
+  /** When the peer last proved that it receives this node's messages, on the same clock as `receivedAtMs`. `undefined` before it connected. */
   lastReplyAtMs: number | undefined;
-  /** The smoothed round trip; `undefined` until the first answer to a ping. */
+  /** The smoothed round-trip time. `undefined` until the first response to a ping. */
   rttMs: number | undefined;
   /** The shortest recent round trip. It measures the network distance, without delays from load at either end. */
   nearestRttMs: number | undefined;
@@ -53,77 +53,80 @@ export class Peer {
   isBootstrapped = false;
   /** The id of the peer's store, if the peer reports that the store was retired and is back with a disk that has never been bootstrapped. */
   neverBootstrappedAs: StoreId | undefined;
-  /** Whether the peer's last ping said that its store is being bootstrapped onto an empty disk, or after damage. */
+  /** Whether the peer's last ping reported that its store is being bootstrapped onto an empty disk, or after corruption. */
   lacksFormerData = false;
   /** `Bootstrap.rollback` of the peer's store, as of its last ping. */
   rollback: AnnouncedRollback | undefined;
-  /** How often the peer has reported that its store is being bootstrapped. */
+  /** The number of times that the peer has reported that its store is being bootstrapped. */
   bootstrappingReports = 0;
   /** Whether the peer can reach its own store. A node may be up, but cut off from its database or waiting for a stalled disk. */
   isServing = true;
-  /** Whether it does not serve only because it is stopping. */
+  /** Whether the only reason that the peer is not serving is that it is stopping. */
   isLeaving = false;
   /** Whether the peer's store is a database, which may have a cache. */
   isStoreShared = false;
-  /** What a node of this store last confirmed, with the times on this node's clock. */
+  /** The unused database timeline that a node of this store last confirmed, with the times on this node's clock. */
   unusedTimeline: (Omit<UnusedTimeline, 'abandon' | 'timeline'> & Pick<Timeline, 'number' | 'system'>) | undefined;
   /** See `StreamSender.deliveredTo`. It refers to `storeId`. */
   deliveredTo = NO_SEQUENCE;
   applied: VersionVector = EMPTY_VECTOR;
   /**
-   * The expiry promise of the peer's store: it will not prolong values that had expired by this time (`ExpiryPromise.pastMs`). This field,
-   * `sequence` and `applied` are always taken from one message of the peer.
+   * The expiry promise of the peer's store: it will not extend the TTL of values that had expired by this time
+   * (`ExpiryPromise.pastMs`). This field, `sequence` and `applied` always come from the same message of the peer.
    */
   promisedPastMs = 0;
   /**
-   * The monotonic time at which this node sent the latest ping that the peer has answered. Any message that arrives after that answer was
-   * sent after this time.
+   * The monotonic time at which this node sent the latest ping to which the peer has responded. Any
+   * message that arrives after that response was sent after this time.
    */
   ackedPingSentAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * How recent the peer's last report is: the peer read its `sequence` no earlier than this, on this node's monotonic clock. The time of
-   * the report's arrival would be too optimistic, because messages may be delayed.
+   * How recent the peer's last report is: the peer read its `sequence` no earlier than this, on this node's monotonic
+   * clock. The report's arrival time would be too optimistic, because messages may be delayed.
    */
   reportedAtMs = Number.NEGATIVE_INFINITY;
   /** The monotonic time as of which this store is known to have every write of the peer's store. `undefined` if none is known. */
   freshAtMs: number | undefined;
-  /** Since when `freshAtMs` has kept up with the peer's pings. */
+  /** The time since which `freshAtMs` has kept up with the peer's pings. */
   freshSinceMs?: number | undefined;
-  /** The monotonic time of the last sign that the peer's store decides keys in place of this one (`node/eventual/handover.ts`). */
+  /** The monotonic time of the last sign that the peer's store decides keys in place of this store (`node/eventual/handover.ts`). */
   rivalAtMs = Number.NEGATIVE_INFINITY;
   /** The monotonic time at which the peer last connected. */
   upAtMs = Number.NEGATIVE_INFINITY;
   /**
    * The monotonic time as of which this store is known to have every chosen register value of the peer's store. It can lag behind
-   * `freshAtMs`, the same time for other writes, because replication may send a value up to `UNFLAGGED_MS` after consensus chose it. So a
-   * store that has merged the peer's whole replication stream may still lack the value.
+   * `freshAtMs`, the equivalent for other writes, because replication may send a value up to `UNFLAGGED_MS` after consensus chose
+   * it. So a store that has merged the peer's whole replication stream may still lack the value.
    */
   registersFreshAtMs: number | undefined;
-  /** Whether the peer has recently had a value chosen that it could not announce (`Peers.onUntold`), or whose notice was lost. */
+  /** Whether the peer has recently had a value chosen that it could not announce (`Peers.onUnannounced`), or whose notice was lost. */
   hasUnannounced = false;
-  /** Whether this node may have missed a notice of the peer, and the peer has not reported since that it replicates all chosen values. */
+  /**
+   * Whether this node may have missed one of the peer's notices, and the peer has not since reported
+   * that it replicates all chosen values.
+   */
   mayLackNotices = false;
-  /** Counts the notices of chosen values between the two nodes. Each connection has its own. */
+  /** Counts the notices of chosen values between the two nodes. Each connection has its own count. */
   notices = new NoticeCount();
   unstreamed: Unstreamed = ALL_STREAMED;
   /** The offset of the peer's wall clock from this node's monotonic clock, for `ClusterClock`. `undefined` before its first ping. */
   clockAheadMs: number | undefined;
   /** The protocol version of the connection to the peer. `undefined` until it has connected. */
   protocol: number | undefined;
-  /** The versions of the peer's program and store. `undefined` until a ping brings them. */
+  /** The versions of the peer's program and store. `undefined` until a ping reports them. */
   versions: PeerVersions | undefined;
-  /** What the peer reports about its cluster file and the stores that it reaches. `undefined` until a ping brings it. */
+  /** What the peer reports about its cluster file and the stores that it reaches. `undefined` until a ping reports it. */
   layout: PeerLayout | undefined;
   /**
-   * Whether the peer and this node both place keys by their cluster files, and these differ. They then treat each other as down, because
-   * they would count different replicas as a majority, and leave the wrong keys out of their streams.
+   * Whether the peer and this node both place keys by their cluster files, and the files differ. The nodes then treat each other
+   * as down, because they would count different replicas as a majority, and omit the wrong keys from their streams.
    */
   hasDifferentPlacement = false;
-  /** Whether its disk, or this node's, was given up as lost. The two then exchange nothing but pings. */
+  /** Whether the peer's disk, or this node's, was declared lost. The two nodes then exchange only pings. */
   isFenced = false;
-  /** How far the peer's store has got in an online change of the layout. */
+  /** The progress of the peer's store in an online layout change. */
   progress: LayoutProgress = NO_PROGRESS;
-  /** How many keys and bytes the peer's store has received in the current change of the layout. */
+  /** The keys and bytes that the peer's store has received in the current layout change. */
   copied: Size = ZERO_SIZE;
 
   constructor({ name, region, store, http }: LayoutNode, isFar: boolean) {
@@ -135,31 +138,32 @@ export class Peer {
   }
 }
 
-/** What a peer has last said of itself (`Standing`), and of its link to this node. */
+/** The grades that a peer last reported for itself (`Standing`), and for its link to this node. */
 export interface ReportedGrades {
   readonly commitMs: number;
   readonly disk: Grade;
   readonly links: Grade;
   readonly link: Grade;
-  /** Whether the trouble of the link has gone on for a while. */
+  /** Whether the link's problem has persisted for a while. */
   readonly isLasting: boolean;
 }
 
 export const ALL_WELL: ReportedGrades = { commitMs: 0, disk: WELL, links: WELL, link: WELL, isLasting: false };
 
 /**
- * Whether stores may differ in a way that no replication stream fixes, as far as one node knows. A store's claims then prove too little.
+ * Whether, as far as one node knows, stores may differ in a way that no replication stream fixes. A
+ * store's claims are then not sufficient proof that it is up to date.
  */
 export interface Unstreamed {
-  /** A comparison is pending, or an import is under way. */
+  /** A comparison is pending, or an import is in progress. */
   readonly records: boolean;
-  /** A chosen value has not been flagged in time. */
+  /** A chosen value has not been flagged for replication in time. */
   readonly registers: boolean;
 }
 
 const ALL_STREAMED: Unstreamed = { records: false, registers: false };
 
-/** How far a store has got in an online change of the layout. */
+/** A store's progress in an online layout change. */
 export interface LayoutProgress {
   /** The number of the latest phase that the store has recorded on its disk. */
   readonly epoch: number;
@@ -169,7 +173,7 @@ export interface LayoutProgress {
 
 export const NO_PROGRESS: LayoutProgress = { epoch: 0, isDone: true };
 
-/** What a node says about the layout. */
+/** What a node reports about the layout. */
 export interface PeerLayout {
   /** The fingerprint of the layout in its cluster file. */
   readonly file: number;
@@ -177,12 +181,12 @@ export interface PeerLayout {
   readonly unreachable: readonly StoreName[];
 }
 
-/** What a node says about its program and its store. `madeBy` and `needed` are versions of the protocol. */
+/** What a node reports about its program and its store. `madeBy` and `needed` are protocol versions. */
 export interface PeerVersions {
   readonly program: string;
   /** The protocol version of the program that created the store. */
   readonly madeBy: number;
-  /** The protocol version that a program must speak to open the store. */
+  /** The protocol version that a program must support to open the store. */
   readonly needed: number;
   /** The protocol version that all stores require, as far as the node knows. */
   readonly neededByAll: number;
@@ -194,7 +198,10 @@ export function claimsOf({ storeId: id, sequence, applied, promisedPastMs }: Pee
   return { id, claims: new Map([...applied, [id, sequence]]), pastMs: promisedPastMs };
 }
 
-/** Such a peer still counts as serving, so that requests that need its store wait instead of being rejected. */
+/**
+ * Whether the peer's database is stalled. Such a peer still counts as serving, so that requests that
+ * need its store wait instead of being rejected.
+ */
 export function hasStalledDatabase({ isStoreShared, state }: Peer): boolean {
   return isStoreShared && state === 'stalled';
 }

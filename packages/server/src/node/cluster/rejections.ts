@@ -3,32 +3,34 @@ import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 
 /**
- * What a node concludes from the peers that refuse its connections. Two nodes that do not fit together refuse each other, so one refusal
- * does not say which of them is wrong. A peer that is only silent never counts, because a region that is cut off must go on serving.
+ * Tracks the peers that reject this node's connections, and infers whether this node is at fault. Two
+ * incompatible nodes reject each other, so a single rejection does not show which of them is wrong. A peer that
+ * is merely silent never counts, because a region that is cut off must keep serving.
  */
 export class Rejections {
   readonly #peers: Peers;
-  /** The last lasting refusal of each peer since it was connected. Unlike `Peer.refusal`, it stays while that peer is down. */
+  /** Each peer's last persistent rejection since it was last connected. Unlike `Peer.rejection`, it is kept while that peer is down. */
   readonly #remembered = new Map<Peer, ConnectionRejection>();
 
   constructor(peers: Peers) {
     this.#peers = peers;
   }
 
-  /** `refusal` is `undefined` if the peer does not refuse this node any more, or cannot be reached. */
+  /** Records a peer's rejection. `rejection` is `undefined` if the peer has stopped rejecting this node, or cannot be reached. */
   record(peer: Peer, rejection: ConnectionRejection | undefined): void {
     peer.rejection = rejection;
     if (isLasting(rejection)) this.#remembered.set(peer, rejection);
   }
 
-  /** Call it when a peer has connected, or has left the layout. */
+  /** Call this when a peer has connected, or has left the layout. */
   forget(peer: Peer): void {
     this.#remembered.delete(peer);
   }
 
   /**
-   * Whether the fault is probably this node's. More peers must refuse it than are connected to it. If they refuse it for its settings,
-   * they must also be a majority of all nodes, or no peer has accepted this node since its start, which is when its settings were read.
+   * Whether this node is probably at fault. More peers must reject it than are connected to it. If they
+   * reject it for its settings, they must also be a majority of all nodes, or no peer may have accepted
+   * this node since its start, which is when its settings were read.
    */
   get isRejected(): boolean {
     const all = [...this.#peers.all()];
@@ -39,8 +41,8 @@ export class Rejections {
   }
 
   /**
-   * The refusal that keeps an empty store from the cluster's data, unless a connected peer has that data. One is enough, because empty
-   * stores that accept each other look like a new cluster, however many they are.
+   * The rejection that keeps an empty store from getting the cluster's data, unless a connected peer has that data. One
+   * rejection is enough, because any number of empty stores that accept each other look like a new cluster.
    */
   get ofEmptyStore(): ConnectionRejection | undefined {
     if ([...this.#peers.all()].some(({ isUp, isBootstrapped }) => isUp && isBootstrapped)) return undefined;

@@ -1,3 +1,5 @@
+// Batches the single-key reads and writes that go to the same peer into one RPC.
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
 import type { Shape } from '@meridian/core/base/shape';
@@ -21,16 +23,16 @@ import { CALLS_PENDING_MAX } from '../runtime/limits.ts';
 import { CallFailed, type Calls } from './calls.ts';
 import type { Peer } from './peer.ts';
 
-/** A request may lose this share of its time, because it shares a call with one that has less. */
+/** The fraction of its timeout that a request may lose by sharing a call with a request that has an earlier deadline. */
 const DEADLINE_SHARE_LOST_MAX = 0.05;
 
-/** What a call needs to know of the request that it serves. */
+/** The properties of a client request that a call needs. */
 interface Requester {
   readonly requestId: string;
   readonly deadline: { readonly atMs: number; readonly timeoutMs: number; readonly leftMs: number };
 }
 
-/** A kind of call that has a form for one question, and a form for many. */
+/** A kind of call that has one form for a single operation, and another for a batch. */
 interface Sharable<Operation, Result> {
   readonly alone: (operation: Operation) => readonly [Call, Extras];
   readonly result: Shape<Result>;
@@ -62,15 +64,16 @@ interface Member<Operation, Result> {
 interface Group<Operation, Result> {
   readonly peer: Peer;
   readonly members: Member<Operation, Result>[];
-  /** The deadline of the call, which is the earliest of its members. It must not be before `notBeforeMs`. */
+  /** The call's deadline, which is the earliest deadline of its members. It must not be before `notBeforeMs`. */
   atMs: number;
   notBeforeMs: number;
 }
 
 /**
- * Sends the questions that one turn of the event loop has for a peer in one call. Most of the cost of a small call is its message, its
- * timer and its checks. A call is as slow as its slowest question, so the peer answers only those that need not wait for other nodes. It
- * hands the others back, and they are sent again alone. So is the only question for a peer.
+ * Sends all operations for a peer from one event loop iteration in a single call. Most of the cost of a small call is
+ * its message, its timer and its checks. A call is as slow as its slowest operation, so the peer executes only
+ * operations that need not wait for other nodes. It returns the others unexecuted, and they are resent individually.
+ * If there is only one operation for a peer, it is also sent individually.
  */
 class SharedCalls<Operation, Result> {
   readonly #kind: Sharable<Operation, Result>;
@@ -83,7 +86,7 @@ class SharedCalls<Operation, Result> {
       for (const group of groups) this.#send(group);
     },
   });
-  /** How many questions in shared calls wait for each peer. `Calls` counts such a call as one. */
+  /** The number of operations in shared calls that are pending per peer. `Calls` counts a shared call as one. */
   readonly #waiting = new WeakMap<Peer, number>();
 
   constructor(kind: Sharable<Operation, Result>, calls: Calls, clock: Clock) {
@@ -92,7 +95,7 @@ class SharedCalls<Operation, Result> {
     this.#clock = clock;
   }
 
-  /** @throws like `Calls.call` */
+  /** @throws the same errors as `Calls.call` */
   ask(peer: Peer, operation: Operation, requester: Requester): Promise<Result> {
     const { members } = this.#groupFor(peer, requester);
     return new Promise((resolve, reject) => void members.push({ question: operation, requester, resolve, reject }));
@@ -148,7 +151,7 @@ class SharedCalls<Operation, Result> {
   }
 }
 
-/** The calls of a node that are shared. */
+/** Creates a node's batchers for reads and writes. */
 export function sharedCallsOf(calls: Calls, clock: Clock) {
   return { reads: new SharedCalls(READS, calls, clock), writes: new SharedCalls(WRITES, calls, clock) };
 }

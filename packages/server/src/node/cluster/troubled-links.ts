@@ -2,7 +2,10 @@ import { type AnnouncedLinks, TROUBLED_LINKS_MAX } from '@meridian/core/protocol
 import type { Links } from '../links/links.ts';
 import type { Peers } from './peers.ts';
 
-/** The links of this node that are full or go through a third node. Pings carry them, so that every node can show all of the cluster. */
+/**
+ * This node's links that are saturated or relayed through a third node. Pings carry them, so that
+ * every node can report on the whole cluster.
+ */
 export function troubledLinks({ links, peers }: { readonly links: Links; readonly peers: Peers }): AnnouncedLinks {
   const troubled: AnnouncedLinks[number][] = [];
   for (const { node, isUp } of peers.all()) {

@@ -15,17 +15,20 @@ import type { UpgradeService, UpgradeStatus } from '../service/status.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 
-/** The protocol version of release 0.1.0, whose stores have no such note. */
+/** The protocol version of release 0.1.0, whose stores have no metadata entry with their versions. */
 const FIRST_RELEASE = 9;
 
 /** How long a request waits for a new cluster to enable its features. Its nodes need a few pings to learn each other's versions. */
 const NEW_CLUSTER_MS_MAX = 3_000;
 
-/** The protocol versions that a store records in a note on its disk. */
+/** The protocol versions that a store records in a metadata entry on its disk. */
 interface StoredVersions {
-  /** The protocol version of the program that created the cluster: the oldest that made this store, or one that it has heard of. */
+  /**
+   * The protocol version of the program that created the cluster: the oldest version that created this
+   * store, or any store that this node has learned of.
+   */
   readonly madeBy: number;
-  /** The protocol version that a program must speak to open the store. */
+  /** The protocol version that a program must support to open the store. */
   readonly needed: number;
   /** The protocol version that all stores of the cluster require of a program, as far as this node knows. */
   readonly neededByAll: number;
@@ -44,25 +47,24 @@ export interface UpgradeDependencies {
 }
 
 /**
- * Finishes a rolling upgrade: it decides when features may be used that the previous release does not understand.
- *
- * Until an operator finishes the upgrade, every node can be rolled back, so no node writes or sends anything that the previous release
- * cannot read. `finish` makes this node's store require the new version, after which the previous release cannot open it. The other nodes
- * see that in its pings, and do the same. Once all stores require the new version, no rollback is possible, and the new features are
- * enabled. A cluster whose stores were all created by this version does this without an operator.
- *
- * The features of `PROTOCOL_VERSION_MIN` are always on. So a store of an older release is made to require that version before the node
- * serves, and `VersionGate` keeps out the nodes whose stores do not.
- *
- * A new disk learns from any other node that the features are enabled, so it does not depend on stores that are down. Retired stores are
- * not waited for: the others refuse them if they come back with the previous release.
+ * Finishes a rolling upgrade: decides when features may be used that the previous release does not understand.
+ * Until an operator finishes the upgrade, every node can be rolled back, so no node writes or sends anything that the previous
+ * release cannot read. `finish` makes this node's store require the new version, after which the previous release cannot open it.
+ * The other nodes see that in this node's pings, and do the same. Once all stores require the new version, no rollback is
+ * possible, and the new features are enabled. A cluster whose stores were all created by this version does this without an
+ * operator.
+ * The features of `PROTOCOL_VERSION_MIN` are always on. So a store from an older release is made to require that
+ * version before the node serves, and `VersionGate` keeps out the nodes whose stores do not.
+ * A new disk learns from any other node that the features are enabled, so it does not depend on stores that are down.
+ * Retired stores are not waited for: the other nodes reject them if they return with the previous release.
  */
 export class Upgrade implements UpgradeService {
   readonly #dependencies: UpgradeDependencies;
-  /** The newest version of the protocol that this program speaks. */
+  /** The newest protocol version that this program supports. */
   readonly #newest: number;
   /**
-   * Caches the parsed note together with its text. The text is compared on each use, because another node of a shared store may change it.
+   * Caches the parsed metadata entry together with its text. The text is compared on each use, because
+   * another node of a shared store may change it.
    */
   #cachedEntry: { readonly text: string | undefined; readonly noted: StoredVersions };
   #changing: Promise<void> | undefined;
@@ -84,9 +86,9 @@ export class Upgrade implements UpgradeService {
   }
 
   /**
-   * Locks the releases before 0.6.0 out of the store, and tells the transport which protocol version peers must speak. Call it before the
-   * node writes anything, and before the transport starts.
-   * @throws if the store is of such a release, and other nodes still run one or may go back to one. The store is then left as it was
+   * Locks releases before 0.6.0 out of the store, and sets the protocol version that the transport requires of
+   * peers. Call it before the node writes anything, and before the transport starts.
+   * @throws if the store is from such a release, and other nodes still run one or may roll back to one. The store is then left unchanged
    */
   async start(): Promise<void> {
     const { store, transport, log } = this.#dependencies;
@@ -94,7 +96,7 @@ export class Upgrade implements UpgradeService {
     if (isOld) await this.#rejectOldCluster();
     while (!this.isOn(PROTOCOL_VERSION_MIN)) {
       await store.requireVersion(PROTOCOL_VERSION_MIN);
-      // Another node of a shared store may be doing the same, or be further on. Its note must not be set back.
+      // Another node of a shared store may be doing the same, or be further ahead. Its metadata entry must not be reverted.
       const needed = Math.max(this.#stored.needed, PROTOCOL_VERSION_MIN);
       const stored: StoredVersions = { ...this.#stored, needed, neededByAll: PROTOCOL_VERSION_MIN };
       if (!(await store.replaceMetadataEntry(PROTOCOL_METADATA, this.#cachedEntry.text, JSON.stringify(stored))))
@@ -105,13 +107,16 @@ export class Upgrade implements UpgradeService {
         { event: 'upgrade.store_converted' },
         'the store was upgraded; releases before 0.6.0 can no longer open it',
       );
-    // A new cluster of one node has nobody to wait for, so even its first write gets the newest rules.
+    // A new single-node cluster has no peers to wait for, so even its first write uses the newest rules.
     if (this.#others().length === 0 && this.#stored.madeBy >= this.#newest && !this.isOn(this.#newest))
       await this.#enable(this.#newest);
     transport.requireVersion(this.#stored.needed);
   }
 
-  /** This node could not talk to such nodes, and could not go back to their release once it has begun to serve. */
+  /**
+   * Throws if other nodes have not finished the upgrade to 0.6.0. This node could not communicate with
+   * them, and could not roll back to their release once it has started serving.
+   */
   async #rejectOldCluster(): Promise<void> {
     const reported = await this.#dependencies.transport.askVersions();
     const old = this.#others().filter(({ node }) => (reported.get(node)?.oldest ?? Infinity) < PROTOCOL_VERSION_MIN);
@@ -126,13 +131,13 @@ export class Upgrade implements UpgradeService {
     return this.#stored.neededByAll;
   }
 
-  /** The other nodes, without those of retired stores. */
+  /** The other nodes, excluding those of retired stores. */
   #others(): readonly Peer[] {
     const { peers, isRetired } = this.#dependencies;
     return [...peers.all()].filter(({ storeName }) => !isRetired(storeName));
   }
 
-  /** Whether features that need this version of the protocol may be used. */
+  /** Whether features that need this protocol version may be used. */
   isOn(version: number): boolean {
     return this.#stored.neededByAll >= version;
   }
@@ -156,7 +161,10 @@ export class Upgrade implements UpgradeService {
     throw new MeridianError('UPGRADE_NOT_READY', `${possible} once ${condition}`, { waitingFor });
   }
 
-  /** Whether the features of `version` will be enabled without further action: it made the cluster, or an operator finished its upgrade. */
+  /**
+   * Whether the features of `version` will be enabled without further action: that version created the
+   * cluster, or an operator has finished the upgrade to it.
+   */
   #isEnabling(version: number): boolean {
     return (
       this.#madeBy(this.#met()) >= version ||
@@ -164,12 +172,12 @@ export class Upgrade implements UpgradeService {
     );
   }
 
-  /** Whether no store that this node has heard of was made by a program before this version. */
+  /** Whether no store known to this node was created by a program older than this version. */
   mayBeMadeSince(version: number): boolean {
     return this.#madeBy(this.#met()) >= version;
   }
 
-  /** The peers whose versions are known. They tell them with their first ping, a moment after they have connected. */
+  /** The peers whose versions are known. Peers report them in their first ping, shortly after connecting. */
   #met(): readonly Peer[] {
     return [...this.#dependencies.peers.all()].filter(
       ({ protocol, versions }) => protocol !== undefined && versions !== undefined,
@@ -181,15 +189,15 @@ export class Upgrade implements UpgradeService {
     return [this.#dependencies.program, this.#stored.madeBy, this.#stored.needed];
   }
 
-  /** Enables the features that the peer reports as enabled in the whole cluster, as far as this program knows them. */
+  /** Enables the features that the peer reports as enabled in the whole cluster, as far as this program supports them. */
   onPing({ versions }: Peer): void {
     const version = Math.min(versions?.neededByAll ?? 0, this.#newest);
     if (!this.isOn(version)) this.#change(() => this.#enable(version));
-    // Not waiting for the tick shortens the time in which a new cluster writes by the rules of the previous release.
+    // Running the tick early shortens the time in which a new cluster writes by the rules of the previous release.
     else this.onTick();
   }
 
-  /** Called every `PING_MS`. It follows the other stores to the version that they require. */
+  /** Called every `PING_MS`. Raises this store's required version to the version that the other stores require. */
   onTick(): void {
     if (this.isOn(this.#newest)) return;
     const others = this.#others();
@@ -199,13 +207,14 @@ export class Upgrade implements UpgradeService {
     const neededByAll = Math.min(needed, ...others.map(neededBy), this.#newest);
     if (!this.isOn(neededByAll)) this.#change(() => this.#enable(neededByAll));
     else if (wanted > needed) this.#change(() => this.#require(wanted));
-    // Otherwise an upgrade that replaces all disks, one after the other, would look like a new cluster and finish by itself.
+    // Adopt the oldest `madeBy`. Otherwise an upgrade that replaces all disks one by one would look like a
+    // new cluster, and finish by itself.
     else if (oldest < madeBy) this.#change(() => this.#persist({ madeBy: oldest }));
   }
 
   /**
-   * The oldest protocol version among the programs that created the stores of this node and of `others`, or 0 if one has not said. Up to
-   * that version, no upgrade is involved.
+   * The oldest protocol version among the programs that created the stores of this node and of `others`, or 0
+   * if any of them has not reported it. Up to that version, no upgrade is involved.
    */
   #madeBy(others: readonly Peer[]): number {
     return Math.min(this.#stored.madeBy, ...others.map(({ versions }) => versions?.madeBy ?? 0));
@@ -220,7 +229,7 @@ export class Upgrade implements UpgradeService {
     };
   }
 
-  /** The nodes that cannot be reached or speak a version before this one. */
+  /** The nodes that are unreachable or run a protocol version below `version`. */
   #behind(version: number): readonly NodeName[] {
     const { peers } = this.#dependencies;
     const isBehind = (peer: Peer) => !peers.isLive(peer) || (peer.protocol ?? 0) < version;
@@ -231,8 +240,8 @@ export class Upgrade implements UpgradeService {
 
   /**
    * Finishes a rolling upgrade: makes all stores require this program's protocol version, and resolves once they do.
-   * @throws UPGRADE_NOT_READY if a node cannot be reached or runs the previous release; nothing was changed
-   * @throws OUTCOME_UNKNOWN if the time runs out first; the nodes go on by themselves
+   * @throws UPGRADE_NOT_READY if a node is unreachable or runs the previous release; nothing was changed
+   * @throws OUTCOME_UNKNOWN on a timeout; the nodes then continue by themselves
    */
   async finish(options: RequestOptions): Promise<UpgradeStatus> {
     const { clock } = this.#dependencies;
@@ -286,7 +295,8 @@ export class Upgrade implements UpgradeService {
     // Make the store require the protocol version first, and only then record that in its metadata. If the second write is lost, both steps
     // are repeated later, which is harmless.
     await store.requireVersion(version);
-    // A node of 0.6.0 and one of this release may finish an upgrade at once, each to its own version. The lower must not undo the higher.
+    // A node of 0.6.0 and a node of this release may finish an upgrade concurrently, each to its own
+    // version. The lower version must not overwrite the higher.
     await this.#persist({ needed: Math.max(this.#stored.needed, version) });
     transport.requireVersion(version);
   }
@@ -310,7 +320,7 @@ function neededBy({ versions }: Peer): number {
 }
 
 function storedVersionsIn(store: Store, newest: number): StoredVersions {
-  // A store without writes is as good as new. Another node of a shared store may have made it a moment ago.
+  // A store without writes is treated as new. Another node of a shared store may have created it a moment ago.
   const madeBy = store.isNew || store.sequence === NO_SEQUENCE ? newest : FIRST_RELEASE;
   return {
     madeBy,

@@ -21,12 +21,12 @@ interface Waiting {
 }
 
 /**
- * A transport that keeps out nodes of release 0.6.0 whose own upgrade is not finished. Such a node can still go back to 0.5.0, or pass
- * records on to a node of that release, which cannot read what this one writes. And one ping of this node would make it finish that upgrade,
- * although no operator has decided so.
- *
- * The handshake does not tell such a node from one of a new cluster. Its pings do, and it sends one at once. So a node of 0.6.0 counts as
- * connected only after a ping that shows it to be ready. Until then, nothing is sent to it, and only its greeting is kept.
+ * A transport that keeps out nodes of release 0.6.0 whose own upgrade is not finished. Such a node can still roll back
+ * to 0.5.0, or forward records to a node of that release, which cannot read what this release writes. Also, a single
+ * ping from this node would make it finish that upgrade without an operator's decision.
+ * The handshake does not distinguish such a node from a node of a new cluster. Its pings do, and it sends
+ * a ping immediately. So a node of 0.6.0 counts as connected only after a ping that shows that it is
+ * ready. Until then, nothing is sent to it, and only its hello is kept.
  */
 export class VersionGate extends WrappedTransport {
   readonly #log: Log;

@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import type { Message } from '@meridian/core/protocol/messages';
 import type { Lane, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
 
-/** The base of a transport that hides some connections of another. */
+/** The base class of a transport that wraps another transport and hides some of its connections. */
 export abstract class WrappedTransport implements Transport {
   protected readonly inner: Transport;
 

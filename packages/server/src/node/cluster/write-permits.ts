@@ -14,32 +14,34 @@ import type { WritePermit } from '../runtime/deadline.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
 
-/** The receiver uses this share of each time that the sender waits, because two clocks never run at quite the same rate. */
+/** The receiver uses only this fraction of each period that the sender waits, to allow for clock drift. */
 const USED_SHARE = 0.99;
-/** The quickest of so many pings tells the peer's clock, so that one which was held up does no harm. */
+/** The peer's clock is estimated from the fastest of this many pings, so that a delayed ping does no harm. */
 const PINGS_KEPT = 4;
-/** A shorter sleep ends no permit, because each small step of the wall clock would then refuse writes until the next pong. */
+/**
+ * A shorter suspension of the machine ends no permit, because every small step of the wall clock would
+ * then cause writes to be rejected until the next pong.
+ */
 const SLEEP_MS_MIN = 500;
 
 /**
- * Lets the receiver of a forwarded write know that its sender still waits (docs/internals/placement.md). One instance serves both directions
- * of one connection. All times are those of the receiver's monotonic clock, which the sender knows from pings. A delay only makes a write
- * look older.
- *
- * `Calls` keeps the sender's side of the bargain. Before the timeout, it gives up a write only `SUSPECT_MS` after both the write and the last
- * ping that it has answered, and all its later pongs say so.
+ * Write permits let the receiver of a forwarded write know that its sender is still waiting
+ * (docs/internals/placement.md). One instance serves both directions of one connection. All times are on the
+ * receiver's monotonic clock, which the sender knows from pings. A delay only makes a write look older.
+ * `Calls` implements the sender's side of the contract. Before the timeout, it abandons a write only `SUSPECT_MS` after both
+ * the write and the last ping to which it has responded, and all its later pongs report the abandonment.
  */
 export class WritePermits {
   readonly #clock: Clock;
   readonly #openedAtMs: number;
   readonly #sleeps: Sleeps;
   #isClosed = false;
-  /** By how much the peer's clock is at least ahead, for each of its last pings. */
+  /** A lower bound on how far the peer's clock is ahead, for each of its last pings. */
   #samplesMs: readonly number[] = [];
   #aheadMs: number | undefined;
   #givenUpHere = 0;
   #givenUpThere = 0;
-  /** When this node sent the last ping that the peer has answered. */
+  /** When this node sent the last ping to which the peer has responded. */
   #renewedAtMs = 0;
 
   constructor(clock: Clock, sleeps: Sleeps) {
@@ -63,7 +65,7 @@ export class WritePermits {
     this.#givenUpThere = Math.max(this.#givenUpThere, givenUp);
   }
 
-  /** This node no longer waits for the call with this id, nor for any earlier one. */
+  /** Records that this node has abandoned the call with this id, and all earlier calls. */
   onGivenUp(id: number): void {
     this.#givenUpHere = Math.max(this.#givenUpHere, id);
   }
@@ -78,7 +80,7 @@ export class WritePermits {
     return [sentAtMs && Math.max(0, Math.floor(sentAtMs)), Math.max(0, Math.floor(forMs))];
   }
 
-  /** The permit of a write that has just arrived. A transaction that only reads brings none, so its time counts from now. */
+  /** The permit of a write that has just arrived. A read-only transaction carries no permit, so its time counts from now. */
   of(request: Request): WritePermit {
     const [, id, , timeoutMs] = request;
     const sent = extraOf(request, EXTRA.permit, sentPermit);
@@ -95,7 +97,7 @@ export class WritePermits {
         const renewedUntilMs = sent ? Math.max(sentAtMs, this.#renewedAtMs) + USED_SHARE * SUSPECT_MS : endMs;
         const atMs = this.#clock.monotonicMs();
         const leftMs = Math.min(endMs, renewedUntilMs) - atMs;
-        // After a sleep, only a write that follows the answer to a new ping is known to be fresh.
+        // After a suspension, only a write that follows the response to a new ping is known to be fresh.
         if (sent && this.#sleeps.sleptSinceMs(renewedAtMs, atMs) >= SLEEP_MS_MIN) isOver = true;
         isOver ||= leftMs <= 0 || this.#isClosed || id <= this.#givenUpThere;
         return isOver ? 0 : leftMs;

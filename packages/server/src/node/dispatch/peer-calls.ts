@@ -23,13 +23,14 @@ interface Collaborators {
 }
 
 const NO_KEYS: readonly RecordKey[] = [];
-/** Calls about one key have it at the same index, and so have calls about a list of keys. */
+/** All single-key calls have their key at the same index, and all multi-key calls have their list of keys at the same index. */
 const KEY = asked.READ_FIELD.key;
 const KEYS = asked.REGISTER_FIELD.keys;
 
 /**
- * Whether a call must be refused if its caller follows an incompatible layout. Calls that spread the layout itself are always answered,
- * because they must reach nodes that follow another one. So are calls about status, inspections, backups and subscribers.
+ * Whether a call must be rejected if its caller follows an incompatible layout. Calls that distribute
+ * the layout itself are always served, because they must reach nodes that follow a different layout.
+ * So are calls about status, inspections, backups and subscribers.
  */
 function dependsOnLayout(call: asked.Call): boolean {
   if (call[KIND] === asked.MERGE) {
@@ -46,8 +47,9 @@ function dependsOnLayout(call: asked.Call): boolean {
 }
 
 /**
- * Dispatches the remote calls of other nodes to the subsystems that answer them. It first refuses calls that would be unsafe to answer: from a
- * retired store, from an incompatible layout, or too late. A failure is returned to the caller with its error code.
+ * Dispatches other nodes' remote calls to the subsystems that handle them. It first rejects calls that
+ * would be unsafe to serve: those from a retired store or an incompatible layout, and those that arrive
+ * too late. A failure is returned to the caller with its error code.
  */
 export class PeerCalls {
   readonly #context: Dependencies;
@@ -62,7 +64,7 @@ export class PeerCalls {
 
   onCall(from: NodeName, request: Request, permit?: WritePermit): Promise<unknown> {
     const call = request[REQUEST_FIELD.call];
-    // The next decider needs the last commits of a node that stops.
+    // A stopping node still serves the next decider, which needs its last commits.
     if (this.#context.lifecycle.isStopping && !extraOf(request, EXTRA.isDeciding, flag))
       return Promise.reject(
         new MeridianError('SHUTTING_DOWN', `The node ${this.#context.self.node} is stopping. Try another node.`),
@@ -89,8 +91,8 @@ export class PeerCalls {
   }
 
   /**
-   * Whether a forwarded write may have waited so long, while this process was paused or asleep, that its caller has given up. This is for writes that
-   * do not say when they were sent, such as those before the first ping of a connection.
+   * Whether a forwarded write may have waited so long, while this process was paused or suspended, that its caller has given up.
+   * This applies to writes that carry no send time, such as those before the first ping of a connection.
    */
   #isLate(from: NodeName, request: Request): boolean {
     const call = request[REQUEST_FIELD.call];
@@ -104,8 +106,8 @@ export class PeerCalls {
   }
 
   /**
-   * Handles a call from a node in another phase of a layout change. Adjacent phases are compatible. A caller that is further behind is
-   * refused, because it may take the wrong replicas for a majority.
+   * Handles a call from a node in another phase of a layout change. Adjacent phases are compatible. A caller that
+   * is further behind is rejected, because it may count the wrong replicas as a majority.
    */
   async #onOtherEpoch(from: NodeName, request: Request, epoch: number, permit?: WritePermit): Promise<unknown> {
     const { layoutNews } = this.#collaborators;
@@ -128,8 +130,8 @@ export class PeerCalls {
     const deadline = new Deadline(this.#context.clock, timeoutMs, permit);
     const handler = (this.#handlers[call[KIND]] as CallHandler | undefined) ?? this.#rejectUnknown;
     if (unknown.length === 0) return handler(call, from, request, deadline);
-    // The namespace may be so new that only the caller knows it. Look it up first, or this store would wrongly answer that it has
-    // nothing.
+    // The namespace may be so new that only the caller knows it. Look it up first, or this store would
+    // wrongly report that it has no data.
     const isMany = call[KIND] === asked.REGISTER;
     const learned = unknown.map((key) => {
       const learning = this.#collaborators.namespaces.learnOf(key, requestId, timeoutMs);
@@ -171,14 +173,15 @@ export class PeerCalls {
   }
 
   /**
-   * Whether the call is a read that must be refused because the caller's store was retired and does not know it yet. That store may still
-   * hold values whose tombstones this store has removed. Merging the answer with its own data could bring those deleted values back.
+   * Whether the call is a read that must be rejected because the caller's store was retired and does not
+   * know it yet. That store may still hold values whose tombstones this store has removed. Merging the
+   * response with its own data could resurrect those deleted values.
    */
   #isFromRetired(from: NodeName, call: asked.Call): boolean {
     const { peers } = this.#context;
     const peer = peers.get(from);
-    // Answer the reads of a retired store that is being bootstrapped again. It knows that it was retired, and trusts the other replicas over its
-    // own data.
+    // Serve the reads of a retired store that is being bootstrapped again. It knows that it was retired,
+    // and trusts the other replicas over its own data.
     if (!peer?.isBootstrapped || !peers.isRetired(peer)) return false;
     if (call[KIND] === asked.REGISTER || call[KIND] === asked.READ_MANY) return !call[KEYS].every(isInCatalog);
     if (call[KIND] === asked.SCAN_BACK || call[KIND] === asked.READ_STEP || call[KIND] === asked.WATCH) return true;
@@ -188,7 +191,7 @@ export class PeerCalls {
     );
   }
 
-  /** A newer release may send kinds of calls that this one does not know. */
+  /** A newer release may send call kinds that this release does not know. */
   readonly #rejectUnknown: CallHandler = () =>
     Promise.reject(new MeridianError('NOT_BUILT', `${this.#context.self.node} does not know this call.`));
 }

@@ -24,12 +24,12 @@ interface Collaborators {
 
 const LEARN_MS = 2_000;
 
-/** Passes each message of a peer to the subsystem that handles it. An error there is logged, and never reaches the transport. */
+/** Passes each peer message to the subsystem that handles it. A handler's error is logged, and never reaches the transport. */
 export class PeerMessages implements TransportHandler {
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
   readonly #handlers: Partial<Readonly<Record<wire.MessageKind, MessageHandler>>>;
-  /** Connected nodes that are in no layout that this node knows, with the versions of their protocols. */
+  /** Connected nodes that are in no layout known to this node, with their protocol versions. */
   readonly #strangers = new Map<NodeName, number>();
 
   constructor(context: Dependencies, collaborators: Collaborators, handlers: MessageHandlers) {
@@ -104,8 +104,8 @@ export class PeerMessages implements TransportHandler {
   }
 
   /**
-   * Whether a peer may subscribe to this store's changes: the peer and this node must follow compatible layouts. Otherwise this node would
-   * leave out keys that the peer holds, and the peer would still count their writes as received. A peer that is refused asks again.
+   * Whether a peer may subscribe to this store's changes: the peer and this node must follow compatible layouts. Otherwise this
+   * node would omit keys that the peer holds, and the peer would still count their writes as received. A rejected peer retries.
    */
   #mayFollow(from: NodeName, message: wire.Follow): boolean {
     const { layoutNews } = this.#collaborators;
@@ -119,8 +119,8 @@ export class PeerMessages implements TransportHandler {
     const { peers, calls } = this.#context;
     const peer = peers.onMessage(from);
     if (!peer) {
-      // From a node outside the layout, accept only answers to calls. A node that was removed from the layout sends such an answer to
-      // confirm that it knows of its removal.
+      // From a node outside the layout, accept only responses to calls. A node that was removed from the
+      // layout sends such a response to confirm that it knows of its removal.
       if (message[KIND] === wire.RESPONSE) calls.onResponse(from, message);
       return;
     }

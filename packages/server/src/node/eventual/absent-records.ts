@@ -25,7 +25,10 @@ type Dependencies = Pick<
   | 'storeChunks'
 >;
 
-/** The keys of which a store has no record, and its claims from before it looked. It has no claims if it cannot vouch for its data. */
+/**
+ * The keys for which a store has no record, and the store's claims (replication watermarks) from
+ * before the lookup. The claims are empty if the store cannot vouch for its data.
+ */
 export interface Absence {
   readonly id: StoreId;
   readonly claims: VersionVector;
@@ -33,11 +36,11 @@ export interface Absence {
 }
 
 /**
- * Removes local records that another store has already deleted and garbage-collected. A store that was away, or was restored from a copy,
- * still has them, and would bring deleted values back.
- *
- * The rule: if a fully bootstrapped replica has merged a write and yet has no record of its key, the key was deleted there. It applies only
- * to a store that may have missed the tombstone. For any other, the replica has lost the row (`repair/missing-rows.ts`).
+ * Removes local records that another store has already deleted and garbage-collected. A store that was down, or
+ * was restored from a snapshot, still has these records, and would resurrect deleted values.
+ * The rule: if a fully bootstrapped replica has merged a write and yet has no record of its key, the
+ * key was deleted there. This applies only if the local store may have missed the tombstone. Otherwise
+ * the replica has lost the row (`repair/missing-rows.ts`).
  */
 export class AbsentRecords {
   readonly #context: Dependencies;
@@ -47,9 +50,9 @@ export class AbsentRecords {
   }
 
   /**
-   * Tells a peer which of the given keys this store should hold but has no record of. Such a key was either removed or has not arrived yet.
-   * So that the peer can tell which, the answer includes this store's claims from before the lookup. They are left empty if this store is
-   * being bootstrapped or may have lost writes.
+   * Reports to a peer which of the given keys this store should hold but has no record of. Such a key was either removed or has
+   * not arrived yet. So that the peer can distinguish the two cases, the response includes this store's claims from before the
+   * lookup. They are left empty if this store is being bootstrapped or may have lost writes.
    */
   async onCall([, keys]: AbsentCall): Promise<AbsentResult> {
     const { store, catalog, localStore, appliedSequences } = this.#context;
@@ -78,8 +81,8 @@ export class AbsentRecords {
   }
 
   /**
-   * Removes the copied records that all their replicas among `sources` have garbage-collected. One of them is not enough, because it
-   * may have lost the row. A replica that still has a tombstone has sent it with the copy.
+   * Removes the copied records that all their replicas among `sources` have garbage-collected. A single replica is not enough,
+   * because it may have lost the row. A replica that still has a tombstone has sent it with the copy.
    * @throws CallFailed, MeridianError
    */
   async removeCopied(sources: readonly Peer[], keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
@@ -103,9 +106,9 @@ export class AbsentRecords {
   }
 
   /**
-   * Removes local values that a peer has already deleted and garbage-collected. The caller must have found that the peer has no record of
-   * `keys`, although it had merged all writes up to `claims`. Returns the keys that are dealt with: their record is gone, or only waits for
-   * the regular removal.
+   * Removes local values that a peer has already deleted and garbage-collected. The caller must have found that
+   * the peer has no record of `keys`, although it had merged all writes up to `claims`. Returns the keys that were
+   * handled: their record is gone, or only awaits regular garbage collection.
    */
   async remove(keys: readonly RecordKey[], claims: VersionVector): Promise<ReadonlySet<RecordKey>> {
     if (keys.length === 0 || claims.size === 0) return new Set();
@@ -126,7 +129,7 @@ export class AbsentRecords {
       const record = decodeRecord(bytes);
       const left = withoutRemoved(record, claims);
       if (left === record) return [];
-      // Backups and watchers may have yet to read a deleted or expired record, so it is left to the regular removal.
+      // Backups and watchers may still need to read a deleted or expired record, so it is left to regular garbage collection.
       if ((deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= nowMs) {
         awaited.push(key);
         return [];
@@ -140,9 +143,9 @@ export class AbsentRecords {
   }
 
   /**
-   * Drops from a local record the values that another replica has deleted, and returns the rest. That replica must be fully bootstrapped
-   * and have no record of the key. `claims` names the writes that it had merged: it once had their values, so it must have deleted them.
-   * Without `claims`, nothing is dropped.
+   * Drops from a local record the values that another replica has deleted, and returns the rest. That replica must be
+   * fully bootstrapped and have no record of the key. `claims` identifies the writes that it had merged: it once had
+   * their values, so it must have deleted them. Without `claims`, nothing is dropped.
    */
   withoutDeleted(
     key: RecordKey,
@@ -153,16 +156,15 @@ export class AbsentRecords {
     const isEventual = namespace !== undefined && namespace !== 'dropped' && namespace.mode === 'eventual';
     if (!record || !isEventual || claims.size === 0) return record;
     const left = withoutRemoved(record, claims);
-    // Without the TTL that has ended it, the rest of a dead record could show again.
+    // Keep a dead record whole: without the TTL that expired it, the rest could become visible again.
     return left?.changes && left !== record && isDeadAt(record, this.#context.clusterClock.wallMs()) ? record : left;
   }
 }
 
 /**
- * Whether this store tells a peer that it has nothing for a key: it has no row, or a register that has accepted no value.
- *
- * A register also counts as empty if it only notes that another replica has offered a value (`missed`). The offer may have come from the
- * asking peer itself, before that peer noticed that the key was deleted.
+ * Whether this store reports to a peer that it has nothing for a key: it has no row, or a register that has accepted no value.
+ * A register also counts as empty if it only records that another replica has proposed a value (`missed`). The proposal
+ * may have come from the requesting peer itself, before that peer noticed that the key was deleted.
  */
 function holdsNothing(bytes: Uint8Array | undefined): boolean {
   return bytes === undefined || (isRegisterBytes(bytes) && decodeBallots(bytes).accepted === undefined);

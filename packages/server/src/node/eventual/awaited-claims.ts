@@ -9,15 +9,15 @@ import type { ClusterView, NodeContext } from '../store/context.ts';
 type Dependencies = ClusterView &
   Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'layoutFingerprint' | 'links' | 'sharedCalls'>;
 
-/** What a write needs of the streams that carry this store's changes. */
+/** What a write needs from the replication streams that carry this store's changes. */
 export interface OwnStreams {
-  /** Whether the peer's stream has the write with this sequence, or will have it with its next batch. */
+  /** Whether the peer's stream has sent the write with this sequence, or will send it in its next batch. */
   carries(peer: Peer, sequence: Sequence): boolean;
-  /** Sends the next batch now. */
+  /** Sends the next batch immediately. */
   hurry(peer: Peer): void;
 }
 
-/** A write of this store that is durable here. */
+/** A write of this store that is already durable locally. */
 export interface ClaimedWrite {
   readonly key: RecordKey;
   readonly store: StoreId;
@@ -25,7 +25,7 @@ export interface ClaimedWrite {
   /** The size of its record. */
   readonly bytes: number;
   readonly replicas: readonly Replica[];
-  /** How many of the other replicas must have it. */
+  /** The number of other replicas that must confirm the write. */
   readonly needed: number;
   readonly leftMs: number;
 }
@@ -35,23 +35,24 @@ interface Waiter {
   readonly epoch: number;
   readonly confirmed: Peer[];
   cancelTimer: CancelTimer;
-  /** `undefined` once it was called. */
+  /** Resolves the wait. `undefined` once it has been called. */
   end: ((peers: readonly Peer[] | undefined) => void) | undefined;
 }
 
-/** A write waits for claims only if calls could still be tried this many times afterwards. */
+/** A write waits for claims only if there would still be time for this many RPC attempts afterwards. */
 const TRIES_LEFT_MIN = 3;
 /** A record up to this size is cheap to send twice. */
 const LARGE_BYTES = 32 * 1024;
 
 /**
- * Lets a write learn from the streams that other replicas have it. The stream carries the record anyway, and the follower's claim says that
- * it is on its disk. That holds only for keys that the follower holds, so it is relied on only while the layout stays the same.
+ * Confirms through the replication streams that other replicas have a write. The stream carries the record anyway, and
+ * the follower's claim (its replication watermark) shows that the record is on its disk. That is true only for keys
+ * that the follower holds, so claims are relied on only while the layout is unchanged.
  */
 export class AwaitedClaims {
   readonly #context: Dependencies;
   readonly #streams: OwnStreams;
-  /** In the order of their sequences. */
+  /** The waiters per peer, in sequence order. */
   readonly #waiters = new WeakMap<Peer, Waiter[]>();
 
   constructor(context: Dependencies, streams: OwnStreams) {
@@ -59,7 +60,7 @@ export class AwaitedClaims {
     this.#streams = streams;
   }
 
-  /** Resolves with enough peers that have the write on disk. With `undefined`, at once or later, the record must be sent by calls. */
+  /** Resolves with enough peers that have the write on disk. If it returns or resolves with `undefined`, the record must be sent by RPC. */
   wait(write: ClaimedWrite): Promise<readonly Peer[] | undefined> | undefined {
     const { catalog, store, bootstrap, clock, links } = this.#context;
     if (catalog.change || store.shared || write.store !== store.id || !bootstrap.isBootstrapped()) return undefined;
@@ -71,7 +72,7 @@ export class AwaitedClaims {
       const onTimeout = (): void => {
         const leftMs = Math.min(hedgeDelayFor(farthest), endsAtMs - clock.monotonicMs());
         const isMoving = write.bytes > LARGE_BYTES && peers.some(({ node }) => links.isSending(node, FLOW.stream));
-        // A call would send the record a second time, and only slow down the first.
+        // Keep waiting: an RPC would send the record a second time, and only slow down the first transfer.
         if (isMoving && leftMs > 0) waiter.cancelTimer = clock.timer(leftMs, onTimeout);
         else finish(waiter, undefined);
       };
@@ -80,7 +81,7 @@ export class AwaitedClaims {
       peers.forEach((peer, at) => {
         const waiters = this.#waiters.get(peer) ?? [];
         this.#waiters.set(peer, waiters);
-        // A peer that has stopped answering must not keep the writes that others have confirmed.
+        // The list of an unresponsive peer must not retain writes that other peers have confirmed.
         while (waiters[0] && !waiters[0].end) waiters.shift();
         waiters.push(waiter);
         if (at < write.needed) this.#streams.hurry(peer);
@@ -90,7 +91,7 @@ export class AwaitedClaims {
 
   #canConfirm(peer: Peer, write: ClaimedWrite): boolean {
     const { replicas, sequence } = write;
-    // A call passes what waits for the link.
+    // Prefer an RPC, which overtakes the stream data that is queued for the link.
     if (write.bytes <= LARGE_BYTES && this.#context.links.queuedBytes(peer.node, FLOW.stream) > 0) return false;
     const { epoch } = this.#context.catalog.layout;
     if (!peer.isBootstrapped || peer.progress.epoch !== epoch) return false;
@@ -99,7 +100,7 @@ export class AwaitedClaims {
     return replicas.some(({ store }) => store === peer.storeName) && this.#streams.carries(peer, sequence);
   }
 
-  /** The peer's store has all writes of the store `origin` up to `claim` on its disk. */
+  /** Called when the peer's store has all writes of the store `origin` up to `claim` on its disk. */
   onClaim(peer: Peer, origin: StoreId, claim: Sequence): void {
     const waiters = this.#waiters.get(peer);
     if (!waiters?.length) return;

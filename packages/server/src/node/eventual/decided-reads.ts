@@ -27,10 +27,13 @@ type Dependencies = DeciderContext &
   >;
 
 type Outcomes = readonly ReadOutcome[];
-/** It is told how many bytes were read so far, and may end the read by throwing. A read of a single key has none. */
+/** A callback that receives the number of bytes read so far, and may abort the read by throwing. `undefined` for a single-key read. */
 type Count = ((bytes: number) => void) | undefined;
 
-/** Reads keys of an eventual namespace at their decider (`deciders.ts`). It returns without a promise if this store can answer at once. */
+/**
+ * Reads keys of an eventual namespace at their decider: the replica that serializes read-modify-writes in a
+ * region (`deciders.ts`). Returns synchronously if this store can respond immediately.
+ */
 export class DecidedReads {
   readonly #context: Dependencies;
   readonly #reads: RecordReads;
@@ -42,7 +45,7 @@ export class DecidedReads {
     this.#reservations = reservations;
   }
 
-  /** The answer has what the decider has, and all that the request's level promises. */
+  /** The result includes the decider's state, and everything that the request's consistency level guarantees. */
   read(key: RecordKey, token: SessionToken, request: RunningRequest): ReadOutcome | Promise<ReadOutcome> {
     const { level, turn: reservation } = request;
     const isNeeded = reservation !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
@@ -66,7 +69,7 @@ export class DecidedReads {
     };
   }
 
-  /** Reads keys with the same decider as they were at one moment. */
+  /** Reads a consistent snapshot of keys that have the same decider. */
   readTogether(
     keys: readonly RecordKey[],
     request: RunningRequest,
@@ -77,7 +80,7 @@ export class DecidedReads {
     return isHere ? this.#here(keys, request, count) : this.#atDecider(keys, request, count);
   }
 
-  /** Ends a turn in which nothing was written. If that fails, the turn soon ends by itself. */
+  /** Ends a reservation under which nothing was written. If that fails, the reservation soon expires by itself. */
   endReservation(
     keys: readonly RecordKey[],
     reservation: string,
@@ -102,7 +105,7 @@ export class DecidedReads {
     const { timeoutMs } = deadline;
     const request = { requestId, level: 'eventual', timeoutMs, deadline, turn: reservation ?? undefined } as const;
     if (reservation !== null && keys.length > 0 && peers.sharingStore().some(({ node }) => node === from)) {
-      // That node reads the database itself.
+      // The caller shares this store, and reads the database itself.
       await this.#reservations.takeHere(reservation, keys, request);
       return [localStore.storeId, null, []];
     }
@@ -151,7 +154,10 @@ export class DecidedReads {
     return records.map((bytes) => ({ ...served, record: bytes ? decodeStored(bytes) : undefined }));
   }
 
-  /** A store that cannot catch up refuses another node, which then asks the next replica. For its own clients, it is the last choice. */
+  /**
+   * Reads from this store. A store that cannot catch up rejects a peer's read, and the peer then tries the
+   * next replica. It still serves its own clients, for whom it is the last choice.
+   */
   #here(
     keys: readonly RecordKey[],
     request: RunningRequest,

@@ -8,17 +8,17 @@ import type { ClusterView, NodeContext } from '../store/context.ts';
 import { isDatabaseStalled } from './stalled-database.ts';
 
 /**
- * In each region, one replica of a key is its **decider**: the first on the ring that is well. Whatever reads the key and then writes it goes
- * there, so the clients of a region are served as by one store. Nothing is elected. Each node goes by what it has heard, so two replicas
- * can both decide while one of them comes or goes (`handover.ts`).
+ * In each region, one replica of a key is its **decider**: the first healthy replica on the ring. Every read-modify-write of
+ * the key goes there, so a region's clients are served as if by a single store. There is no election. Each node relies on its
+ * own view, so two replicas can both decide while one of them joins or leaves (`handover.ts`).
  */
 
 export type DeciderContext = ClusterView & Pick<NodeContext, 'bootstrap' | 'hashes' | 'placement' | 'status'>;
 
-/** Whom to ask, each one if those before it have done nothing. */
+/** The nodes to try in order, each only if the earlier ones have done nothing. */
 export interface Route {
   readonly peers: readonly Peer[];
-  /** Whether this node's store comes after them. */
+  /** Whether this node's store comes after the peers. */
   readonly endsHere: boolean;
 }
 
@@ -27,7 +27,7 @@ export function hasChoiceOfDecider({ catalog }: Pick<NodeContext, 'catalog'>, ke
   return catalog.hasRegionOfSeveralStores && shareRegion(catalog.replicas(key));
 }
 
-/** The other stores of this region that decide a key at times. In a change of the layout, these are its old and its new replicas. */
+/** The other stores of this region that may decide a key. During a layout change, these are the key's old and new replicas. */
 export function neighboursOf({ catalog, self }: DeciderContext, key: RecordKey): readonly Replica[] {
   if (!catalog.hasRegionOfSeveralStores && !catalog.change) return [];
   return catalog.holders(key).filter(({ store, region }) => region === self.region && store !== self.store);
@@ -40,7 +40,8 @@ export function decidersIn(context: DeciderContext, key: RecordKey, region: Regi
   if (replicas.length < 2) return replicas;
   const stores = placement.storesOf(region).map(({ name }) => name);
   if (!stores.every((name) => replicas.some(({ store }) => store === name))) return replicas;
-  // Every store has all keys of the namespace. They get the same decider, so that a step can use any of them.
+  // Every store has all keys of the namespace. The keys all get the same decider, so that a step (an
+  // atomic multi-key operation) can use any of them.
   const first = Number(hashes.text(namespaceIdOf(key)) % BigInt(stores.length));
   stores.sort();
   const rankOf = ({ store }: Replica): number =>
@@ -55,7 +56,7 @@ export function haveOneDecider(context: DeciderContext, keys: readonly RecordKey
   return stores.size === 1;
 }
 
-/** The stores that hold all these keys, the present decider first. Other regions follow this one, the nearest first. */
+/** The stores that hold all these keys, the current decider first. The local region comes first, then the others by distance. */
 export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Route {
   const { catalog, peers, self } = context;
   const first = keys[0] as RecordKey;
@@ -82,7 +83,7 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
   return { peers: (here < 0 ? ranked : ranked.slice(0, here)) as Peer[], endsHere: here >= 0 };
 }
 
-/** A database that does not answer is left out here, because `routeOf` counts that in the grade. */
+/** An unresponsive database is not considered here, because `routeOf` includes that in the grade. */
 function isFitHere({ bootstrap, status }: DeciderContext): boolean {
   return bootstrap.isBootstrapped() && status.isStoreFit;
 }

@@ -8,15 +8,16 @@ import { isDatabaseStalled } from './stalled-database.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'clock' | 'peers' | 'status' | 'store'>;
 
-/** How long a write waits before it is diverted too. Without that pause, the database would never catch up with a busy client. */
+/** How long a write waits before it is diverted too. Without that wait, the database would never catch up with a busy client. */
 const WAIT_MS = 1_000;
-/** On a link that stays behind, the node goes back to its own database after this time. */
+/** If a link keeps lagging, the node returns to its own database after this time. */
 const DIVERT_MS_MAX = 10_000;
 const POLL_MS = 10;
 
 /**
- * The writes that this node has sent to other regions while its database was unavailable, stalled or full. When the database is back, this node
- * writes nothing to it until those writes have arrived there. Otherwise readers here would see a client's writes in the wrong order.
+ * Tracks the writes that this node has sent to other regions while its database was unavailable, stalled or
+ * full. When the database is back, this node writes nothing to it until those writes have been replicated to
+ * it. Otherwise local readers would see a client's writes in the wrong order.
  */
 export class DivertedWrites {
   readonly #context: Dependencies;
@@ -29,11 +30,11 @@ export class DivertedWrites {
     this.#context = context;
   }
 
-  /** Whether the database lacks a diverted write that can still arrive. Forgets all others. */
+  /** Whether the database lacks a diverted write that can still arrive. Stops tracking all other diverted writes. */
   get areMissing(): boolean {
     if (this.#last.size === 0) return false;
     const { clock, appliedSequences, peers } = this.#context;
-    // The time limit is for a slow link. It begins again after another stall.
+    // The time limit is meant for a slow link, so it restarts after another stall.
     if (isDatabaseStalled(this.#context)) this.#givesUpAtMs = undefined;
     const isLate = this.#givesUpAtMs !== undefined && clock.monotonicMs() > this.#givesUpAtMs;
     for (const [store, last] of this.#last) {
@@ -45,19 +46,21 @@ export class DivertedWrites {
     return this.#last.size > 0;
   }
 
-  /** Like `areMissing`, if a stall has diverted some of them. */
+  /** Like `areMissing`, but only if some of the writes were diverted because of a stall. */
   get areMissingAfterStall(): boolean {
     return this.#isAfterStall && this.areMissing;
   }
 
-  /** Does nothing on a node with an embedded store, whose own writes always go to that store below level quorum. */
+  /**
+   * Records a diverted write. Does nothing on a node with an embedded store, whose own writes below level quorum always go to that store.
+   */
   record({ served: { store }, sequence }: WriteOutcome): void {
     if (!this.#context.store.shared) return;
     this.#isAfterStall = isDatabaseStalled(this.#context) || this.areMissingAfterStall;
     if (sequence > (this.#last.get(store) ?? 0)) this.#last.set(store, sequence);
   }
 
-  /** Waits a moment for them, once the database is back. Those who wait go on in the order in which they came. Never rejects. */
+  /** Waits briefly for the diverted writes, once the database is back. Waiters continue in arrival order. Never rejects. */
   wait(deadline: Deadline): Promise<void> {
     this.#givesUpAtMs ??= this.#context.clock.monotonicMs() + DIVERT_MS_MAX;
     this.#arriving ??= this.#poll().finally(() => {
@@ -70,7 +73,7 @@ export class DivertedWrites {
   }
 
   /**
-   * Waits for the writes that have been diverted so far. Later ones do not count, because a slow database may never catch up with them.
+   * Waits for the writes that have been diverted so far. Later writes are ignored, because a slow database may never catch up with them.
    * @throws STORE_UNAVAILABLE at the deadline
    */
   async untilArrived(deadline: Deadline): Promise<void> {

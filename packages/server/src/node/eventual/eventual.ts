@@ -1,3 +1,5 @@
+// The entry file of eventual/: reads and writes of eventual namespaces.
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import { READ, READ_MANY, READ_STEP, WRITE, WRITE_MANY, WRITE_STEP } from '@meridian/core/protocol/calls';
 import { REQUEST_FIELD } from '@meridian/core/protocol/messages';
@@ -14,10 +16,10 @@ import { RecordWrites } from './record-writes.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  // The store, and what it may lack.
+  // The store, and the data that it may lack.
   | ('store' | 'localStore' | 'storeChunks' | 'askToWrite')
   | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'incompleteStores' | 'lostKeys' | 'status')
-  // The other replicas, and the ways to them.
+  // The other replicas, and the means of reaching them.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'calls' | 'sharedCalls')
   // The process.
   | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'hashes' | 'log' | 'metrics')
@@ -25,7 +27,9 @@ type Dependencies = Pick<
 
 interface Collaborators {
   readonly awaitedClaims: AwaitedClaims;
-  /** What a row shows to a peer that reads it. That of a strong key may show a value that is chosen only in memory. */
+  /**
+   * The form of a row that a reading peer receives. The row of a strong key may include a value that is marked as chosen only in memory.
+   */
   readonly view: { ofBytes(key: RecordKey, bytes: Uint8Array): Uint8Array };
 }
 
@@ -39,7 +43,7 @@ export interface Eventual {
   >;
 }
 
-/** Builds the parts that read and write the records of eventual namespaces. */
+/** Builds the components that read and write the records of eventual namespaces. */
 export function buildEventual(context: Dependencies, { awaitedClaims, view }: Collaborators): Eventual {
   const absentRecords = new AbsentRecords(context);
   const diverted = new DivertedWrites(context);

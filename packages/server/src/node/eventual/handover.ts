@@ -27,18 +27,19 @@ interface Announced {
   isOvertaken: boolean;
 }
 
-/** The time for a neighbour that is unlikely to be deciding, and may never answer: it has a stalled disk, no database or bad links. */
+/** The timeout for a neighbour that is unlikely to be deciding, and may never respond: it has a stalled disk, no database or bad links. */
 const NOT_AWAITED_MS = 50;
-/** The shortest pause before a create or an edit is announced again. */
+/** The minimum delay before a create or an edit is announced again. */
 const AGAIN_MS = 5;
 
 /**
- * Keeps updates, creates and ordered edits right while the role of decider passes from one running store to another: in a restart, and in a
- * change of the layout. Nodes learn of that at different moments, so both stores get updates for a while.
- *
- * Each of them announces an update to all its neighbours before it commits. A neighbour first finishes the commits that it has begun,
- * gives up those of the same keys that it has only announced, and answers with its records. So of two updates, at least one sees the other
- * or is given up, and begins again. Stores that cannot reach each other still both decide.
+ * Keeps updates, creates and ordered edits correct while the decider role (`deciders.ts`) passes from one running store to
+ * another, in a restart or a layout change. Nodes learn of the change at different times, so both stores receive updates for a
+ * while.
+ * Each of these stores announces an update to all its neighbours (the key's other replicas in the region) before
+ * committing it. A neighbour first finishes the commits that it has started, aborts those of the same keys that it
+ * has only announced, and responds with its records. So of two updates, at least one sees the other or is aborted,
+ * and restarts. Stores that cannot reach each other still both decide.
  */
 export class Handover {
   readonly #context: Dependencies;
@@ -49,7 +50,7 @@ export class Handover {
     this.#context = context;
   }
 
-  /** Whether a write depends on what its keys hold, and another store of this region may be deciding them. */
+  /** Whether a write depends on the current state of its keys, and another store of this region may be deciding them. */
   isNeeded(all: readonly KeyAccess[], request: RunningRequest): boolean {
     return all.some(
       (one) =>
@@ -60,7 +61,8 @@ export class Handover {
 
   /**
    * Runs `store`, which commits a write for which `isNeeded` holds.
-   * @throws CONDITION_FAILED if its keys must be read again. A write that has read none gets SHUTTING_DOWN or REPLICA_UNAVAILABLE instead.
+   * @throws CONDITION_FAILED if the write's keys must be read again. A write that has read no key gets
+   * SHUTTING_DOWN or REPLICA_UNAVAILABLE instead.
    */
   async commit<Result>(
     all: readonly KeyAccess[],
@@ -81,11 +83,11 @@ export class Handover {
       }
       if (!announced.isOvertaken) break;
       if (read) throw changedSinceRead(read.key);
-      // Any other write has nothing to read again, so it only announces itself anew. The pause keeps two of them from meeting each time.
+      // Any other write has nothing to reread, so it is only announced again. The delay keeps two such writes from colliding every time.
       await sleep(clock, AGAIN_MS * this.#rankAmongNeighbours(keys));
       if (request.deadline.leftMs < request.timeoutMs / 4) throw undecided();
     }
-    // The next decider may have begun as soon as this node has said that it stops.
+    // The next decider may have taken over as soon as this node announced its shutdown.
     if (lifecycle.isStopping && this.#neighboursOf(keys).length > 0)
       throw read ? changedSinceRead(read.key) : stopping();
     const committing = store();
@@ -97,7 +99,7 @@ export class Handover {
     return 1 + this.#neighboursOf(keys).filter(({ storeName }) => storeName < this.#context.self.store).length;
   }
 
-  /** Resolves once this store's records have every update that it will commit without knowing of the announced one. */
+  /** Resolves once this store's records contain every update that it will commit without knowing of the announced update. */
   onAnnounced(from: NodeName, keys: readonly RecordKey[]): Promise<unknown> {
     this.#recordRival(from, keys);
     const named = new Set(keys);
@@ -106,7 +108,10 @@ export class Handover {
     return Promise.allSettled(this.#committing);
   }
 
-  /** Only keys count for which this store is the first decider. Otherwise two stores would keep each other announcing for ever. */
+  /**
+   * Records that a peer is deciding keys. It counts as a rival only for keys whose first decider is this
+   * store. Otherwise two stores would make each other announce forever.
+   */
   #recordRival(from: NodeName, keys: readonly RecordKey[]): void {
     const { clock, peers, self } = this.#context;
     const peer = peers.get(from);
@@ -123,7 +128,7 @@ export class Handover {
       .filter((peer) => peers.isLive(peer) && !peers.isQuiet(peer) && !peers.isRetired(peer));
   }
 
-  /** Returns whether every neighbour that may be deciding has answered. If one is gone, the next attempt no longer asks it. */
+  /** Returns whether every neighbour that may be deciding has responded. If a neighbour is down, the next attempt skips it. */
   async #announce(keys: readonly RecordKey[], request: RunningRequest): Promise<boolean> {
     const { calls, clock } = this.#context;
     let haveAllResponded = true;
@@ -142,14 +147,15 @@ export class Handover {
     const responses = neighbours.flatMap((peer) => {
       const { isServing, isLeaving, upAtMs } = peer;
       if (rivals.includes(peer)) return ask(peer, isServing || isLeaving);
-      // It may have decided alone while it was cut off. But a bad link is connected anew all the time, so that is no reason to wait long.
+      // A reconnected neighbour may have decided alone while it was cut off. But a bad link reconnects all
+      // the time, so use the short timeout.
       return clock.monotonicMs() - upAtMs <= SUSPECT_MS ? ask(peer, false) : [];
     });
     await mergeFetched(this.#context, await Promise.all(responses), request);
     return haveAllResponded;
   }
 
-  /** The store's own check heeds only its own writes. Here those of its whole region count. */
+  /** The store's own check considers only its own writes. This check considers the writes of its whole region. */
   async #rejectIfStale(all: readonly KeyAccess[]): Promise<void> {
     const { clusterClock, localStore, peers, self } = this.#context;
     const checked = all.filter(hasRead);
@@ -168,12 +174,15 @@ export class Handover {
   }
 }
 
-/** Whether a write holds only if its key is still as it was read. */
+/** Whether a write is valid only if its key is unchanged since it was read. */
 function hasRead({ update, rejectsOverlap }: KeyAccess): boolean {
   return update !== undefined || Boolean(rejectsOverlap);
 }
 
-/** Whether this is an edit such as `INCR`. Its effect merges with any other, but its answer is right only if it has seen those before it. */
+/**
+ * Whether this is an edit such as `INCR`. Its effect merges with any other edit, but its result is
+ * correct only if it has seen the earlier edits.
+ */
 export function isOrderedEdit(mutation: KeyAccess['mutation'], { isOrderedWithUpdates }: RunningRequest): boolean {
   return isOrderedWithUpdates === true && mutation?.kind === 'edit';
 }
@@ -182,7 +191,9 @@ function stopping(): MeridianError {
   return new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was written. Try another node.');
 }
 
-/** With `REPLICA_UNAVAILABLE`, the write would go on to another region, whose copy lags behind the replicas that are writing here. */
+/**
+ * Not `REPLICA_UNAVAILABLE`, which would send the write on to another region, whose copy lags behind the replicas that are writing here.
+ */
 function undecided(): MeridianError {
   return new MeridianError(
     'RATE_LIMITED',

@@ -14,24 +14,24 @@ interface Reservation {
   readonly beganAtMs: number;
   readonly keys: readonly RecordKey[];
   cancelTimer: CancelTimer;
-  /** The other nodes of this store that were asked for the same turn. */
+  /** The other nodes of this store that were asked for the same reservation. */
   siblings?: readonly NodeName[];
 }
 
-/** A turn ends by itself this long after its last read, because its node may be gone. */
+/** A reservation expires this long after its last read, because its node may have failed. */
 const RESERVATION_MS = 1_000;
-/** A request that begins later than this into its turn has to queue again. */
+/** A request that starts more than this long after its reservation began has to queue again. */
 const RESERVATION_MS_MAX = 2_000;
 
 /**
- * Turns on the keys that this store decides. A read-modify-write that has lost a conflict takes one, and other writes then wait until it has
- * written. Otherwise it could lose to them for ever, above all from another node. Turns only give fairness: what keeps an update right is
- * the check in the store's transaction.
+ * Reservations on the keys that this store decides. A read-modify-write that has lost a conflict takes a reservation, and other
+ * writes then wait until it has written. Otherwise it could starve, especially if it comes from another node. Reservations
+ * provide only fairness: an update's correctness comes from the check in the store's transaction.
  */
 export class KeyReservations {
   readonly #context: Dependencies;
   readonly #locks: KeyLocks;
-  /** The turns that have begun, by name. */
+  /** The active reservations, by name. */
   readonly #reservations = new Map<string, Reservation>();
 
   constructor(context: Dependencies) {
@@ -40,8 +40,9 @@ export class KeyReservations {
   }
 
   /**
-   * Waits for a turn, or prolongs it. Each node of a shared store gives its own, in the order of their names, so that no two requests wait
-   * for each other. A node that does not answer soon is passed over. @throws RATE_LIMITED
+   * Waits for a reservation, or extends it. Each node of a shared store grants its own reservation, and they are taken
+   * in order of node name to avoid deadlocks. A node that does not respond promptly is skipped.
+   * @throws RATE_LIMITED
    */
   async take(name: string, keys: readonly RecordKey[], request: RunningRequest): Promise<void> {
     const { peers, self } = this.#context;
@@ -54,18 +55,18 @@ export class KeyReservations {
     if (reservation) reservation.siblings = siblings;
   }
 
-  /** Without keys, it ends the turn. */
+  /** Requests a reservation from another node of this store. With no keys, ends the reservation. */
   #ask(node: NodeName, name: string, keys: readonly RecordKey[], timeoutMs: number): Promise<unknown> {
     return this.#context.calls
       .call(node, 'turn', timeoutMs, [READ_STEP, keys, name], readStepResult)
       .catch(() => undefined);
   }
 
-  /** The same at this node alone. */
+  /** Like `take`, but only on this node. */
   takeHere(name: string, keys: readonly RecordKey[], { deadline }: RunningRequest): Promise<void> {
     const timer = (): CancelTimer => this.#context.clock.timer(RESERVATION_MS, () => this.end(name));
     const known = this.#reservations.get(name);
-    // A client that only reads must not keep the writers out for ever.
+    // A client that only reads must not block writers forever.
     if (
       known &&
       (deadline.startedAtMs - known.beganAtMs > RESERVATION_MS_MAX || !known.keys.includes(keys[0] as RecordKey))
@@ -100,7 +101,9 @@ export class KeyReservations {
     for (const node of reservation?.siblings ?? []) void this.#ask(node, name, [], RESERVATION_MS);
   }
 
-  /** Runs `store` when it is nobody else's turn on these keys. If it is the request's own, a success ends it. */
+  /**
+   * Runs `store` once no other request has reserved these keys. If the request holds the reservation itself, a successful write ends it.
+   */
   whenUnreserved<Result>(
     writes: readonly { readonly key: RecordKey }[],
     { turn: reservation, deadline }: RunningRequest,

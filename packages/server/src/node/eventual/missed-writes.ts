@@ -1,3 +1,5 @@
+// Fetches on demand the writes that this store missed while its node was down.
+
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { RunningRequest } from '../runtime/deadline.ts';
@@ -10,7 +12,10 @@ type Dependencies = ClusterView &
   Pick<NodeContext, 'calls' | 'catchUp' | 'clock' | 'lifecycle' | 'localStore' | 'status'>;
 type Request = Pick<RunningRequest, 'requestId' | 'deadline'>;
 
-/** Whether this region's clients may have written a key of an eventual namespace while this node was away, and this store lacks that. */
+/**
+ * Whether this region's clients may have written a key of an eventual namespace while this node was
+ * down, and this store lacks that write.
+ */
 export function mayHaveMissed(context: Dependencies, key: RecordKey): boolean {
   if (!context.catchUp.isBehind) return false;
   const { catalog, status } = context;
@@ -20,7 +25,7 @@ export function mayHaveMissed(context: Dependencies, key: RecordKey): boolean {
   return sourcesOf(context, catalog.replicas(key)).stores.length > 0;
 }
 
-/** Merges such writes into this store, as far as they can be had in half of the request's time. Never rejects. */
+/** Merges such writes into this store, as far as they can be fetched in half of the request's remaining time. Never rejects. */
 export async function fetchMissed(context: Dependencies, keys: readonly RecordKey[], request: Request): Promise<void> {
   const groups = Map.groupBy(keys, (key) => context.catalog.replicas(key));
   const merged = Promise.all([...groups].map(([replicas, some]) => fetchGroup(context, replicas, some, request))).then(

@@ -16,14 +16,15 @@ import { type DeciderContext, decidersIn, hasChoiceOfDecider, neighboursOf } fro
 type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'localStore' | 'sleeps'>;
 
 /**
- * A decider's neighbours are the other replicas of a key in its region. A majority of the region has every acknowledged write, but a store
- * that has just taken over, or has just come back, need not be part of it. So it fetches the key from its neighbours before it decides.
+ * A decider's neighbours are the other replicas of a key in its region (`deciders.ts`). A majority of the region
+ * has every acknowledged write, but a store that has just taken over or just returned may not be part of that
+ * majority. So the store fetches the key from its neighbours before it decides.
  */
 
-/** A neighbour that takes longer is about to count as down, and the decider goes on without it. */
+/** A neighbour that takes longer is about to count as down, and the decider continues without it. */
 export const FETCH_MS = SILENCE_MS / 2;
 
-/** Whether a neighbour may have decided something of which this store does not know yet. */
+/** Whether a neighbour may have decided a write that this store does not have yet. */
 export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean {
   const { catalog, clock, peers, self, sleeps } = context;
   if (catalog.layout.isChanging) return neighboursOf(context, key).length > 0;
@@ -32,17 +33,18 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   if (others.length === 0) return false;
   if (first?.store !== self.store || clock.monotonicMs() < peers.own.doubtedUntilMs) return true;
   const nowMs = clock.monotonicMs();
-  // After a sleep, the reports from before it count for `SILENCE_MS`, and hide the gap.
+  // After the machine was suspended, the reports from before still count for `SILENCE_MS`, and hide the gap.
   if (sleeps.sleptSinceMs(nowMs - SILENCE_MS - SUSPECT_MS, nowMs) > 0) return true;
-  // Other nodes may go on sending to the neighbour until they have noticed that this one is back.
+  // Other nodes may keep sending to the neighbour until they have noticed that this node is back.
   const isFresh = ({ freshAtMs, freshSinceMs = nowMs, rivalAtMs }: Peer): boolean =>
     freshAtMs !== undefined && nowMs - freshAtMs < SILENCE_MS && nowMs - Math.max(freshSinceMs, rivalAtMs) > SUSPECT_MS;
   return !others.every(({ store }) => peers.nodesOf(store).some(isFresh));
 }
 
 /**
- * Leaves out the neighbours that answer late, if this store and the others are a majority of the region, and so have every acknowledged
- * write. A late neighbour announces all that it decides, and waits for the answers. So it is left out only while it announces nothing.
+ * Omits the neighbours that respond slowly, if this store and the rest form a majority of the region, and
+ * so have every acknowledged write. A slow neighbour announces everything that it decides, and waits for
+ * the responses. So it is omitted only while it announces nothing.
  */
 export function withoutLate(
   context: Dependencies,
@@ -66,7 +68,7 @@ export function withoutLate(
   return keys.every(hasMajority) ? rest : neighbours;
 }
 
-/** A node that has just started can be asked to decide before it has met its neighbours. It gives them a moment. */
+/** Waits briefly for the neighbours to connect. A node that has just started can be asked to decide before they have. */
 export function untilNeighboursAreMet(
   context: Dependencies,
   keys: readonly RecordKey[],
@@ -81,8 +83,8 @@ export function untilNeighboursAreMet(
 }
 
 /**
- * Merges into this store what a majority of its region has of some keys, or what as many replicas have as answer.
- * @throws if this store cannot take the rows
+ * Merges into this store the records of some keys from a majority of its region, or from as many replicas as respond.
+ * @throws if this store cannot write the rows
  */
 export async function catchUpWithNeighbours(
   context: Dependencies,
@@ -104,7 +106,7 @@ export async function catchUpWithNeighbours(
   await mergeFetched(context, fetched.flat(), request);
 }
 
-/** Merges what each of some neighbours has answered. */
+/** Merges the rows that each neighbour has returned. */
 export async function mergeFetched(
   context: Pick<NodeContext, 'clock' | 'localStore' | 'store'>,
   responses: readonly RowEntries[],
@@ -116,11 +118,11 @@ export async function mergeFetched(
     const other = rows.filter(([, bytes], at) => !own[at] || !sameBytes(own[at], bytes));
     if (other.length > 0) await localStore.merge(other.map(([key, bytes]) => ({ key, bytes })));
   };
-  // The rows of one neighbour are merged together, because they may be those of one step.
+  // The rows of one neighbour are merged together, because they may belong to one atomic multi-key step.
   await storeWithin(context, request.deadline.leftMs, Promise.all(responses.map(merge)));
 }
 
-/** Resolves with the first `needed` answers, or with fewer once all have answered or failed. */
+/** Resolves with the first `needed` responses, or with fewer once all neighbours have responded or failed. */
 export function fetchFrom(
   { calls, peers }: Pick<NodeContext, 'calls' | 'peers'>,
   neighbours: readonly Peer[],

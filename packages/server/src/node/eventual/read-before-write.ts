@@ -27,22 +27,22 @@ export interface ReadBefore extends Pick<ReadOutcome, 'rounds' | 'hops'> {
 export const NOTHING_READ: ReadBefore = { rounds: 0, hops: [] };
 
 /**
- * How long a put waits for versions that the client has seen and this store lacks. They are usually on their way. After this time, the
- * stores that have them count as cut off, and the put goes ahead without them.
+ * How long a put waits for versions that the client has seen and this store lacks. They are usually in flight. After
+ * this time, the stores that have them count as unreachable, and the put proceeds without them.
  */
 const CONTEXT_WAIT_MS = 1_000;
 
 /**
- * Reads a key from other replicas before it is written, and merges what they have into this store:
+ * Reads a key from other replicas before it is written, and merges their records into this store. The reasons:
  * - A write at level session must follow everything that its session has seen.
- * - While this store is being bootstrapped, it may lack values that the write replaces or deletes.
- * - So may a store whose node was away, until it has caught up, and one that is known to have lost rows.
- * - A context may include an earlier write of the same client that this store lacks, and that the new one must replace.
- * - In a last-writer-wins namespace, a context may include values that are hidden under the winner. This store must have them
- *   to keep them in the ledger.
- * - A context may include counts in fields that this store lacks. With them, the write needs no early marks.
- * - The context of one of several values replaces only the changes that this store has.
- * - An edit that refuses an overlap must replace the fields that its client has read.
+ * - A store that is being bootstrapped may lack values that the write replaces or deletes.
+ * - So may a store whose node was down, until it has caught up, and a store that is known to have lost rows.
+ * - A context may include an earlier write by the same client that this store lacks, and that the new write must replace.
+ * - In a last-writer-wins namespace, a context may include values that the winner hides. This store
+ * needs them to keep them in the ledger.
+ * - A context may include field counters that this store lacks. With them, the write needs no early marks.
+ * - The context of a single sibling replaces only the partial updates that this store has.
+ * - An edit that rejects an overlap must replace the fields that its client has read.
  * - A create, a delete or an edit at level quorum depends on what a majority holds.
  * - A write at level strong must follow everything that a majority holds (the writer of Attiya, Bar-Noy and Dolev, 1995).
  */
@@ -98,7 +98,7 @@ export class ReadBeforeWrite {
     const found = await readBootstrapped(this.#context, { key, token: null, request });
     if (!found?.record) return found;
     const row = { key, bytes: encodeRecord(found.record) };
-    // The key may have been deleted and removed while the response was on its way. Then only a new read tells.
+    // The key may have been deleted and garbage-collected while the response was in flight. Only a new read can determine that.
     if (localStore.removedFrom(id) !== removedBefore) return this.#fetchLost(key, request);
     await inTime(localStore.merge([row], true));
     return found;
@@ -107,8 +107,9 @@ export class ReadBeforeWrite {
   async #readCurrent(write: KeyAccess, request: RunningRequest): Promise<ReadOutcome | undefined> {
     const { key, session } = write;
     if (mustReadMajority(write, request)) {
-      // A create or delete may be refused because of what this read finds, and so reveal it to the client. At level strong, later reads
-      // must not find anything older. So this must be a strong read, which first writes its result back to a majority.
+      // A create or delete may be rejected because of what this read finds, and so reveal it to the client. At level strong,
+      // later reads must not find anything older. So this must be a strong read, which first writes its result back to a
+      // majority.
       const level = isDecidedByMajority(write, request) ? 'strong' : 'quorum';
       return readQuorum(this.#context, key, { ...request, level });
     }
@@ -118,7 +119,7 @@ export class ReadBeforeWrite {
       : readBootstrapped(this.#context, { key, token: null, request });
   }
 
-  /** Fetches and merges the versions that the client's context names and this store lacks, if the write needs them. */
+  /** Fetches and merges the versions that the client's context includes and this store lacks, if the write needs them. */
   async #readContext(
     { key, mutation, context, rejectsOverlap }: KeyAccess,
     request: RunningRequest,
@@ -133,13 +134,13 @@ export class ReadBeforeWrite {
     const needed = coveringVector(context);
     const lacksValues = isLastWriterWins ? !descends(known, needed) : !!context.own && !covers(known, context.own);
     if (!lacksValues && (!needsAll || descends(known, needed))) return undefined;
-    // Without the missing versions a delete must fail, because it cannot remove them. A put goes ahead, and becomes their sibling.
+    // Without the missing versions a delete must fail, because it cannot remove them. A put proceeds, and becomes their sibling.
     return mutation?.kind === 'delete' && lacksValues
       ? this.#fetch(key, context, request)
       : this.catchUp(key, context, request);
   }
 
-  /** Merges what a context has seen into this store, if that can be had soon. Never rejects. */
+  /** Merges the versions that a context includes into this store, if they can be fetched quickly. Never rejects. */
   catchUp(key: RecordKey, context: Context, request: RunningRequest): Promise<ReadOutcome | undefined> {
     return this.#fetch(key, context, request, CONTEXT_WAIT_MS).catch(() => undefined);
   }

@@ -7,7 +7,7 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'localStore' | 'log' | 'metrics' | 'peers' | 'self'>;
 
-/** Read repair: sends the merged record of a quorum read to the replicas that answered with stale data. It runs in the background. */
+/** Read repair: sends the merged record of a quorum read to the replicas that returned stale data. Runs in the background. */
 export function repairReplicas(
   { self, localStore, peers, calls, log, metrics }: Dependencies,
   key: RecordKey,

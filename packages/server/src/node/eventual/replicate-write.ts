@@ -1,3 +1,5 @@
+// Replicates a write to a quorum: through the replication streams if possible, and otherwise by RPC.
+
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { type Replica, regionsOf } from '@meridian/core/cluster/placement/by-distance';
@@ -37,7 +39,7 @@ export interface WriteToReplicate {
   /** Replicas that are known to have the record on disk. */
   readonly durable: readonly StoreName[];
   readonly quorum: Quorum;
-  /** The number of this round of messages within the request, for the receipt that the client gets. */
+  /** The number of this message round within the request, for the client's receipt. */
   readonly round: number;
   readonly request: RunningRequest;
 }
@@ -47,25 +49,25 @@ export interface ReplicatedWrite {
   readonly hops: readonly Hop[];
 }
 
-/** A write that is durable on this store, and has yet to be replicated. */
+/** A write that is durable on this store, and has not been replicated yet. */
 export interface StoredWrite {
   readonly key: RecordKey;
   readonly stored: LocalWriteResult;
   readonly served: Served;
-  /** Whether the quorum is taken over the replicas of all regions, rather than those of this one. */
+  /** Whether the quorum is taken over the replicas of all regions, rather than those of this region. */
   readonly isEverywhere: boolean;
   readonly request: RunningRequest;
 }
 
-/** Who must confirm a write. */
+/** The replicas that can confirm a write, and the quorum of them that must. */
 export interface Confirmers {
   readonly replicas: readonly Replica[];
   readonly quorum: Quorum;
 }
 
 /**
- * Chooses who must confirm a write, before it is stored: a majority of `replicas`. If these are the replicas of one region and too few of
- * them are up and prompt, replicas of other regions stand in for the missing ones.
+ * Chooses the replicas that must confirm a write, before it is stored: a majority of `replicas`. If these are the replicas of one
+ * region and too few of them are up and responsive, replicas in other regions stand in for the missing ones.
  * @throws QUORUM_UNAVAILABLE
  */
 export function confirmersOf(
@@ -112,7 +114,7 @@ export async function replicateStored(
   if (quorum.required > 1) {
     served = (await byClaims(claims, write, replicas, quorum)) ?? (await byCalls(context, write, { replicas, quorum }));
   }
-  // If the layout changed meanwhile, replicate to the new quorum too, because a later read may ask only the new replicas.
+  // If the layout changed in the meantime, replicate to the new quorum too, because a later read may query only the new replicas.
   for (let asked = replicas, needed = quorum; write.isEverywhere && !catalog.isInForce(write.key, asked, needed); ) {
     asked = catalog.replicas(write.key);
     needed = catalog.quorum(asked);
@@ -121,7 +123,7 @@ export async function replicateStored(
   return served;
 }
 
-/** Waits for the streams to bring the write to a quorum. `undefined` if they cannot, or take too long. */
+/** Waits for the replication streams to deliver the write to a quorum. `undefined` if they cannot, or take too long. */
 function byClaims(
   claims: AwaitedClaims,
   { key, stored: { store, sequence, bytes }, served, request: { deadline } }: StoredWrite,
@@ -157,7 +159,7 @@ function byClaims(
   });
 }
 
-/** Within a region, the other regions are asked as well once its own replicas have failed, or are late. */
+/** Replicates by RPC. For a quorum within a region, other regions are also tried once the region's own replicas have failed or are slow. */
 function byCalls(context: Dependencies, write: StoredWrite, confirmers: Confirmers): Promise<Served> {
   const ask = ({ replicas, quorum }: Confirmers) => replicateOnce(context, write, write.served, replicas, quorum);
   const widened = withStandIns(context, write.key, confirmers.quorum);
@@ -202,8 +204,8 @@ function notConfirmed({ quorum, durable }: QuorumWrite, missing: readonly Replic
 }
 
 /**
- * Sends a record to all replicas that are not known to have it. Resolves once a quorum has the record on disk, or once so many replicas
- * have failed that no quorum is possible. Call `isWriteDecided` on the result to tell the two cases apart.
+ * Sends a record to all replicas that are not known to have it. Resolves once a quorum has the record on disk, or once so many
+ * replicas have failed that no quorum is possible. Call `isWriteDecided` on the result to distinguish the two cases.
  */
 export function replicateWrite(context: Dependencies, input: WriteToReplicate): Promise<ReplicatedWrite> {
   const { self, clock, localStore } = context;

@@ -7,14 +7,15 @@ import { attemptAt, type ReplicaRead } from '../routing/replica-reads.ts';
 import type { HedgedAttempt } from '../runtime/timing.ts';
 
 /**
- * How long a replica of this region may take, beyond its round trip, if its last ping did not cover the session. It answers at once unless
- * it really lacks a write, so a session that comes from another region loses only this much.
+ * How long a replica in this region may take, beyond its round trip, if its last ping did not cover the session. It responds
+ * immediately unless it really lacks a write, so a session that comes from another region loses only this much time.
  */
 const NEAR_WAIT_MS = 10;
 
 /**
- * The attempts to read a key for a session at the other replicas. Those of this region come first whatever their pings say, because a ping
- * is older than the session's latest writes. Otherwise those that are known to cover the session come first.
+ * The hedged attempts to read a key for a session from the other replicas. Replicas in this region come
+ * first regardless of their pings, because a ping is older than the session's latest writes. Within each
+ * group, replicas that are known to cover the session come first.
  */
 export function sessionAttempts(
   context: Parameters<typeof attemptAt>[0],
@@ -25,7 +26,7 @@ export function sessionAttempts(
   const holdsKey = (name: StoreName): boolean => holders.some(({ store }) => store === name);
   const covers = (peer: Peer): boolean => coversSession((id) => reportedBy(peer, id), token, holdsKey);
   const live = liveReplicas(context, read.key);
-  // A replica of this region that stands behind a distant one is very slow or incomplete, and keeps its place.
+  // A replica in this region that is ordered after a distant replica is very slow or incomplete, and keeps its position.
   const firstFar = live.findIndex(({ region }) => region !== context.self.region);
   const near = firstFar < 0 ? live : live.slice(0, firstFar);
   const far = live.slice(near.length);

@@ -3,14 +3,14 @@ import { hasStalledDatabase, type Peer } from '../cluster/peer.ts';
 import { targetsOf } from '../routing/forward.ts';
 import type { NodeContext } from '../store/context.ts';
 
-/** Whether this node's database answers reads, but takes seconds for a commit. See docs/internals/slow-parts.md. */
+/** Whether this node's database serves reads, but takes seconds per commit. See docs/internals/slow-parts.md. */
 export function isDatabaseStalled({ status, store }: Pick<NodeContext, 'status' | 'store'>): boolean {
   return status.isStoreStalled && store.shared !== undefined;
 }
 
 /**
- * The nodes that can take a key's writes in place of a stalled database, the best first. The other nodes of that database cannot, even if
- * they have not noticed the stall: they would wait for the same lock.
+ * The nodes that can accept a key's writes in place of a stalled database, best first. The other nodes of that
+ * database cannot, even if they have not noticed the stall: they would wait for the same lock.
  */
 export function standInsFor(context: Parameters<typeof targetsOf>[0], key: RecordKey): readonly Peer[] {
   return [...targetsOf(context, key)].filter((peer) => !context.peers.sharesStore(peer) && !hasStalledDatabase(peer));

@@ -24,17 +24,17 @@ interface Comparisons {
 }
 
 /**
- * Tracks how far each other store has merged all writes, which decides when a tombstone may be removed. A store's report counts only once
- * this store has merged everything that the report covers, so that any write concurrent with the delete has arrived here.
- *
- * The last writes of a store that is down may have reached only some stores. They cannot concern a key that it does not hold, so for such
- * keys a report counts without them.
+ * Tracks how far each other store has merged all writes (its claims), which determines when a tombstone
+ * may be removed. A store's report counts only once this store has merged everything that the report
+ * covers, so that any write concurrent with the delete has arrived here.
+ * The last writes of a store that is down may have reached only some stores. Those writes cannot affect a
+ * key that the store does not hold, so for such keys a report counts without them.
  */
 export class ClaimReports {
   readonly #context: Dependencies;
   readonly #comparisons: Comparisons;
   readonly #reports = new Map<StoreName, Reports>();
-  /** The stores that are down, as if all their writes were merged, and the reports that count then. */
+  /** A vector that treats all writes of the stores that are down as merged, and the reports that count under that assumption. */
   #down = EMPTY_VECTOR;
   readonly #reportsBesideDown = new Map<StoreName, Reports>();
 
@@ -61,7 +61,7 @@ export class ClaimReports {
     }
   }
 
-  /** A retired store is left out, because it may have missed the layout change that took a key from it. */
+  /** A retired store is excluded, because it may have missed the layout change that moved a key away from it. */
   #downStores(): VersionVector {
     const { catalog, peers } = this.#context;
     const isDown = (name: StoreName): boolean => !peers.isStoreLive(name) && !catalog.layout.isRetiredAndAway(name);
@@ -79,16 +79,17 @@ export class ClaimReports {
     // stores have removed.
     if (!report || !peer.isBootstrapped) return NO_REPORTS;
     const merged = join(ownClaims, this.#comparisons.comparedAt(peer.storeName) ?? EMPTY_VECTOR);
-    // While an anti-entropy comparison with the peer is pending, ignore the peer's expiry promise, `pastMs`. A value may have been
-    // prolonged already, by a write of a lost disk that reached the peer but not this store. Only the comparison would bring that write
-    // here.
+    // While an anti-entropy comparison with the peer is pending, ignore the peer's expiry promise,
+    // `pastMs`. A value's TTL may already have been extended by a lost disk's write that reached the peer
+    // but not this store. Only the comparison would bring that write here.
     const latest = isUncompared ? { ...report, pastMs: 0 } : report;
     return addReport(before, latest, merged);
   }
 
   /**
-   * Which writes `store` has merged, according to its latest report that tombstone removal may rely on. A report qualifies once this store
-   * has merged the same writes. `undefined` if no report qualifies yet. `replicas` are those of the key in question, if it is one.
+   * The writes that `store` has merged, according to its latest report that tombstone removal may rely
+   * on. A report qualifies once this store has merged the same writes. `undefined` if no report qualifies
+   * yet. If the question is about a specific key, pass its `replicas`.
    */
   of(store: StoreName, replicas?: readonly Replica[]): ClaimReport | undefined {
     const besideDown = replicas && this.#reportsBesideDown.get(store)?.counted;

@@ -17,14 +17,14 @@ export interface RemovableRow extends StoredRow {
 }
 
 /**
- * A deleted or expired row that cannot be removed yet. `waitsFor` lists the replicas that hold it up. Each has yet to confirm that it has
- * merged all writes of the row, or yet to give an expiry promise that covers it.
+ * A deleted or expired row that cannot be removed yet. `waitsFor` lists the replicas that block its removal. Each of them has not
+ * yet confirmed that it has merged all writes of the row, or not yet given an expiry promise that covers the row.
  */
 export interface WaitingRow extends StoredRow {
   readonly waitsFor: readonly StoreName[];
   /**
-   * Whether the row depends on a write of a lost disk that this store may have missed. That is so if the row's version vector is above this
-   * store's claim about that disk.
+   * Whether the row depends on a lost disk's write that this store may have missed. That is the case if
+   * the row's version vector exceeds this store's claim for that disk.
    */
   readonly hasLostWrite?: boolean;
 }
@@ -51,7 +51,7 @@ export function sortDeadRows(
     if (isRegisterBytes(row.record) || !namespace || namespace === 'dropped') continue;
     const vector = decodeVector(row.record);
     const endMs = deadFromMs(row.record) ?? Number.POSITIVE_INFINITY;
-    // This list includes a replica that was retired a moment ago, and whose writes the reports still leave out.
+    // This list includes a replica that was retired a moment ago, and whose writes the reports still omit.
     const replicas = catalog.replicas(row.key);
     const waitsFor = catalog
       .replicasRequiredForGc(row.key)

@@ -1,3 +1,5 @@
+// The erasure step for live keys: blanks replaced field values that their records still contain.
+
 import { plainKeyOf, type Sequence } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -12,12 +14,15 @@ import { pagesOf } from '../store/rows/pages.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'lifecycle' | 'store' | 'valueCompressor'>;
 
-/** Pages are small, because their objects are parsed without a pause. */
+/** Pages are small, because their objects are parsed without yielding to the event loop. */
 const PAGE = { rowsMax: 256, bytesMax: 256 * 1024 };
 /** Bounds the size of the status. */
 const KEYS_NAMED_MAX = 100;
 
-/** Blanks the replaced fields of all keys, and says which keys have more than they show. The erasure began at the sequence `upTo`. */
+/**
+ * Blanks the replaced fields of all keys, and reports the keys that still store data that no read
+ * returns. `upTo` is the sequence at which the erasure started.
+ */
 export async function eraseLiveRows(context: Dependencies, upTo: Sequence): Promise<Unerased> {
   const { catalog, clock, lifecycle, store } = context;
   const keys: Unerased['keys'][number][] = [];
@@ -31,7 +36,7 @@ export async function eraseLiveRows(context: Dependencies, upTo: Sequence): Prom
   return { keyCount, keys, restores: catalog.restorable().flatMap(({ name, isFilling }) => (isFilling ? name : [])) };
 }
 
-/** Returns the rows in which something stays. */
+/** Erases one page of rows. Returns the rows that still contain hidden data. */
 async function erasePage(
   { clusterClock, store, valueCompressor: { synchronous } }: Dependencies,
   { conflict }: Namespace,
@@ -63,7 +68,7 @@ async function erasePage(
   return after.filter(hasHiddenData);
 }
 
-/** A register keeps its former value until it learns that the next one is chosen, or that a transaction is committed. */
+/** A register keeps its former value until it learns that the next value is chosen, or that a transaction is committed. */
 function hasTwoValues(bytes: Uint8Array): boolean {
   const { accepted, committed } = decodeRegister(bytes);
   const isReplaced = accepted?.value?.version !== committed?.value?.version || accepted?.value?.markers?.intent?.next;

@@ -32,17 +32,20 @@ interface Collaborators {
 
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 const POLL_INTERVAL_MS = 1_000;
-/** It stops waiting for rows of which none has gone for so long. That is more than the longest pause of garbage collection. */
+/**
+ * An erasure stops waiting if no row has been removed for this long. That is more than the longest
+ * interval between garbage collection passes.
+ */
 const STUCK_MS = 70_000;
-/** The same while some rows wait for a store that is down. That is one usual pause. */
+/** The same timeout while some rows wait for a store that is down. That is one normal interval between passes. */
 const ABSENT_MS = 12_000;
-/** The markers of a transaction are removed within this time. If a key has markers for longer, new transactions keep using it. */
+/** A transaction's markers are removed within this time. If a key has markers for longer, new transactions keep using it. */
 const SETTLE_MS = 30_000;
 
 /**
- * Drops the bytes of deleted and expired keys from this node's store. Garbage collection removes their rows by its usual rules, only without
- * keeping them for watchers. Then replaced fields are blanked, and the store rewrites its files.
- *
+ * Physically erases the bytes of deleted and expired keys from this node's store. Garbage collection removes their rows by its
+ * usual rules, except that it does not keep them for watchers. Then replaced fields are blanked, and the store rewrites its
+ * files.
  * Replicas merge their ledgers, so an erasure is complete only when every node has done it.
  */
 export class Erasure implements ErasureService {
@@ -54,7 +57,7 @@ export class Erasure implements ErasureService {
     keysLeft: 0,
     problem: null,
   };
-  /** The steps that were asked for and have not ended. They run one after the other. */
+  /** The number of requested steps that have not ended. They run sequentially. */
   #pendingSteps = 0;
   #responsesUntilMs: number | null = null;
   #last: Promise<void> = Promise.resolve();
@@ -84,7 +87,7 @@ export class Erasure implements ErasureService {
   async begin(step: ErasureStep): Promise<ErasureStatus> {
     if (this.#pendingSteps++ === 0) this.#state = { phase: 'removing', keysLeft: 0, problem: null };
     this.#last = this.#last.then(() => this.job.track(() => this.#runStep(step)));
-    // Only `status` checks who may see the names of keys.
+    // Omit the key names, because only `status` checks who may see them.
     return { ...this.status(), unerased: undefined };
   }
 
@@ -95,7 +98,7 @@ export class Erasure implements ErasureService {
     return { isUnfinished: this.#state.keysLeft > 0 };
   }
 
-  /** Does all that it can, and then returns why that is not enough, or `null`. */
+  /** Runs a step as far as possible. Returns the reason why the erasure is incomplete, or `null`. */
   async #run(step: ErasureStep): Promise<string | null> {
     const { catalog, store } = this.#context;
     const { keptRows, leftoverBytes, purge } = this.#collaborators;
@@ -125,7 +128,7 @@ export class Erasure implements ErasureService {
     return problems.join('; ') || null;
   }
 
-  /** The row of a strong key has its former value until the markers of a transaction are gone, and the next value is marked as chosen. */
+  /** The row of a strong key keeps its former value until a transaction's markers are gone, and the next value is marked as chosen. */
   async #untilSettled(): Promise<void> {
     const { clock } = this.#context;
     for (const part of [this.#collaborators.markerSweep, this.#collaborators.chosenFlags]) {
@@ -134,7 +137,10 @@ export class Erasure implements ErasureService {
     }
   }
 
-  /** A store that lacks a write still has the value that it has replaced. Returns the stores for which it has waited in vain. */
+  /**
+   * Waits for this store's writes to replicate, because a store that lacks a write still has the value
+   * that the write replaced. Returns the stores that did not catch up in time.
+   */
   async #untilReplicated(): Promise<readonly StoreName[]> {
     const { catalog, clock, lifecycle, peers, store } = this.#context;
     const [{ id, sequence }, startedAtMs] = [store, clock.monotonicMs()];
@@ -149,7 +155,10 @@ export class Erasure implements ErasureService {
     }
   }
 
-  /** Keys that die meanwhile are not waited for, so that it ends under any load. */
+  /**
+   * Waits for the dead rows to be removed. Keys that are deleted or expire in the meantime are not
+   * waited for, so that this ends under any load.
+   */
   async #untilRemoved(): Promise<void> {
     const { clock, clusterClock, peers, store } = this.#context;
     const atMs = Math.floor(clusterClock.wallMs());
@@ -166,7 +175,7 @@ export class Erasure implements ErasureService {
     for (;;) {
       let keysLeft = 0;
       await this.#eachPage(atMs, async (rows) => {
-        // The catalog has no client's data, and keeps its rows.
+        // The catalog holds no client data, and keeps its rows.
         const ofClients = rows.filter(({ key }) => !isInCatalog(key));
         keysLeft += ofClients.filter(({ sequence, record }) => sequence <= upTo || deadFromMs(record) !== 0).length;
       });
@@ -191,7 +200,9 @@ export class Erasure implements ErasureService {
     } while (place !== undefined);
   }
 
-  /** A key without a value stays for as long as its ledger has values that lost. */
+  /**
+   * Drops the ledgers of keys without a value. Such a key would otherwise stay for as long as its ledger has values that lost a conflict.
+   */
   async #dropLedgers(rows: readonly StoredRow[], atMs: number): Promise<void> {
     const keys = rows.filter(({ record }) => withoutLedger(record, atMs)).map(({ key }) => key);
     if (keys.length === 0) return;
@@ -205,7 +216,7 @@ export class Erasure implements ErasureService {
   }
 }
 
-/** `undefined` unless the record has a ledger, and no value at that time. */
+/** The record without its ledger. `undefined` unless the record has a ledger, and no value at that time. */
 function withoutLedger(bytes: Uint8Array | undefined, atMs: number): Uint8Array | undefined {
   const record = bytes && !isRegisterBytes(bytes) ? decodeStored(bytes) : undefined;
   if (!record || record.ledger.length === 0) return undefined;

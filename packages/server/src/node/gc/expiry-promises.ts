@@ -8,11 +8,10 @@ import { promiseEntry, recordedPromise } from '../store/metadata/expiry-promise-
 type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'peers' | 'status' | 'store'>;
 
 /**
- * Maintains this store's expiry promise: a time T such that the store will never prolong a value that had expired by T
+ * Maintains this store's expiry promise: a time T such that the store will never extend the TTL of a value that had expired by T
  * (`replication/expiry-promise.ts`). Pings carry T to the other stores, which need it before they remove an expired record.
- *
- * Raising T costs a disk write. So T is raised only when this store has expired records to remove, or when another store has announced a
- * higher T because it has some. An idle cluster writes nothing.
+ * Raising T costs a disk write. So T is raised only when this store has expired records to remove, or when
+ * another store has announced a higher T for the same reason. An idle cluster writes nothing.
  */
 export class ExpiryPromises {
   readonly job: Job;
@@ -27,14 +26,14 @@ export class ExpiryPromises {
     });
   }
 
-  /** This store's expiry promise, as saved on disk: the store will never prolong a value that had expired by this time. */
+  /** This store's expiry promise, as saved on disk: the store will never extend the TTL of a value that had expired by this time. */
   get pastMs(): number {
     return recordedPromise(this.#context.store).pastMs;
   }
 
   /**
-   * The latest time that this store's expiry promise may name now. It lies `EXPIRED_KEPT_MS` in the past, so that even a node with a slower
-   * clock has stopped showing the values that the promise covers. It is 0 while the cluster's time is unknown.
+   * The current upper limit for this store's expiry promise. It is `EXPIRED_KEPT_MS` in the past, so that even a node with a
+   * slower clock has stopped returning the values that the promise covers. It is 0 while the cluster time is unknown.
    */
   get dueMs(): number {
     const { clusterClock } = this.#context;
@@ -42,9 +41,9 @@ export class ExpiryPromises {
   }
 
   /**
-   * Keeps this store's expiry promise level with those of its peers, which need it to remove expired records. It raises the promised time
-   * to the highest of any peer, but not beyond `dueMs`. If the promised time is in the future because the clock was set back, it lowers
-   * that time instead.
+   * Keeps this store's expiry promise in step with its peers, which need it to remove expired records.
+   * Raises the promised time to the highest of any peer, but not beyond `dueMs`. If the promised time is
+   * in the future because the clock was set back, lowers it instead.
    */
   #alignWithPeers(): Promise<void> {
     return this.#isAhead ? this.#lowerTo(this.dueMs) : this.raiseTo(this.#wantedMs);
@@ -65,8 +64,9 @@ export class ExpiryPromises {
   }
 
   /**
-   * Promises that this store will never prolong a value that had expired by `pastMs`, unless it has promised that already. The promise is
-   * durable when this resolves. @throws StoreFailedError
+   * Promises that this store will never extend the TTL of a value that had expired by `pastMs`. Does
+   * nothing if that is already promised. The promise is durable when this resolves.
+   * @throws StoreFailedError
    */
   async raiseTo(pastMs: number): Promise<void> {
     if (pastMs <= this.pastMs) return;
@@ -74,9 +74,9 @@ export class ExpiryPromises {
   }
 
   /**
-   * Makes a newly bootstrapped store keep the expiry promise of the lost disk that it may replace. Peers may have removed records on the
-   * strength of that promise. Each such peer has itself given a promise that covers those records. So this store adopts the highest promise
-   * of any peer, whatever this node's clock says.
+   * Makes a newly bootstrapped store honor the expiry promise of the lost disk that it may replace. Peers may have
+   * relied on that promise to remove records. Each such peer has itself made a promise that covers those records. So
+   * this store adopts the highest promise of any peer, regardless of this node's clock.
    */
   adoptHighestPromise(): Promise<void> {
     return this.raiseTo(this.#highestOfPeers());

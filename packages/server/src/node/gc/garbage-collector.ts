@@ -28,41 +28,41 @@ type Dependencies = ClusterView &
   Pick<NodeContext, 'appliedSequences' | 'calls' | 'localStore' | 'log' | 'status' | 'storeChunks'>;
 
 /**
- * The longest pause between two passes of garbage collection. After a slow pass that removed little, the pause is made longer, up to this
- * limit, so that such passes take only the fraction `PASS_SHARE` of the time.
+ * The maximum pause between two garbage collection passes. After a slow pass that removed little, the pause is
+ * extended, up to this limit, so that such passes use only the fraction `PASS_SHARE` of the time.
  */
 const REMOVE_EVERY_MS_MAX = 50_000;
 const PASS_SHARE = 0.1;
-/** Passes skip the pages whose rows all wait. After this time they read them again, because a row may have arrived there late. */
+/** Passes skip pages in which no row can be removed yet. After this time such pages are scanned again, in case a row arrived there late. */
 const RESCAN_AFTER_MS = 600_000;
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 /**
- * A pass that has fallen behind makes no pauses, and each of its pages has twice as many rows as the store has written during the one
- * before, within these bounds. The removals wait in the same queue as the writes, so under any load it is the writers that slow down.
+ * Page size bounds for a pass that has fallen behind. Such a pass does not pause, and each page has twice as many rows as the
+ * store wrote during the previous page. Removals share a queue with writes, so under any load it is the writers that slow down.
  */
 const ROWS_WHEN_BEHIND = { min: 1_024, max: 2 * WRITES_PENDING_MAX };
-/** The rows of one update. */
+/** The maximum number of rows removed per store update. */
 const REMOVAL_BATCH_ROWS = 1_024;
 /** A pass counts as behind once it has run for this long. */
 const BEHIND_MS = 2_000;
 const REGISTERS_AT_ONCE = 4_096;
 /**
- * About the processor time for one row, by which a pass pauses after a page. Most of the page's time is spent waiting for requests and for
- * other stores. Pausing for that too would make the pass slower the more there is to remove.
+ * The estimated CPU time per row, which determines the pause after a page. Most of a page's elapsed time is spent waiting for
+ * requests and for other stores. Counting that time too would slow the pass down as the backlog grows.
  */
 const WORK_MS = { record: 0.01, register: 0.1 };
 /** The name of the task of removing records. If several nodes share the store, `LinkOwner` picks one to do it. */
 const TASK = 'removal';
 
-/** What one pass has found and done. */
+/** The counters of one garbage collection pass. */
 interface Pass {
   readonly startedAtMs: number;
   readonly waiting: WaitingRows;
-  /** The rows that it has removed, or that will be ready in seconds. */
+  /** The number of rows that were removed, or that will be removable within seconds. */
   useful: number;
-  /** The rows that it has read, and that the next pass must read again. */
+  /** The number of rows that were read and that the next pass must read again. */
   futile: number;
-  /** The registers that were due, and that it has tried in vain to remove. */
+  /** The number of registers that were due for removal, but whose removal failed. */
   failed: number;
 }
 
@@ -80,16 +80,14 @@ interface Collaborators {
 }
 
 /**
- * Garbage-collects tombstones and expired records from this node's store, in periodic passes with pauses for client requests. Of the nodes
- * of a shared store, only one does it.
- *
+ * Garbage-collects tombstones and expired records from this node's store, in periodic passes with pauses
+ * for client requests. If several nodes share a store, only one of them does this.
  * Invariants:
  * - A record is removed only when every replica has merged all its writes (`replication/gc.ts`), never by age alone.
- * - An expired record also needs every replica's promise not to prolong it (`replication/expiry-promise.ts`).
- * - A row stays for its namespace's `keepDeletedSeconds` (`KeptRows`).
+ * - An expired record also needs every replica's promise not to extend its TTL (`replication/expiry-promise.ts`).
+ * - A row is retained for its namespace's `keepDeletedSeconds` (`KeptRows`).
  * - Nothing is removed while this store is being bootstrapped or the layout is changing.
- *
- * Later passes skip the rows that must wait for long: for their time, for a backup, or for a store that is down (`WaitingPages`).
+ * Later passes skip rows with a long wait ahead: for their retention period, for a backup, or for a store that is down (`WaitingPages`).
  */
 export class GarbageCollector {
   readonly job: Job;
@@ -99,7 +97,7 @@ export class GarbageCollector {
   readonly #expired = new WaitingPages();
   #waiting = new WaitingRows();
   #removed = 0;
-  /** When the last pass began that could do its work. Whatever was due before has been dealt with. */
+  /** The start time of the last pass that completed its work. Everything that was due before then has been handled. */
   #doneUpToMs: number;
 
   constructor(context: Dependencies, collaborators: Collaborators) {
@@ -138,7 +136,7 @@ export class GarbageCollector {
       pauseMs = Math.max(0, this.#collaborators.everyMs - (clock.monotonicMs() - pass.startedAtMs));
       return { isUnfinished, pauseMs };
     } finally {
-      // Writers are held back only while one pass follows the other.
+      // Writers are throttled only while passes run back to back.
       if (pauseMs !== 0) this.#collaborators.throttle.release();
     }
   }
@@ -159,7 +157,7 @@ export class GarbageCollector {
       if (dueMs > 0) await this.#scanSection(this.#expired, dueMs, end, pass);
     } else if (isDoneHere && (await this.#hasDeadRows())) return;
     this.#waiting = pass.waiting;
-    // The lag grows only if most rows have failed. A few always do, because clients write their keys again.
+    // The lag grows only if most removals failed. A few always fail, because clients write the keys again.
     if (pass.failed <= pass.useful) this.#doneUpToMs = pass.startedAtMs;
   }
 
@@ -169,15 +167,17 @@ export class GarbageCollector {
     return rows.some(({ key }) => !isInCatalog(key));
   }
 
-  /** Whether `store` is another store that is down and not retired. Removal has to wait for it, and it cannot report any progress. */
+  /**
+   * Whether `store` is another store that is down and not retired. Removal must wait for such a store, which cannot report any progress.
+   */
   #isAbsent(store: StoreName): boolean {
     const { peers, catalog, self } = this.#context;
     return store !== self.store && !catalog.layout.isRetiredAndAway(store) && !peers.isStoreLive(store);
   }
 
   /**
-   * Scans one kind of rows, and removes those that may be removed. If `atMs` is 0 it scans the deleted rows, otherwise the rows that had
-   * expired by `atMs`. Returns the place at which the last page began.
+   * Scans one kind of row, and removes the eligible rows. If `atMs` is 0, scans the deleted rows, otherwise
+   * the rows that had expired by `atMs`. Returns the start position of the last page.
    */
   async #scanSection(
     skipped: WaitingPages,
@@ -211,7 +211,10 @@ export class GarbageCollector {
     return place;
   }
 
-  /** Removes what may be removed of a page, and counts the rest. With `mayBeDue`, later passes need not read the page until it says so. */
+  /**
+   * Removes the eligible rows of a page, and counts the rest. If `mayBeDue` is returned, later passes
+   * can skip the page until that function returns true.
+   */
   async #removePage(
     rows: readonly StoredRow[],
     atMs: number,
@@ -222,8 +225,8 @@ export class GarbageCollector {
     const byAge = Map.groupBy(rows, (row) => keptRows.has(row));
     const [kept, old] = [byAge.get(true) ?? [], byAge.get(false) ?? []];
     const copied = old.filter(({ sequence }) => sequence <= upTo);
-    // An expired row may be removed only after every replica, this store included, has promised not to prolong it. The other replicas
-    // follow suit, and a later pass removes the rows that have to wait for them.
+    // An expired row may be removed only after every replica, this store included, has promised not to extend its TTL. The other
+    // replicas raise their promises to match, and a later pass removes the rows that are waiting for them.
     const { pastMs } = promises;
     if (copied.some(({ record }) => !isRegisterBytes(record) && (deadFromMs(record) ?? 0) > pastMs))
       await promises.raiseTo(atMs);
@@ -242,7 +245,7 @@ export class GarbageCollector {
     return { waiting, mayBeDue: this.#endOfWait(keptRows.waitOf(kept), absent, firstUncopied) };
   }
 
-  /** This is a method of its own, so that the function that it returns does not keep the rows of its page in memory. */
+  /** A separate method, so that the returned closure does not keep the page's rows in memory. */
   #endOfWait(kept: KeptWait, absent: readonly StoreName[], firstUncopied: number): () => boolean {
     const { catalog, clock } = this.#context;
     const { fingerprint } = catalog;
@@ -256,8 +259,9 @@ export class GarbageCollector {
   }
 
   /**
-   * Reads the next page of deleted or expired rows. Pages that contain Paxos registers are joined into a larger page, because removing the
-   * registers of a page costs a round trip to all replicas. Those that are kept do not count, because each pass reads the last page again.
+   * Reads the next page of deleted or expired rows. Pages that contain Paxos registers are joined into a
+   * larger page, because removing a page's registers costs a round trip to all replicas. Registers within
+   * their retention period do not count, because each pass rereads the last page.
    */
   async #pageFrom(atMs: number, place: DeadPlace | undefined, rowsMax: number): Promise<DeadPage> {
     const { store } = this.#context;
@@ -276,7 +280,7 @@ export class GarbageCollector {
     return { rows, next };
   }
 
-  /** Removes the rows that may be removed. Returns the rows that must wait, and in `isDone` whether every attempted removal succeeded. */
+  /** Removes the eligible rows. Returns the rows that must wait, and in `isDone` whether every attempted removal succeeded. */
   async #removeFrom(
     rows: readonly StoredRow[],
     atMs: number,

@@ -1,4 +1,4 @@
-// The entry of gc/: the removal of deleted and expired keys, and erasure. Other folders import only this file.
+// The entry file of gc/: garbage collection of deleted and expired keys, and erasure. Other directories import only this file.
 
 import type { Sequence } from '@meridian/core/base/ids';
 import { KEEP_DELETED_SECONDS_DEFAULT } from '@meridian/core/cluster/placement/namespace';
@@ -29,7 +29,7 @@ export type { KeyEffect } from './throttle-period.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  // The store, and what it may lack.
+  // The store, and the state that tracks which data it may be missing.
   | ('store' | 'localStore' | 'storeChunks' | 'valueCompressor')
   | ('appliedSequences' | 'bootstrap' | 'losses' | 'lostKeys' | 'incompleteStores' | 'status')
   // The other replicas.
@@ -43,7 +43,7 @@ export interface GcOptions {
   readonly removeEveryMs?: number;
   /** The minimum time for which tombstones of strong namespaces are kept. Default: `TOMBSTONES_KEPT_MS`. */
   readonly tombstonesKeptMs?: number;
-  /** How long deleted and expired keys stay in namespaces that do not say. Default: `KEEP_DELETED_SECONDS_DEFAULT`. */
+  /** The retention period of deleted and expired keys, for namespaces that set none. Default: `KEEP_DELETED_SECONDS_DEFAULT`. */
   readonly keepDeletedMs?: number;
 }
 
@@ -60,17 +60,17 @@ interface Collaborators {
 export interface Gc {
   readonly erasure: Pick<Erasure, 'begin' | 'status'>;
   readonly removal: Pick<GarbageCollector, 'metrics'>;
-  /** Slows the writers of new keys while removal is behind. Heartbeats carry its reports. */
+  /** Throttles the creation of new keys while garbage collection is behind. Heartbeats carry its reports. */
   readonly throttle: Pick<
     WriteThrottle,
     'isThrottling' | 'indexesToThrottle' | 'take' | 'refund' | 'report' | 'onReport'
   >;
-  /** The keys that were removed lately, for the change feed. */
+  /** The recently removed keys, for the change feed. */
   readonly removedKeys: Pick<RemovedKeys, 'now' | 'after' | 'noticed'>;
-  /** In a bootstrap: removes what the other replicas have removed. */
+  /** During a bootstrap, removes the keys that the other replicas have already garbage-collected. */
   readonly removeAbsent: RemoveAbsent;
   readonly calls: CallHandlers<typeof TOMBSTONES | typeof REMOVED>;
-  /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
+  /** `wiring/background-tasks.ts` describes and orders these tasks. */
   readonly tasks: Readonly<Record<'claimReports' | 'expiryPromises' | 'removal' | 'erasure', BackgroundTask>>;
 }
 

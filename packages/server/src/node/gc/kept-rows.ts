@@ -8,41 +8,47 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'status' | 'store'>;
 
-/** The store had reached this sequence by this time of the cluster's clock. */
+/** Records that the store had reached `sequence` by `atMs` on the cluster clock. */
 type Sample = readonly [atMs: number, sequence: Sequence];
 const AT_MS = 0;
 const SEQUENCE = 1;
 
 const METADATA_NAME = 'sequences-by-time';
-/** The samples are stored this often if a namespace keeps deleted keys for longer. Otherwise each restart would begin the wait anew. */
+/**
+ * How often the samples are persisted, if any namespace retains deleted keys for longer than this.
+ * Otherwise each restart would reset the retention period.
+ */
 const STORED_EVERY_MS = 60_000;
-/** Samples are thinned out as they age, so a row may stay longer by this fraction of its time. */
+/** Samples are thinned out as they age, so a row may outlive its retention period by this fraction. */
 const PRECISION = 1 / 8;
 
-/** What decides how long a row is kept. An expired register is first replaced by a tombstone, which is kept in its turn. */
+/**
+ * The fields that determine how long a row is retained. An expired register is first replaced by a
+ * tombstone, which has its own retention period.
+ */
 interface Age {
   readonly id: NamespaceId;
   readonly sequence: Sequence;
   readonly expiredAtMs: number;
 }
 
-/** How long some kept rows go on waiting. */
+/** The remaining retention of a set of rows. */
 export interface KeptWait {
-  /** How much longer than asked they may stay. */
+  /** How much longer than their retention period the rows may stay. */
   readonly slackMs: number;
   isOver(): boolean;
 }
 
 /**
- * Keeps deleted and expired rows for their namespace's `keepDeletedSeconds`, so that watchers that were away can learn of them. The time
- * counts from when the row reached this store, which can be long after the delete.
+ * Retains deleted and expired rows for their namespace's `keepDeletedSeconds`, so that disconnected watchers can still see
+ * the deletions. The period starts when the row reaches this store, which can be long after the delete.
  */
 export class KeptRows {
-  /** Set while an operator has the store erase its deleted keys. */
+  /** Suspends retention. Set while the store erases its deleted keys at an operator's request. */
   isWaived = false;
   readonly #context: Dependencies;
   readonly #defaultMs: number;
-  /** The oldest first. */
+  /** Oldest first. */
   #samples: readonly Sample[] | undefined;
   #storedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -51,7 +57,7 @@ export class KeptRows {
     this.#defaultMs = defaultMs;
   }
 
-  /** Notes the store's present sequence. Call it before each pass. */
+  /** Records the store's current sequence. Call before each pass. */
   sample(): void {
     const { store, clusterClock, clock, catalog, log } = this.#context;
     const nowMs = clusterClock.wallMs();
@@ -75,7 +81,7 @@ export class KeptRows {
     return this.#isYoung(ageOf(row));
   }
 
-  /** The wait ends with that of the first row of any namespace. `rows` must be in the order of `Store.deadRows`. */
+  /** The wait ends as soon as the retention of any namespace's first row ends. `rows` must be in the order of `Store.deadRows`. */
   waitOf(rows: readonly StoredRow[]): KeptWait {
     const byNamespace = Map.groupBy(rows, ({ key }) => namespaceIdOf(key));
     const firsts = [...byNamespace.values()].map(([first]) => ageOf(first as StoredRow));
@@ -86,7 +92,7 @@ export class KeptRows {
   #isYoung({ id, sequence, expiredAtMs }: Age): boolean {
     const keepMs = this.#keepMsOf(id);
     if (keepMs === 0) return false;
-    // Erasing and space matter more than a reset of watchers.
+    // Erasure and disk space take priority over avoiding a reset of watchers.
     if (this.isWaived || this.#context.status.isStoreFull) return false;
     const sinceMs = this.#context.clusterClock.wallMs() - keepMs;
     if (sequence > (this.#samples?.findLast(([atMs]) => atMs <= sinceMs)?.[SEQUENCE] ?? NO_SEQUENCE)) return true;

@@ -10,18 +10,19 @@ import type { RemovableRow, WaitingRow } from './dead-rows.ts';
 type Dependencies = Pick<NodeContext, 'calls' | 'peers'>;
 
 /**
- * How long an expired row waits for normal removal, before this store fetches the key from the other replicas to check that none has
- * prolonged it. Normal removal takes only a few pings. The wait is much longer, because fetching transfers whole records.
+ * How long an expired row waits for normal removal, before this store fetches the key from the other
+ * replicas to check that none has extended its TTL. Normal removal takes only a few pings. This wait
+ * is much longer, because fetching transfers whole records.
  */
 const OVERDUE_MS = 15_000;
 const TIMEOUT_MS = 10_000;
 
 /**
- * Lets a store remove expired rows even when its disk is full. Returns the rows of `waiting` that may be removed after all.
- *
- * An expired value may be removed only if no replica has prolonged it, and each has promised that it never will. Normally this store checks
- * the first part by merging all writes that a replica made before its promise. A full disk can merge nothing. So this function fetches the
- * key from each replica that has promised, and checks that the replica has no write of it that this store lacks.
+ * Lets a store remove expired rows even when its disk is full. Returns the rows of `waiting` that turn out to be removable.
+ * An expired value may be removed only if no replica has extended its TTL, and each has promised that it never
+ * will. Normally this store checks the first condition by merging all writes that a replica made before its
+ * promise. A full disk cannot merge anything. So this function fetches the key from each replica that has promised,
+ * and checks that the replica has no write to the key that this store lacks.
  */
 export async function confirmOverdue(
   context: Dependencies,
@@ -45,7 +46,7 @@ function endOf(record: Uint8Array): number {
   return deadFromMs(record) ?? Number.POSITIVE_INFINITY;
 }
 
-/** Whether `store` is known to have merged all writes of the row, and has promised in its latest ping not to prolong it. */
+/** Whether `store` is known to have merged all writes of the row, and has promised in its latest ping not to extend the row's TTL. */
 function hasPromised({ peers }: Dependencies, reports: ClaimReports, store: StoreName, row: RemovableRow): boolean {
   const peer = peers.ofStore(store);
   const counted = reports.of(store);
@@ -54,8 +55,8 @@ function hasPromised({ peers }: Dependencies, reports: ClaimReports, store: Stor
 }
 
 /**
- * Fetches the rows' keys from `store`, and returns the keys for which `store` has a write that the local row lacks. If `store` does not
- * answer, all keys are returned.
+ * Fetches the rows' keys from `store`, and returns the keys for which `store` has a write that the
+ * local row lacks. If `store` does not respond, all keys are returned.
  */
 async function mayBeChangedAt(
   { peers, calls }: Dependencies,

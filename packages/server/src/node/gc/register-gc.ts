@@ -36,14 +36,20 @@ import type { WriteThrottle } from './write-throttle.ts';
 type Dependencies = ClusterView & Pick<NodeContext, 'clock' | 'clusterClock' | 'links' | 'localStore' | 'storeChunks'>;
 
 const READ_TIMEOUT_MS = 5_000;
-/** How many expired values are being replaced at any moment. Each takes round trips to other regions, so fewer would fall behind the writes. */
+/**
+ * How many expired values are replaced concurrently. Each takes round trips to other regions, so a
+ * lower limit would not keep up with writes.
+ */
 const EXPIRY_CONCURRENCY = 1_024;
 /** How many registers are removed in one batch. It is small enough that client requests do not wait long behind a batch. */
 const REMOVAL_BATCH_SIZE = 256;
-/** While large requests arrive, a row with only a promise stays for this long. The accept may take minutes on a thin link. */
+/**
+ * While large requests are arriving, a row that holds only a Paxos promise is retained for this long.
+ * The accept may take minutes on a low-bandwidth link.
+ */
 const PROMISES_KEPT_MS_MAX = 15 * 60_000;
 
-/** Knows which rows were written at least `keptMs` ago. */
+/** Tracks which rows were written at least `keptMs` ago. */
 class OldRows {
   upTo = NO_SEQUENCE;
   readonly #keptMs: number;
@@ -74,7 +80,7 @@ interface Group {
   readonly tombstones: Tombstone[];
 }
 
-/** The tombstones whose removal all replicas have agreed to, each with the highest round that they had promised. */
+/** The tombstones that all replicas have agreed to remove, each with the highest round that any of the replicas had promised. */
 type Agreed = ReadonlyMap<Tombstone, number>;
 
 interface Outcome {
@@ -110,9 +116,9 @@ export class RegisterGc {
   }
 
   /**
-   * Removes those of `rows` that may be removed, and returns the rest. Each row must be a register without a live value.
-   * `onTheirWay` is the number of rows that will be ready in seconds: new tombstones, also those that it has made of expired values.
-   * `failed` counts the rows for which the replicas were asked in vain.
+   * Removes the eligible `rows`, and returns the rest. Each row must be a register without a live value.
+   * `onTheirWay` counts the rows that will be removable within seconds: new tombstones, including those just created from expired values.
+   * `failed` counts the rows for which the request to the replicas did not succeed.
    */
   async removeFrom(
     rows: readonly StoredRow[],
@@ -120,7 +126,8 @@ export class RegisterGc {
   ): Promise<Outcome & { readonly onTheirWay: number; readonly failed: number }> {
     const { clock, store, links } = this.#context;
     for (const old of [this.#old, this.#veryOld]) old.sample(clock.monotonicMs(), store.sequence);
-    // Without its row, a promise could give way to a higher floor, and the store would refuse the value that is on its way.
+    // If its row were removed, a promise could be superseded by a higher floor, and the store would reject
+    // the value that is still in flight.
     const promisesUpTo = (links.isArrivingFromAny(FLOW.requests) ? this.#veryOld : this.#old).upTo;
     const left: WaitingRow[] = [];
     const groups = new Map<string, Group>();
@@ -192,8 +199,9 @@ export class RegisterGc {
   async #removeGroup({ id, stores, tombstones }: Group, mayRemove: () => boolean): Promise<Outcome> {
     const absent = this.#absentOf(stores);
     const members = this.#collaborators.questions.membersOf(stores);
-    // A row that has only promised a Paxos ballot, and accepted nothing, can be removed without asking the other replicas. Its promise is
-    // preserved by raising the namespace's floor, the ballot that the store treats as promised for every key without a row.
+    // A row that has only promised a Paxos ballot, and accepted nothing, can be removed without asking the
+    // other replicas. Its promise is preserved by raising the namespace's floor, the ballot that the store
+    // treats as promised for every key without a row.
     const asked = tombstones.filter(({ ballot }) => ballot !== undefined);
     const agreed = new Map(members && absent.length === 0 ? await this.#agreed(id, members, asked) : []);
     const removable = tombstones.filter((tombstone) => tombstone.ballot === undefined || agreed.has(tombstone));
@@ -234,8 +242,8 @@ export class RegisterGc {
     const keys = tombstones.map(({ row }) => row.key);
     const removed = await localStore.update(keys, (view) => this.#decide(view, id, tombstones, agreed, isCurrent));
     storeChunks.onRemoved(removed.map(({ row }) => row.key));
-    // This store remembers in memory that the tombstone was chosen by Paxos. Forget that now. With the row gone, it would look as if this
-    // store had missed a chosen value.
+    // Clear the in-memory flag that marks the tombstone as chosen by Paxos. With the row gone, the flag
+    // would suggest that this store had missed a chosen value.
     for (const { row, ballot } of removed) this.#collaborators.chosenFlags.onRow(row.key, ballot, ballot);
     this.#collaborators.removedKeys.add(
       removed.flatMap(({ row, state }) => {
@@ -265,7 +273,8 @@ export class RegisterGc {
       const state = bytes && localStore.addChosen(row.key, decodeRegister(bytes));
       if (!state || state.missed) return false;
       if (ballot ? !sameBallot(removableProposal(state)?.ballot, ballot) : state.accepted) return false;
-      // A new promise means that a change is under way. The floor would refuse it, and its proposer could not tell whether it took effect.
+      // A new promise means that a change is in progress. The floor would reject that change, and its
+      // proposer could not tell whether it took effect.
       if (!sameBallot(state.promised, scanned.promised)) return false;
       floors.push(floorAfterRemoval(state, agreed.get(tombstone) ?? 0));
       return true;

@@ -44,18 +44,16 @@ const TIMEOUT_MS = 10_000;
 
 /**
  * The last step of a bootstrap, before this store counts in quorums: it learns what its peers have garbage-collected.
- *
- * Every store keeps two summaries of its removed keys, per namespace. The *floor* is an upper bound on the ballots and versions of the
- * removed Paxos registers. The other summary is one version vector that covers all removed records. This store takes over both from its
- * peers.
- *
- * It then removes the registers that it holds although its peers have removed them. Such a register may be left from before the bootstrap, or
- * come from a peer that was being bootstrapped at the same time.
+ * Every store keeps two summaries of its removed keys, per namespace. The *floor* is an upper bound on
+ * the ballots and versions of the removed Paxos registers. The other summary is one version vector that
+ * covers all removed records. This store adopts both from its peers.
+ * It then removes any local registers that its peers have already removed. Such a register may be left over from
+ * before the bootstrap, or come from a peer that was being bootstrapped at the same time.
  */
 
 /**
- * Tells a bootstrapping peer what this store has garbage-collected. The answer has two summaries per namespace. The floor is an upper bound
- * on the ballots and versions of the removed Paxos registers. The version vector covers all removed records.
+ * Reports to a bootstrapping peer what this store has garbage-collected. The response has two summaries per namespace. The floor
+ * is an upper bound on the ballots and versions of the removed Paxos registers. The version vector covers all removed records.
  */
 export async function handleRemovedCall(
   context: Pick<Dependencies, 'localStore' | 'store'>,
@@ -74,7 +72,7 @@ export async function handleRemovedCall(
 }
 
 /**
- * Takes over the peers' summaries of removed keys, and removes the local registers that the peers have already removed.
+ * Adopts the peers' summaries of removed keys, and removes the local registers that the peers have already removed.
  * @throws CallFailed, MeridianError; the caller must then retry
  */
 export async function learnRemovals(
@@ -93,11 +91,11 @@ export async function learnRemovals(
 }
 
 /**
- * Learns from the peers what they have garbage-collected in the namespaces `ids`, and saves it on disk. Each namespace has two summaries.
- * The floor is an upper bound on the ballots and versions of the removed Paxos registers. The version vector covers all removed records.
- *
- * Peers that are still bootstrapping are asked too, because after a change of the cluster file all stores bootstrap at once. `mayLack` says
- * whether it is safe to go on without the peers that cannot be reached.
+ * Learns from the peers what they have garbage-collected in the namespaces `ids`, and saves it on disk.
+ * Each namespace has two summaries. The floor is an upper bound on the ballots and versions of the
+ * removed Paxos registers. The version vector covers all removed records.
+ * Peers that are still bootstrapping are asked too, because after a change to the cluster file all stores bootstrap
+ * simultaneously. `mayLack` returns whether it is safe to continue without the unreachable peers.
  */
 export async function adoptPeerFloors(
   context: Dependencies,
@@ -114,7 +112,7 @@ export async function adoptPeerFloors(
       `This store must ask the other stores which keys were deleted, but cannot reach ${unreachable.join(', ')}.`,
       { stores: unreachable },
     );
-  // Ask only peers that have writes, because no others can have removed something. So a new cluster sends no messages here.
+  // Ask only peers that have writes, because no other peer can have removed anything. So a new cluster sends no messages here.
   const serving = others.flatMap((name) => sourceOf(context, name) ?? []);
   const asked = serving.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
   if (asked.length === 0) return;
@@ -142,8 +140,9 @@ export async function adoptPeerFloors(
 }
 
 /**
- * The node from which this store can learn what another one holds. A bootstrap also takes a retired store that is returning, because the
- * majority that takes it back may need this store. It does not while an intact store cannot say which of the old values were deleted.
+ * The node to query for the contents of store `name`. A bootstrap also accepts a retired store that is
+ * rejoining, because the majority that readmits that store may need this one. The exception is when no
+ * intact store can say which of the old values were deleted.
  */
 function sourceOf(context: Dependencies, name: StoreName): Peer | undefined {
   const { peers, bootstrap } = context;
@@ -180,7 +179,10 @@ async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Pro
   }
 }
 
-/** Whether a register that too few replicas lack may still have been removed, while one of the others was retired. */
+/**
+ * Whether a register that is missing from too few replicas to prove its removal may still have been
+ * removed, while one of the other replicas was retired.
+ */
 function mayHaveMissedRemoval(
   { catalog }: Dependencies,
   key: RecordKey,
@@ -191,8 +193,8 @@ function mayHaveMissedRemoval(
 }
 
 /**
- * Leaves out the registers that are above the floor of a store that lacks them, because that store has only missed them. This store's own
- * floor would not tell: it also covers the promises that it has given while it was cut off.
+ * Filters out the registers that are above the floor of a store that lacks them, because that store has merely missed them. This
+ * store's own floor cannot decide that: it also covers the promises that this store made while it was disconnected.
  */
 async function belowFloors(
   { calls, peers }: Dependencies,
@@ -211,7 +213,10 @@ async function belowFloors(
   return left;
 }
 
-/** Removes registers that were most likely deleted. Nobody can prove that any more, so it first records a loss if any has a value. */
+/**
+ * Removes registers that were most likely deleted. That can no longer be proven, so a data loss is
+ * recorded first if any of them has a value.
+ */
 async function removeAndRecordLoss(
   context: Dependencies,
   id: NamespaceId,
@@ -277,12 +282,11 @@ async function lackingAt(
 }
 
 /**
- * Whether the other replicas have garbage-collected a Paxos register that this store still holds. `lacking` lists the replicas that
- * confirmed that they do not have it.
- *
- * The answer is yes if every possible quorum includes one of those replicas. One of them then helped to choose the value, and can lack it
- * only because it has removed it. This holds even if this store's lost disk was in the quorum that chose the value.
- * @throws REPLICA_UNAVAILABLE if the answer depends on a replica that cannot be reached
+ * Whether the other replicas have garbage-collected a Paxos register that this store still holds.
+ * `lacking` lists the replicas that confirmed that they do not have it.
+ * True if every possible quorum includes one of those replicas. One of them then helped to choose the value, and can lack it only
+ * because it has removed it. This holds even if this store's lost disk was in the quorum that chose the value.
+ * @throws REPLICA_UNAVAILABLE if the result depends on an unreachable replica
  */
 function isRemoved(context: Dependencies, key: RecordKey, lacking: ReadonlySet<StoreName> | undefined): boolean {
   const { catalog, self } = context;
@@ -291,8 +295,8 @@ function isRemoved(context: Dependencies, key: RecordKey, lacking: ReadonlySet<S
   const others = replicas.filter(({ store }) => !lacking.has(store)).map(({ store }) => store);
   if (!isEnough(catalog.quorum(replicas), new Set(others))) return true;
   const unreachable = replicas.filter(({ store }) => store !== self.store && !sourceOf(context, store));
-  // The replicas that have not answered are up, but are bootstrapping too. Waiting for them could deadlock, because they may be waiting for
-  // this store. So keep the register.
+  // The replicas that have not responded are up, but are bootstrapping too. Waiting for them could
+  // deadlock, because they may be waiting for this store. So keep the register.
   if (unreachable.length === 0) return false;
   const stores = unreachable.map(({ store }) => store);
   throw new MeridianError(

@@ -28,7 +28,7 @@ export class RemovedKeys {
   /** The recently removed keys, in the order of their removal. */
   #entries: Entry[] = [];
   #bytes = 0;
-  /** A logical clock that ticks with each removal and each read, to tell which of two came first. */
+  /** A logical clock that ticks with each removal and each read, to order the two. */
   #moment = 0;
   #noticedUpTo = NO_SEQUENCE;
   #evictedUpTo = NO_SEQUENCE;
@@ -86,10 +86,10 @@ export class RemovedKeys {
   }
 
   /**
-   * Lists for a reader of the change feed the removed keys with a sequence above `after`, in order of sequence.
-   *
-   * Returns `undefined` if the reader may have missed a deletion. That happens if such a key has been evicted from this list, and was
-   * removed after the reader began. `readSince` is the value of `now` from when the reader began at the start of the feed.
+   * Lists the removed keys with a sequence above `after`, in sequence order, for a reader of the change feed.
+   * Returns `undefined` if the reader may have missed a deletion. That happens if such a key has been
+   * evicted from this list, and was removed after the reader started. `readSince` is the value of `now`
+   * from when the reader started at the beginning of the feed.
    */
   after(after: Sequence, readSince: number): readonly RemovedKey[] | undefined {
     this.#evictOld();

@@ -19,7 +19,7 @@ type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'localStore' | 'peer
 
 const TIMEOUT_MS = 5_000;
 const OPTIONS = { requestId: 'removal', level: 'eventual', timeoutMs: TIMEOUT_MS } as const;
-/** The most tombstones that one call asks about. The answering store reads them all in one transaction. */
+/** The maximum number of tombstones per call. The responding store reads them all in one transaction. */
 const KEYS_MAX = 512;
 
 /** The tombstone of a Paxos register, known to be chosen, whose removal the other replicas are asked to agree to. */
@@ -27,14 +27,14 @@ export interface AskedTombstone extends Proposal {
   readonly key: RecordKey;
 }
 
-/** If replicas agree to a removal, a round that covers all that they have promised for the key. Otherwise `undefined`. */
+/** If the replicas agree to a removal, a round that covers all their promises for the key. Otherwise `undefined`. */
 type Agreement = number | undefined;
 
 /**
- * The protocol by which the replicas of a Paxos register agree to remove its tombstone. This class both asks and answers.
- *
- * Removing a row would erase its Paxos promise. So before a replica agrees, it raises its floor: the ballot that counts as promised for
- * every key without a row.
+ * The protocol by which the replicas of a Paxos register agree to remove its tombstone. This class
+ * implements both the requesting and the responding side.
+ * Removing a row would erase its Paxos promise. So before a replica agrees, it raises its floor: the
+ * ballot that counts as promised for every key without a row.
  */
 export class TombstoneQuestions {
   readonly #context: Dependencies;
@@ -55,11 +55,10 @@ export class TombstoneQuestions {
   }
 
   /**
-   * Asks the other replicas in `members` whether the tombstones may be removed. Returns for each tombstone whether all of them agree. No
-   * answer counts as no.
-   *
-   * A replica may refuse because it holds the same tombstone under an earlier Paxos ballot. Neither replication nor anti-entropy would
-   * repair that, so a replica that refuses is sent this store's copy.
+   * Asks the other replicas in `members` whether the tombstones may be removed. Returns for each
+   * tombstone whether all of them agree. A missing response counts as a rejection.
+   * A replica may reject a removal because it holds the same tombstone under an earlier Paxos ballot. Neither
+   * replication nor anti-entropy would repair that, so the rejecting replica is sent this store's copy.
    */
   async ask(members: Members, floor: Floor, tombstones: readonly AskedTombstone[]): Promise<readonly Agreement[]> {
     const { self, peers } = this.#context;
@@ -92,7 +91,7 @@ export class TombstoneQuestions {
       if (id !== storeId || agreed.length !== some.length) return some.map(() => undefined);
       const rejected = some.filter((_tombstone, at) => !agreed[at]);
       const rows = rejected.map(({ key, ballot, value }) => chosenRow(key, ballot, value));
-      // A failure can be ignored: the replica will refuse again in the next pass, and is then sent the tombstones again.
+      // A failure can be ignored: the replica will reject the removal again in the next pass, and the tombstones are then resent.
       await sendRows(calls, node, rows, OPTIONS).catch(() => undefined);
       return agreed.map((agrees) => (agrees ? promisedRound : undefined));
     };
@@ -103,8 +102,8 @@ export class TombstoneQuestions {
   }
 
   /**
-   * Answers a replica that asks whether tombstones may be removed. Before this store says yes, it raises its floor on disk. The floor is
-   * the Paxos ballot that counts as promised for every key without a row.
+   * Handles a replica's request to remove tombstones. Before this store agrees, it raises its floor on disk.
+   * The floor is the Paxos ballot that counts as promised for every key without a row.
    */
   async onTombstones([, members, [round, version], tombstones]: TombstonesCall): Promise<AgreementResult> {
     const { store, catalog, localStore } = this.#context;
@@ -145,11 +144,10 @@ export class TombstoneQuestions {
   }
 
   /**
-   * Whether the peer that wants to remove a tombstone is asking every disk that may hold the key. `ids` lists the disks that it asks, and
-   * must match exactly the replicas that this store knows.
-   *
-   * Otherwise this store may have sent an older value to a new disk that the peer has not heard of. This store knows every such disk,
-   * because it records a disk's id before it sends it any rows.
+   * Whether the peer that requests a tombstone's removal is asking every disk that may hold the key. `ids` lists
+   * the disks that the peer asks, and must exactly match the replicas that this store knows.
+   * Otherwise this store may have sent an older value to a new disk that is unknown to the peer. This store
+   * knows every such disk, because it records a disk's id before sending it any rows.
    */
   #includesAllReplicas(ids: ReadonlyMap<StoreName, string>, key: RecordKey): boolean {
     const replicas = this.#context.catalog.replicasRequiredForGc(key);
@@ -160,7 +158,7 @@ export class TombstoneQuestions {
 
   #agrees(key: RecordKey, bytes: Uint8Array | undefined, tombstone: Ballot): boolean {
     if (bytes === undefined) return true;
-    // Refuse if the local row is damaged. It will be repaired from the other replicas, so they must keep their copies.
+    // Reject the removal if the local row is corrupt. The row will be repaired from the other replicas, so they must keep their copies.
     if (!isRegisterBytes(bytes) || !isReadable(bytes)) return false;
     return agreesToRemove(this.#context.localStore.addChosen(key, decodeRegister(bytes)), tombstone);
   }

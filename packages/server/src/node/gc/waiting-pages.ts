@@ -3,7 +3,7 @@ import { compareDeadOrder, type DeadOrder, parseDeadPlace } from '../../ports/de
 import type { DeadPage, DeadPlace } from '../../ports/store.ts';
 import type { WaitingRows } from './waiting-rows.ts';
 
-/** A page of `Store.deadRows` of which no row could be removed, and none can be before `mayBeDue` says so. */
+/** A page of `Store.deadRows` in which no row could be removed, and none can be until `mayBeDue` returns true. */
 export interface WaitingPage {
   readonly after: DeadPlace | undefined;
   readonly next: DeadPlace;
@@ -12,11 +12,11 @@ export interface WaitingPage {
 }
 
 /**
- * Lets a pass of garbage collection skip the pages whose rows all still wait. Without it, a namespace that keeps its deleted keys for days,
- * or a store that is down, would have each pass read millions of rows for nothing.
+ * Lets a garbage collection pass skip the pages in which no row can be removed yet. Without it, a namespace that retains
+ * deleted keys for days, or a store that is down, would make each pass read millions of rows needlessly.
  */
 export class WaitingPages {
-  /** What the previous pass has left and this one has not reached, the last page first. */
+  /** The waiting pages from the previous pass that the current pass has not reached yet, last page first. */
   #ahead: WaitingPage[] = [];
   #passed: WaitingPage[] = [];
 
@@ -29,7 +29,10 @@ export class WaitingPages {
     this.#passed.push(page);
   }
 
-  /** Skips the waiting pages that begin at `from`, and counts their rows in `waiting`. Returns where the pass has to read on. */
+  /**
+   * Skips the waiting pages that start at `from`, and counts their rows in `waiting`. Returns the
+   * position from which the pass must continue reading.
+   */
   skip(from: DeadPlace | undefined, waiting: WaitingRows): DeadPlace | undefined {
     let place = from;
     for (let page = this.#ahead.at(-1); page && !isAfter(page.after, place); page = this.#ahead.at(-1)) {
@@ -42,7 +45,7 @@ export class WaitingPages {
     return place;
   }
 
-  /** Ends a page that was just read where the next waiting page begins. */
+  /** Truncates a freshly read page at the start of the next waiting page. */
   trim(page: DeadPage): DeadPage {
     const end = this.#ahead.at(-1)?.after;
     if (end === undefined || (page.next !== undefined && !isAfter(page.next, end))) return page;
@@ -55,7 +58,7 @@ export class WaitingPages {
   }
 }
 
-/** `undefined` is the beginning. */
+/** `undefined` stands for the start of the scan. */
 function isAfter(place: DeadPlace | undefined, other: DeadPlace | undefined): boolean {
   if (place === undefined || other === undefined) return place !== undefined;
   return compareDeadOrder(parseDeadPlace(place), parseDeadPlace(other)) > 0;

@@ -6,7 +6,7 @@ import type { WaitingRow } from './dead-rows.ts';
 
 type WaitingForStore = GcHealth['waitingFor'][number];
 
-/** A row has no time if its key never had a value, as after a transaction that failed. It then counts as having just begun to wait. */
+/** A row has no timestamp if its key never had a value, as after a failed transaction. It then counts as having just started to wait. */
 const UNKNOWN = Number.POSITIVE_INFINITY;
 
 /**

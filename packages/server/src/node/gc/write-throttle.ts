@@ -6,32 +6,36 @@ import type { Deadline } from '../runtime/deadline.ts';
 import { sleep } from '../runtime/timing.ts';
 import { type KeyEffect, ThrottlePeriod } from './throttle-period.ts';
 
-/** Removal is behind once it has worked on registers for this long without a pause. */
+/** Garbage collection counts as behind once it has worked on registers for this long without a pause. */
 const BEHIND_MS = 10_000;
-/** A namespace with fewer rows in a page is not what keeps removal busy. */
+/** A namespace with fewer rows than this in a page is not the cause of the backlog. */
 const ROWS_MIN = 256;
-/** A dead key is handled twice at each of its replicas, and each of these may have writers of its own. */
+/**
+ * The number of processed rows that earns writers one new key. A deleted or expired key is processed
+ * twice at each of its replicas, and each replica may have its own writers.
+ */
 const ROWS_FOR_A_KEY = 16;
-/** Writers get so many keys a second even while removal waits for a slow replica. */
+/** The minimum allowance of new keys per second, even while garbage collection waits for a slow replica. */
 const KEYS_PER_SECOND_MIN = 100;
 const WAIT_MS_MAX = 2_000;
 const POLL_MS = 50;
-/** A peer's report counts for a few heartbeats, so that a peer that has died holds up nobody. */
+/** A peer's report expires after a few heartbeats, so that a dead peer does not keep writers throttled. */
 const REPORT_MS = 2_000;
 
 /**
- * Limits the new keys of strong namespaces whose dead keys come faster than they are removed. Removing a register takes more work than
- * writing it did, so a fair share of the processor is not enough. While removal is behind, its progress earns the writers their new keys.
- * Heartbeats pass that on, because writers may use a node that removes nothing. `ThrottlePeriod` says which keys count.
+ * Throttles the creation of keys in strong namespaces whose keys are deleted or expire faster than they are garbage-collected.
+ * Removing a register takes more work than writing it, so a fair share of the CPU is not enough. While garbage collection is
+ * behind, writers get an allowance of new keys in proportion to its progress. Heartbeats propagate that allowance, because
+ * writers may use a node that removes nothing. `ThrottlePeriod` decides which keys count.
  */
 export class WriteThrottle {
   readonly #clock: Clock;
   readonly #namespaces = new Set<NamespaceId>();
-  /** It rises while removal works on registers that are due, and falls while it works on other rows. */
+  /** Rises while garbage collection works on registers that are due, and falls while it works on other rows. */
   #busyMs = 0;
   #isBusy = false;
   #keysLeft = 0;
-  /** The keys that were earned since the last report. */
+  /** The allowance of new keys accrued since the last report. */
   #keysToReport = 0;
   readonly #peersBehind = new Map<NodeName, { readonly namespaces: readonly NamespaceId[]; readonly atMs: number }>();
   readonly #periods = new Map<NamespaceId, ThrottlePeriod>();
@@ -41,7 +45,10 @@ export class WriteThrottle {
     this.#clock = clock;
   }
 
-  /** Called before removal works on a page, with the keys of its registers that are due. Rows that only wait hold up no writer. */
+  /**
+   * Called before garbage collection processes a page, with the keys of the page's registers that are
+   * due. Rows that are only waiting do not throttle writers.
+   */
   onPage(due: readonly RecordKey[]): void {
     this.#update();
     const many = [...Map.groupBy(due, namespaceIdOf)].filter(([, keys]) => keys.length >= ROWS_MIN);
@@ -50,14 +57,14 @@ export class WriteThrottle {
     this.#earn(due.length / ROWS_FOR_A_KEY);
   }
 
-  /** Called when removal has time for a pause. */
+  /** Called when garbage collection has time to pause. */
   release(): void {
     this.#namespaces.clear();
     [this.#busyMs, this.#isBusy, this.#keysToReport] = [0, false, 0];
     if (this.#peersBehind.size === 0) this.#keysLeft = 0;
   }
 
-  /** Returns what the next heartbeat tells the peers, if removal is behind at this node. */
+  /** Returns the report for the next heartbeat, if garbage collection is behind on this node. */
   report(): AnnouncedThrottle | undefined {
     this.#update();
     if (!this.#isBehind) return undefined;
@@ -66,7 +73,7 @@ export class WriteThrottle {
     return [[...this.#namespaces], keys];
   }
 
-  /** Takes the report of a peer that is behind. If this node keeps up, its writers get the average allowance of all such peers. */
+  /** Handles the report of a peer that is behind. If this node is keeping up, its writers get the average allowance of all such peers. */
   onReport(node: NodeName, [namespaces, keys]: AnnouncedThrottle): void {
     this.#peersBehind.set(node, { namespaces, atMs: this.#clock.monotonicMs() });
     if (!this.#isBehind) this.#keysLeft += keys / this.#peersBehind.size;
@@ -78,7 +85,10 @@ export class WriteThrottle {
     return (this.#isBehind && this.#namespaces.has(id)) || this.#isBehindAtPeer(id);
   }
 
-  /** Says which operations of a commit must `take` a key, in a namespace that the throttle `holds`. */
+  /**
+   * Returns the indexes of the operations in a commit that must `take` a key from the allowance, in a
+   * namespace for which `isThrottling` is true.
+   */
   indexesToThrottle(id: NamespaceId, effects: readonly KeyEffect[]): readonly number[] {
     const nowMs = this.#clock.monotonicMs();
     const period = this.#periods.get(id) ?? new ThrottlePeriod(nowMs - BEHIND_MS);
@@ -90,7 +100,10 @@ export class WriteThrottle {
     return [...this.#peersBehind.values()].some(({ namespaces }) => namespaces.includes(id));
   }
 
-  /** Waits until so many keys may be created. @throws RATE_LIMITED */
+  /**
+   * Waits until `keys` new keys may be created.
+   * @throws RATE_LIMITED
+   */
   async take(id: NamespaceId, keys: number, deadline: Deadline): Promise<void> {
     const wait = deadline.share(1 / 2, WAIT_MS_MAX);
     for (; keys > 0 && this.isThrottling(id) && this.#keysLeft <= 0; await sleep(this.#clock, POLL_MS))
@@ -102,7 +115,7 @@ export class WriteThrottle {
     this.#keysLeft -= keys;
   }
 
-  /** Takes back the keys that turned out to exist already. */
+  /** Refunds the allowance for keys that turned out to exist already. */
   refund(keys: number): void {
     this.#keysLeft += keys;
   }

@@ -6,8 +6,8 @@ import type { VersionVector } from '@meridian/core/record/causality/version-vect
 import type { Peer } from '../cluster/peer.ts';
 
 /**
- * Exchanges claims (how far a store has merged the writes of each other store) with the peers, in pings. Once a peer has confirmed an
- * update, it gets only the claims that have changed since.
+ * Exchanges claims (watermarks of how far a store has merged each other store's writes) with the peers, in pings.
+ * Once a peer has confirmed an update, it is sent only the claims that have changed since.
  */
 export class ClaimExchange {
   readonly #sent = new SentClaims();
@@ -25,8 +25,9 @@ export class ClaimExchange {
   }
 
   /**
-   * Forgets the updates in both directions when a peer reconnects. It may have restarted: then it has lost the earlier updates, and
-   * numbers its own from 1 again, so that its deltas could seem to fit the claims of its earlier process.
+   * Discards the update state in both directions when a peer reconnects. The peer may have restarted: it has then lost the
+   * earlier updates and numbers its own from 1 again, so its deltas could wrongly appear to match the claims of its previous
+   * process.
    */
   onUp(peer: Peer): void {
     this.#confirmed.delete(peer);

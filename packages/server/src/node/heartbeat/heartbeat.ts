@@ -1,4 +1,4 @@
-// The entry of heartbeat/. Other folders import only this file.
+// The entry file of heartbeat/. Other directories import only this file.
 
 import { storeNameOf } from '@meridian/core/base/ids';
 import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
@@ -32,8 +32,8 @@ interface Collaborators extends HelloCollaborators {
 }
 
 /**
- * Exchanges greetings (the handshake on a new connection) and periodic pings with every peer. They carry a node's store id and
- * replication progress, prove that it is alive, and measure round trips.
+ * Exchanges hello messages (the first message on a new connection) and periodic pings with every peer. They carry a node's
+ * store id and replication progress, prove that the node is alive, and measure round-trip times.
  */
 export class Heartbeat {
   readonly messages: MessageHandlers<typeof HELLO | typeof PING | typeof PONG> = {
@@ -51,7 +51,7 @@ export class Heartbeat {
   readonly #helloHandler: HelloHandler;
   readonly #unanswered: UnansweredPings;
   readonly #claims = new ClaimExchange();
-  /** Set when this node begins to shut down. Its pings then ask peers to send their requests to other nodes. */
+  /** Set when this node starts to shut down. Its pings then ask peers to send their requests to other nodes. */
   #isLeaving = false;
   /** For each peer, the wall time in the ping that announced this node's shutdown. It identifies the pong to wait for. */
   readonly #shutdownPings = new Map<Peer, number>();
@@ -83,8 +83,9 @@ export class Heartbeat {
   }
 
   /**
-   * Whether this node may greet and ping the peer. Nodes that share this node's database get neither until this node has verified that the
-   * database lost no writes. Before that, its report would prove nothing: it would only repeat what the database says, even after a loss.
+   * Whether this node may send hellos and pings to the peer. Nodes that share this node's database get
+   * neither until this node has verified that the database lost no writes. Before that, its report would
+   * prove nothing: it would only repeat the database's state, even after a loss.
    */
   #maySendTo(peer: Peer): boolean {
     return this.#context.status.mayReplicate || !this.#context.peers.sharesStore(peer);
@@ -102,8 +103,9 @@ export class Heartbeat {
       bootstrap.isBootstrapped(),
       claims,
     ]);
-    // Ping at once, without waiting for the next tick. Only a ping carries this node's clock, which the peer may need for its first
-    // write. It names accepted losses too, so that a node that has missed an acceptance gives out no versions before it has learned of it.
+    // Ping immediately, without waiting for the next tick. Only a ping carries this node's clock, which
+    // the peer may need for its first write. This ping also lists accepted losses, so that a node that has
+    // missed an acceptance issues no versions before learning of it.
     this.#ping(peer, this.#state(this.#context.losses.known));
   }
 
@@ -118,8 +120,8 @@ export class Heartbeat {
   }
 
   /**
-   * Whether every connected peer has answered the ping that announced this node's shutdown. Urgent messages arrive in order, so this node has
-   * then received every small request that the peers sent before they knew of the shutdown.
+   * Whether every connected peer has responded to the ping that announced this node's shutdown. Urgent messages arrive in order,
+   * so this node has then received every small request that the peers sent before they knew of the shutdown.
    */
   get hasLeft(): boolean {
     return [...this.#shutdownPings].every(([{ node, isUp }, wallMs]) => !isUp || !this.#unanswered.has(node, wallMs));
@@ -138,7 +140,7 @@ export class Heartbeat {
     }
   }
 
-  /** Sends a ping, and returns the wall time in it, which identifies its pong. */
+  /** Sends a ping, and returns its wall time, which identifies the matching pong. */
   #ping(peer: Peer, state = this.#state(), more: Extras = []): number {
     const { store, bootstrap, clock, catalog } = this.#context;
     // Send this node's own clock, not the cluster's. The peers compute the cluster's clock as the median of these times.
@@ -193,8 +195,8 @@ export class Heartbeat {
     const isFirst = peer.clockAheadMs === undefined;
     clusterClock.onPing(peer, wallMs);
     if (peer.storeId !== storeId) {
-      // The peer's greeting was lost, because its ping names a store id that this node has not been told. Use the ping as the greeting,
-      // since it has the same fields.
+      // The peer's hello was lost: its ping names a store id that this node has not received. Treat the ping
+      // as the hello, since it has the same fields.
       this.#helloHandler.onHello(peer, [
         HELLO,
         storeNameOf(storeId),

@@ -12,7 +12,10 @@ export interface HelloCollaborators {
   readonly repair: Pick<Repair, 'pending'>;
 }
 
-/** Acts on the greeting of a peer, which names its store: subscribes to that store's changes, and notices if it is on another disk. */
+/**
+ * Handles a peer's hello message, which names the peer's store: subscribes to that store's changes,
+ * and detects whether its disk has changed.
+ */
 export class HelloHandler {
   readonly #context: Dependencies;
   readonly #collaborators: HelloCollaborators;
@@ -37,13 +40,13 @@ export class HelloHandler {
     identity.compareWith(peer);
     if (!peers.sharesStore(peer)) {
       receiver.follow(peer);
-      // The peer's disk was lost, or was older than its peers remembered.
+      // The peer's disk was lost, or is older than the state that its peers last saw.
       if (formerId !== undefined) this.#collaborators.repair.pending.onStoreReplaced(peer, formerId);
     }
     identity.onMet(isFirst);
   }
 
-  /** Shuts the peer out if the loss of its disk, or of this store's, was accepted. Returns whether it is shut out. */
+  /** Fences the peer if the loss of its disk, or of this store's disk, was accepted. Returns whether the peer is fenced. */
   fenceIfLost(peer: Peer): boolean {
     const { losses } = this.#context;
     peer.isFenced = losses.isOwnDiskFenced || losses.isStoreFenced(peer.storeId);

@@ -1,4 +1,4 @@
-// How pings spread the news of lost disks and lost rows.
+// Builds the ping fields that propagate reports of lost disks and lost rows.
 
 import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { type Loss, rollbackMarks } from '@meridian/core/cluster/definitions/loss';
@@ -29,7 +29,10 @@ export function lossFields(losses: readonly Loss[]): Extras {
   ];
 }
 
-/** Leaves out the ids that their stores are known to have replaced. A store names its own until its refill has ended. */
+/**
+ * Builds the ping field that lists incomplete stores. Omits ids that their stores are known to have
+ * replaced. A store lists its own id until its refill has finished.
+ */
 export function incompleteFields({
   bootstrap,
   incompleteStores,

@@ -23,7 +23,7 @@ export type StateSources = ProblemSources &
     'backupWarnings' | 'bootstrap' | 'catalog' | 'clock' | 'layoutFingerprint' | 'self' | 'unstreamed' | 'upgrade'
   >;
 
-/** The extra fields in which a ping describes its sender. They are the same for every peer. Most are left out while all is well. */
+/** The extra ping fields that describe the sending node. They are the same for every peer. Most are omitted while the node is healthy. */
 export function ownState(
   context: StateSources,
   rebalancing: Pick<LayoutManager, 'copiedHere'>,

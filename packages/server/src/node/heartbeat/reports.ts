@@ -1,4 +1,4 @@
-// The figures that other parts of a node exchange with their likes at the peers. They only ride on the pings.
+// The components that exchange stats with their counterparts on the peers. Their reports are only piggybacked on pings.
 
 import {
   announcedAlerts,
@@ -16,7 +16,7 @@ import type { NodeContext } from '../store/context.ts';
 
 export type Reporters = Pick<NodeContext, 'alertNews' | 'quotas' | 'requestLimits'>;
 
-/** Collects the reports of one tick. Only the nodes of this region hear how much clients have used of their rate limits. */
+/** Collects the reports for one tick. Clients' rate limit usage is sent only to the nodes of this region. */
 export function collectReports(
   { requestLimits, quotas, alertNews }: Reporters,
   throttle: Gc['throttle'],

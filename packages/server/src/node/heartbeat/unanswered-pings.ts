@@ -1,16 +1,16 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { Clock } from '../../ports/clock.ts';
 
-/** How many unanswered pings are remembered for each peer: those of ten seconds. */
+/** The maximum number of outstanding pings tracked per peer: ten seconds' worth. */
 const PINGS_MAX = 20;
 
 /**
- * The pings that wait for their pongs. A ping is known by the wall time in it, which its pong echoes. A peer can owe several, because a round
- * trip may take longer than the interval between pings.
+ * Tracks the pings that are awaiting a pong. A ping is identified by its wall time, which the pong echoes. Several
+ * can be outstanding per peer, because a round trip may take longer than the ping interval.
  */
 export class UnansweredPings {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  /** For each node, a map from the wall time in a ping to the monotonic time of sending, oldest first. */
+  /** For each node, a map from a ping's wall time to its monotonic send time, oldest first. */
   readonly #sent = new Map<NodeName, Map<number, number>>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
@@ -36,7 +36,7 @@ export class UnansweredPings {
     return this.#sent.get(node)?.has(wallMs) ?? false;
   }
 
-  /** Forgets the ping and all before it. Returns its round trip in milliseconds, or `undefined` if it is not known. */
+  /** Discards the ping and all earlier ones. Returns its round-trip time in milliseconds, or `undefined` if the ping is unknown. */
   onPong(node: NodeName, wallMs: number): number | undefined {
     const sent = this.#sent.get(node);
     const sentAtMs = sent?.get(wallMs);

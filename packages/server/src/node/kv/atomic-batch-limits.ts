@@ -1,3 +1,5 @@
+// Checks the size and placement limits of an atomic multi-key operation (a *step*).
+
 import { recordKey } from '@meridian/core/base/ids';
 import { utf8BytesOf } from '@meridian/core/base/texts';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -6,7 +8,7 @@ import { type DeciderContext, haveOneDecider } from '../eventual/deciders.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { ensureStepBytes, LARGE_STEP_KEYS_MAX, NotAtomic, STEP_KEYS_MAX } from '../service/several-keys.ts';
 
-/** Whether these different keys are few enough for one transaction, and their names short enough. */
+/** Whether these distinct keys fit in one transaction, by count and by total name length. */
 export function fitsIntoTransaction(keys: readonly string[]): boolean {
   return (
     keys.length <= TRANSACTION_KEYS_MAX &&
@@ -14,7 +16,7 @@ export function fitsIntoTransaction(keys: readonly string[]): boolean {
   );
 }
 
-/** @throws NotAtomic if these keys cannot be used in one step */
+/** @throws NotAtomic if these keys cannot be used in one atomic operation */
 export function ensureAtomic(
   context: DeciderContext,
   namespace: Namespace,
@@ -46,8 +48,8 @@ export function ensureAtomic(
 }
 
 /**
- * Returns a function that is told how many bytes a step has read so far, and passes that on to the caller's `onDecompress`. It throws
- * NotAtomic beyond `STEP_BYTES_MAX`.
+ * Returns a callback that receives the number of bytes that an atomic operation has read so far, and forwards it
+ * to the caller's `onDecompress`. The callback throws NotAtomic above `STEP_BYTES_MAX`.
  */
 export function countingReads({ onDecompress }: RequestOptions): (bytes: number) => void {
   return (bytes) => {

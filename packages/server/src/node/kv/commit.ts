@@ -5,33 +5,33 @@ import type { KeyOperation, KeyOperationResult, KeyReadResult } from '../service
 import type { Outcome } from '../service/outcome.ts';
 import type { KeyWrite } from '../store/writes/next-record.ts';
 
-/** What a client asks of some keys of one namespace. `write.ts` carries it out. */
+/** A client's request to operate on some keys of one namespace. `write.ts` executes it. */
 export interface ClientCommit {
   /**
-   * - `each`: changes of different keys, which succeed or fail separately.
-   * - `step`: operations on different keys, which take effect together or not at all (`service/several-keys.ts`).
-   * - `transaction`: the same in a strong namespace only, where a key may come several times (`service/transactions.ts`).
+   * - `each`: changes to distinct keys, which succeed or fail independently.
+   * - `step`: operations on distinct keys, which take effect atomically (`service/several-keys.ts`).
+   * - `transaction`: also atomic, but only in a strong namespace, and a key may appear several times (`service/transactions.ts`).
    */
   readonly kind: 'each' | 'step' | 'transaction';
-  /** What a read-modify-write has found. Nothing is written unless each of these keys is still as it was. */
+  /** The results that a read-modify-write has read. Nothing is written unless all these keys are unchanged. */
   readonly checks?: ReadonlyMap<string, KeyReadResult> | undefined;
   readonly operations: readonly CommitOperation[];
-  /** See `AskedTransaction.forUpdate`. */
+  /** See `RequestedTransaction.forUpdate`. */
   readonly forUpdate?: boolean | undefined;
 }
 
 export interface CommitOperation extends KeyOperation {
-  /** Edits that follow the action at once. Only a key with a check can have them. */
+  /** Edits that are applied immediately after the action. Only a key with a check can have them. */
   readonly edits?: readonly Edit[] | undefined;
 }
 
-/** An operation as the replicas get it. Without a change, it only reads or checks its key. */
+/** An operation in the form that is sent to the replicas. Without a change, it only reads or checks its key. */
 export interface PreparedOperation extends KeyWrite<Mutation | undefined> {
-  /** The operation before its value was compressed, by which a retried request is recognized. */
+  /** The operation before its value was compressed. Used to recognize a retried request. */
   readonly asked: KeyOperation;
   /**
-   * Set if the value's time of expiry has passed, or the quota is full. A request with an idempotency key may be a retry, which must still
-   * get its first answer. So the error is held back, and thrown if the request turns out to be new.
+   * Set if the value's expiry time has passed, or the quota is full. A request with an idempotency key may be a retry, which must
+   * still get its original result. So the error is deferred, and thrown if the request turns out to be new.
    */
   refusal: MeridianError | undefined;
 }
@@ -46,7 +46,10 @@ export interface CommitResult {
   readonly isGuess?: boolean | undefined;
 }
 
-/** Whether a commit was refused for what it would write, which other values might have changed. An outage or overload refuses any commit. */
+/**
+ * Whether a commit was rejected because of what it would write, so that other values might have
+ * succeeded. An outage or overload, by contrast, fails any commit.
+ */
 export function isRejection(error: unknown): boolean {
   return error instanceof MeridianError && (error.status < 429 || error.status === 507);
 }

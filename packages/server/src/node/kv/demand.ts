@@ -1,26 +1,26 @@
 import type { DemandService, HotKey } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
 
-/** One use of a key in so many is looked at, on average. */
+/** On average, one in this many key accesses is sampled. */
 const SAMPLED_ONE_IN = 16;
 const KEYS_MAX = 1_000;
 const PERIOD_MS = 30_000;
-/** A key that was seen less often may be chance. */
+/** A key with fewer samples than this may be noise. */
 const SAMPLES_MIN = 3;
 const LISTED_MAX = 100;
 
 export interface OperationCounts {
   read: number;
   write: number;
-  /** Operations that ended with an error of the cluster or a refusal. They are not counted as reads or writes. */
+  /** Operations that ended with a cluster error or a rejection. They are not counted as reads or writes. */
   failed: number;
 }
 
-/** What clients ask of this node: how many operations in each namespace, and which keys most. */
+/** Tracks the client load on this node: operation counts per namespace, and the hottest keys. */
 export class Demand implements DemandService {
   readonly #context: Pick<NodeContext, 'catalog' | 'clock'>;
   readonly #counts = new Map<string, OperationCounts>();
-  /** Samples by namespace and key, of this period and the one before. */
+  /** Sample counts by namespace and key, for the current and the previous period. */
   #periods = [new Map<string, number>(), new Map<string, number>()] as const;
   #sinceMs: readonly [current: number, before: number];
   #untilSample = 1;
@@ -34,7 +34,7 @@ export class Demand implements DemandService {
   count(namespace: string, kind: keyof OperationCounts, count: number): void {
     let counts = this.#counts.get(namespace);
     if (!counts) {
-      // Clients can make up any number of names.
+      // Count only existing namespaces, because clients can send any number of invalid names.
       if (!this.#context.catalog.get(namespace)) return;
       counts = { read: 0, write: 0, failed: 0 };
       this.#counts.set(namespace, counts);
@@ -47,10 +47,13 @@ export class Demand implements DemandService {
     return [...this.#counts];
   }
 
-  /** Misra and Gries' summary: once it is full, a new key takes one sample from all others. So rare keys go, and frequent ones stay. */
+  /**
+   * A Misra-Gries summary: once it is full, a new key decrements the count of every other key. So rare
+   * keys are evicted, and frequent keys stay.
+   */
   onUse(namespace: string, key: string): void {
     if (--this.#untilSample > 0) return;
-    // Uneven strides keep a client that uses its keys in rotation from always being seen at the same one.
+    // Irregular strides prevent a client that cycles through its keys from always being sampled on the same key.
     this.#stride = (Math.imul(this.#stride, 1_664_525) + 1_013_904_223) >>> 0;
     this.#untilSample = 1 + ((this.#stride >>> 16) % (2 * SAMPLED_ONE_IN - 1));
     this.#age();

@@ -8,7 +8,7 @@ import { withTtl } from './ttl.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** Describes each operation for `WriteThrottle`. A write on the condition of a version, such as the renewal of a lock, creates no key. */
+/** Classifies each operation for `WriteThrottle`. A write that is conditional on a version, such as a lock renewal, creates no key. */
 export function keyEffectsOf(
   { operations }: ClientCommit,
   { conditions }: RequestOptions,

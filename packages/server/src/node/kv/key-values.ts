@@ -29,7 +29,7 @@ interface Dependencies {
   readonly locks: KeyLocks;
 }
 
-/** The service for keys that are read and written one by one. `read.ts`, `write.ts` and `update.ts` do the work. */
+/** The service for reads and writes of individual keys. Delegates to `read.ts`, `write.ts` and `update.ts`. */
 export class KeyValues implements KeyValueService {
   readonly #dependencies: Dependencies;
 
@@ -124,7 +124,10 @@ function countsFields({ action }: KeyMutation): boolean {
   return action.kind === 'edit' && action.edit.kind === 'increment-fields';
 }
 
-/** Sums come in the order of the request's fields. They get their names before they are remembered, because a copy may have another order. */
+/**
+ * Sums are returned in the order of the request's fields. They are labeled with field names before the
+ * result is cached, because a duplicate request may order its fields differently.
+ */
 function withNamedSums(operations: readonly KeyMutation[], result: CommitResult): CommitResult {
   const outcomes = result.outcomes.map((outcome, at) => {
     const { action } = operations[at] as KeyMutation;
@@ -144,7 +147,7 @@ function allForClient(
   );
 }
 
-/** A create that has found a value, and an edit that has found none, have written nothing. To the client, both are errors. */
+/** A create that found a value, and an edit that found none, wrote nothing. Both are reported to the client as errors. */
 function forClient(
   key: string,
   mutation: Mutation<PutValue>,

@@ -31,7 +31,7 @@ import { Writes } from './write.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  // The store, and what it may lack.
+  // The store, and the state that tracks which data it may be missing.
   | ('store' | 'localStore' | 'valueCompressor' | 'askToWrite' | 'quotas')
   | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'losses' | 'lostKeys' | 'status')
   // The cluster.

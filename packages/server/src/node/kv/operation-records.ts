@@ -13,19 +13,19 @@ import { SLOW_FROM_MS, type SlowRequests } from './slow-requests.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'metrics'>;
 
 export interface EndedOperation {
-  /** Its name in the metrics, such as `get`. */
+  /** The operation's name in the metrics, such as `get`. */
   readonly operation: string;
   readonly namespace: string;
   readonly level: Level;
-  /** `ok`, or the `codeOf` its error. */
+  /** `ok`, or the error code from `codeOf`. */
   readonly outcome: string;
-  /** Says which other nodes were waited for. It is read only if the operation was slow, or becomes spans. */
+  /** Lists the other nodes that the operation waited for. Read only if the operation was slow, or is traced. */
   readonly head?: { readonly receipt: Pick<Receipt, 'hops'> } | undefined;
   /** How many keys had this outcome. The default is 1. */
   readonly count?: number | undefined;
 }
 
-/** With these errors, one key of a step can make all of it fail. */
+/** The errors with which a single key can fail a whole step (an atomic multi-key operation). */
 const REJECTIONS_OF_ONE_KEY: ReadonlySet<string> = new Set<ErrorCode>([
   'QUOTA_EXCEEDED',
   'RATE_LIMITED',
@@ -33,10 +33,10 @@ const REJECTIONS_OF_ONE_KEY: ReadonlySet<string> = new Set<ErrorCode>([
   'WRONG_TYPE',
 ]);
 
-/** Outcomes that say something about the key, and nothing against the request or the cluster. */
+/** Outcomes that describe the key's state, and indicate no problem with the request or the cluster. */
 const NORMAL_OUTCOMES: ReadonlySet<string> = new Set(['ok', 'KEY_NOT_FOUND', 'KEY_EXISTS', 'CONDITION_FAILED']);
 
-/** Records each operation on keys as it ends: in the metrics, and among the slow requests if it was slow. */
+/** Records each key operation when it ends: in the metrics, and in the list of slow requests if it was slow. */
 export class OperationRecords {
   readonly #context: Dependencies;
   readonly #meter: Meter | undefined;
@@ -81,7 +81,7 @@ export class OperationRecords {
     this.#slowRequests.add(slow, count);
   }
 
-  /** A transaction, an update of several keys, or a step that has failed counts as one operation. In any other commit, each key counts. */
+  /** A transaction, a multi-key update, or a failed step counts as one operation. In any other commit, each key counts separately. */
   addCommit(
     request: RunningRequest,
     namespace: string,

@@ -18,7 +18,7 @@ type Dependencies = Pick<NodeContext, 'clusterClock' | 'valueCompressor'>;
 
 type Prepared = readonly Outcome<PreparedOperation>[];
 
-/** What all operations of one commit share. */
+/** The state that all operations of one commit share. */
 interface CommitScope {
   readonly namespace: Namespace;
   readonly checks: ClientCommit['checks'];
@@ -27,7 +27,7 @@ interface CommitScope {
   readonly request: RunningRequest;
 }
 
-/** Checks the operations of a commit against their namespace, and brings them into the form in which replicas store them. */
+/** Validates the operations of a commit against their namespace, and converts them to the form in which replicas store them. */
 export class Preparer {
   readonly #context: Dependencies;
   readonly #tokens: Tokens;
@@ -40,9 +40,9 @@ export class Preparer {
   }
 
   /**
-   * Returns the operations in their order, followed by a check for each key that was read and is not written. It returns a promise only if a
-   * large value is compressed, or the namespace has a quota.
-   * @throws the first refusal of an atomic commit
+   * Returns the operations in order, followed by a check for each key that was read but is not written.
+   * Returns a promise only if a large value is compressed, or the namespace has a quota.
+   * @throws the first rejection of an atomic commit
    */
   prepareAll(
     namespace: Namespace,
@@ -81,7 +81,7 @@ export class Preparer {
     if (namespace.mode !== 'strong') rejectInEventual(action, asked.context, request.conditions);
     const value = valueIn(action);
     const rejection = value && rejectionIfExpired(value, this.#context.clusterClock);
-    // A value that keeps the TTL that was read has run out since. The next attempt finds the key without it.
+    // The value keeps the TTL that was read, and that TTL has since expired. The next attempt will find the key without a value.
     if (rejection && checks) throw new Conflict();
     if (rejection && !mayBeRetry(request)) throw rejection;
     const mutation = this.#toStore(namespace, action);
@@ -115,7 +115,7 @@ export class Preparer {
     };
   }
 
-  /** A strong key cannot change between its read and its write, so all that an update does to it is one put or delete. */
+  /** A strong key cannot change between its read and its write, so the whole effect of an update on it collapses into one put or delete. */
   #asWholeChange(namespace: Namespace, operation: CommitOperation, { values }: KeyReadResult): CommitOperation {
     const { key, action, edits = [] } = operation;
     if (typeof action === 'string' || action.kind === 'create') return operation;
@@ -134,7 +134,7 @@ export class Preparer {
       : { kind, value: withTtl(compressed, value, namespace, clusterClock) };
   }
 
-  /** The operations of an atomic commit need room together, and can use that of its deletes. */
+  /** Checks the quota. The operations of an atomic commit must fit together, and can use the space freed by its deletes. */
   async #withQuotaCheck(
     { namespace, request }: CommitScope,
     commit: ClientCommit,
@@ -161,7 +161,10 @@ function withChecks({ operations, checks }: ClientCommit): readonly CommitOperat
   return [...operations, ...Array.from(unwritten, (key) => ({ key, action: 'check' as const }))];
 }
 
-/** Turns refusals into failures, unless they have to be held back. @throws the first failure of an atomic commit */
+/**
+ * Turns rejections into failures, unless they must be deferred because the request may be a retry.
+ * @throws the first failure of an atomic commit
+ */
 function admitted(prepared: Prepared, { kind }: ClientCommit, request: RunningRequest): Prepared {
   if (prepared.every(isAccepted)) return prepared;
   return prepared.map((operation) => {
@@ -179,8 +182,8 @@ function isAccepted(operation: Outcome<PreparedOperation>): boolean {
 }
 
 /**
- * Refuses what an eventual namespace cannot do. Preconditions, idempotency keys and the bounds of counters are refused because only one
- * replica would check them. A delete whose context saw no value is refused because it has nothing to delete.
+ * Rejects what an eventual namespace cannot do. Preconditions, idempotency keys and counter bounds are rejected because only one
+ * replica would check them. A delete whose context saw no value is rejected because it has nothing to delete.
  */
 function rejectInEventual(
   mutation: Mutation<PutValue>,

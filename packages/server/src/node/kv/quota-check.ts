@@ -25,19 +25,22 @@ export interface PlannedWrite {
   readonly key: RecordKey;
   /** The size of the value, or of all values in an imported record. For an edit, it is the most that the edit can add. */
   readonly valueBytes: number;
-  /** The edits, if the write changes the key's value instead of bringing one. */
+  /** The edits, if the write is a partial update instead of a whole value. */
   readonly edits?: readonly Edit[] | undefined;
-  /** The versions of the key that the writer has seen, which the write replaces. If `undefined`, it replaces all that the replica holds. */
+  /**
+   * The versions of the key that the writer has seen, which the write replaces. If `undefined`, the
+   * write replaces all versions that the replica holds.
+   */
   readonly context?: Context | undefined;
-  /** Set for a delete that takes effect together with the other writes, so that they can use its room. */
+  /** Set for a delete that takes effect together with the other writes, so that they can use the space that it frees. */
   readonly isDelete?: boolean;
 }
 
 type HeldValue = Pick<Sibling, 'body' | 'contentType' | 'expiresAtMs'>;
 
 /**
- * Decides whether clients' writes fit into the quota of their namespace. Only the node that receives a request checks it. Replicated
- * writes are never checked: they were accepted already, and refusing them would make replicas diverge.
+ * Decides whether clients' writes fit into the quota of their namespace. Only the node that receives a request checks the quota.
+ * Replicated writes are never checked: they were already accepted, and rejecting them would make replicas diverge.
  */
 export class QuotaCheck {
   readonly #context: Dependencies;
@@ -51,8 +54,8 @@ export class QuotaCheck {
   }
 
   /**
-   * Returns QUOTA_EXCEEDED if the writes do not fit, and otherwise `undefined`. Only if the namespace is nearly full does it read the
-   * keys, to subtract the values that the writes replace.
+   * Returns QUOTA_EXCEEDED if the writes do not fit, and otherwise `undefined`. Reads the keys only if
+   * the namespace is nearly full, to subtract the values that the writes replace.
    */
   async rejectionOf(
     namespace: Namespace,
@@ -72,7 +75,10 @@ export class QuotaCheck {
       : quotaExceeded(namespace, { quotaBytes, usedBytes, neededBytes });
   }
 
-  /** The same for operations that take effect together. With `leavesRecord` they also need room for an idempotency record, unless they only delete. */
+  /**
+   * Like `rejectionOf`, for operations that take effect together. With `leavesRecord` they also need
+   * space for an idempotency record, unless they only delete.
+   */
   async rejectionOfOperations(
     namespace: Namespace,
     operations: readonly PreparedOperation[],
@@ -81,7 +87,7 @@ export class QuotaCheck {
   ): Promise<MeridianError | undefined> {
     const planned = operations.flatMap(plannedWritesOf);
     const growing = planned.filter(({ isDelete }) => !isDelete);
-    // A transaction can name a key several times. Its room is freed only once, and only if it is not written too.
+    // A transaction can name a key several times. The key's space is freed only once, and only if the key is not also written.
     const deleted = new Map(planned.map((write) => [write.key, write]));
     for (const { key } of growing) deleted.delete(key);
     const record = leavesRecord ? [{ key: recordKey(namespace.id, IDEMPOTENCY_RECORD_PREFIX), valueBytes: 0 }] : [];
@@ -103,7 +109,7 @@ export class QuotaCheck {
     if (!write.edits) return Math.max(0, write.valueBytes - replacedBytes);
     const decompressing = { ...this.#context.valueCompressor.synchronous, compress: (value: TypedBytes) => value };
     const edited = applyEditsInOrder(live[0] as PlainValue, write.edits, wallMs, decompressing);
-    // An edit that is going to be refused anyway needs no room.
+    // An edit that will be rejected anyway needs no space.
     return typeof edited === 'string' || !edited.value ? 0 : Math.max(0, plainBytesOf(edited.value) - replacedBytes);
   }
 
@@ -135,7 +141,7 @@ function plannedWritesOf({ key, asked: { action }, context, update }: PreparedOp
   return [{ key, valueBytes, edits: action.kind === 'edit' ? edits : undefined, context, isDelete }];
 }
 
-/** The size of a write for the quota. It includes the key, or else a full namespace would take any number of empty values. */
+/** The size of a write for the quota. It includes the key, or else a full namespace would accept any number of empty values. */
 function bytesOf({ key, valueBytes }: PlannedWrite): number {
   return plainKeyOf(key).length + valueBytes;
 }

@@ -42,15 +42,14 @@ export interface ReadCollaborators {
 }
 
 /**
- * Every read of a key, or of several at one moment, in stages:
- *
- * 1. **Find** the namespace. In a strong namespace, `kv/strong-key-values.ts` does the next two stages.
- * 2. **Fetch** the record of the key from as many replicas as the level requires (`eventual/record-reads.ts`).
- * 3. **Show** the live values of the record with its changes applied, and add the tokens that the client's next requests send back.
- * 4. **Unpack** values that are stored compressed, unless the client takes them as they are.
- *
- * Each stage returns without a promise if it need not wait. Most reads are answered by the node's own store at once, and promises would
- * take longer than the read itself.
+ * Runs every read of one key, and every snapshot read of several keys, in stages:
+ * 1. **Resolve** the namespace. In a strong namespace, `kv/strong-key-values.ts` runs the next two stages.
+ * 2. **Fetch** the key's record from as many replicas as the level requires (`eventual/record-reads.ts`).
+ * 3. **Build** the result: the record's live values with its changes applied, and the tokens that the
+ * client sends back in later requests.
+ * 4. **Decompress** values that are stored compressed, unless the client accepts them compressed.
+ * Each stage returns synchronously if it need not wait. Most reads are served immediately by the
+ * node's own store, and promises would take longer than the read itself.
  */
 export class Reads {
   readonly #context: Dependencies;
@@ -76,8 +75,9 @@ export class Reads {
   }
 
   /**
-   * Reads keys of an eventual namespace at their decider, as they were at one moment. In the metrics, it counts as `reads` reads.
-   * @throws NotAtomic if they are too large together
+   * Reads a snapshot of keys of an eventual namespace at their decider (the replica that orders their
+   * atomic operations). Counts as `reads` reads in the metrics.
+   * @throws NotAtomic if the keys' total size is too large
    */
   readTogether(
     namespace: Namespace,
@@ -111,7 +111,7 @@ export class Reads {
     });
   }
 
-  /** The last two stages, for a record that a commit has read. Its size has been counted already. */
+  /** Runs the last two stages for a record that a commit has read. The record's size has already been counted. */
   plainValuesOf(
     namespace: Namespace,
     key: RecordKey,
@@ -169,7 +169,10 @@ export class Reads {
     });
   }
 
-  /** Goes by this store's row. Another replica may have a larger one, but that takes memory only once it has crossed the link. */
+  /**
+   * Calls `notify` if this store's row is small. Another replica may have a larger row, but that uses
+   * memory only once it has crossed the link.
+   */
   async #notifyIfSmall(key: RecordKey, notify: () => void): Promise<void> {
     const { catalog, store } = this.#context;
     try {
@@ -225,7 +228,7 @@ export class Reads {
         ? seenWithFields(this.#context, record, viewOptions, request.onDecompress)
         : seenValues(this.#context, this.#collaborators.tokens, key, record, viewOptions);
     } catch (error) {
-      // The changes of fields are decoded only now.
+      // Field changes are decoded lazily, so corruption in them is first detected here.
       if (!(error instanceof MalformedBytes)) throw error;
       this.#context.localStore.onCorrupt(key);
       throw corruptRecord(key);

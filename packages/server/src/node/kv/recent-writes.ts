@@ -8,21 +8,21 @@ import { type KeyMutation, ReusedWriteId, UnknownWrite } from '../service/key-va
 import type { RequestOptions } from '../service/request.ts';
 import type { CommitResult } from './commit.ts';
 
-/** The node remembers at least this many of its last writes, and about twice as many at most. */
+/** The node caches at least this many of its most recent writes, and at most about twice as many. */
 export const RECENT_WRITES_MIN = 8_192;
-/** About what a result takes in memory. One with a longer text counts as several. */
+/** The approximate memory use of one result. A result with a longer text counts as several. */
 const RESULT_BYTES = 1_024;
 
 interface Slot {
   result: Promise<CommitResult> | undefined;
 }
 
-/** One write or batch. It stays when its result is dropped, so that an edited copy is still rejected. */
+/** One write or batch. The entry outlives its result, so that a duplicate with altered content is still rejected. */
 interface Entry extends Slot {
-  /** Of the nonce, the namespace and the key. The texts themselves could keep the whole request in memory. */
+  /** A hash of the nonce, the namespace and the key. The strings themselves could keep the whole request in memory. */
   readonly check: number;
   readonly fingerprint: number | undefined;
-  /** The results of a batch, by the place of each write. */
+  /** The results of a batch, indexed by each write's position in the batch. */
   parts: (Part | undefined)[] | undefined;
 }
 
@@ -33,18 +33,19 @@ interface Part extends Slot {
 
 type Commit = (operations: readonly KeyMutation[]) => Promise<CommitResult>;
 
-/** By sequence. */
+/** One client's entries, keyed by sequence. */
 type Entries = Map<number | string, Entry>;
-/** By client. */
+/** Entries keyed by client. */
 type Generation = Map<string, Entries>;
 
 /**
- * The results of this node's last writes, by their ids. A duplicate that a runtime or proxy sends to the same node gets the first result,
- * or waits for it. This works in all namespaces and for batches, but does not survive a restart.
+ * Deduplicates writes by caching the results of this node's most recent writes by write id. A duplicate
+ * that a runtime or proxy sends to the same node gets the original result, or waits for it. This works
+ * in all namespaces and for batches, but does not survive a restart.
  */
 export class RecentWrites {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  // Two generations, because a map that loses an entry per write is costly to collect (docs/internals/runtime.md).
+  // Two generations, because a map that loses an entry per write is costly to garbage-collect (docs/internals/runtime.md).
   #newer: Generation = new Map();
   #older: Generation | undefined;
   #newerCount = 0;
@@ -54,7 +55,10 @@ export class RecentWrites {
     this.#clock = clock;
   }
 
-  /** Runs `commit`, unless a copy of this write has a result here. @throws ReusedWriteId */
+  /**
+   * Runs `commit`, unless this is a duplicate of a write whose result is cached here.
+   * @throws ReusedWriteId
+   */
   once(
     namespace: string,
     operations: readonly KeyMutation[],
@@ -69,7 +73,7 @@ export class RecentWrites {
       result: undefined,
       parts: undefined,
     };
-    // A retry asks the key's register, which can settle what the first copy has left unknown.
+    // A retry bypasses the cache and goes to the key's register, which can resolve an outcome that the first attempt left unknown.
     if (entry.result && !writeId.isRetry) return entry.result;
     this.#keep(writeId, entry);
     if (writeId.isRetry) return commit(operations);
@@ -80,8 +84,9 @@ export class RecentWrites {
   }
 
   /**
-   * The result of a write that is running or has ended. A rejection that invites a retry is not kept, because the client may be asking
-   * about that retry, which can still arrive. @throws UnknownWrite, ReusedWriteId
+   * The result of a write that is in progress or has finished. A retryable rejection is not cached,
+   * because the client may be asking about its retry, which can still arrive.
+   * @throws UnknownWrite, ReusedWriteId
    */
   resultOf(
     namespace: string,
@@ -104,7 +109,7 @@ export class RecentWrites {
     return entry;
   }
 
-  /** Also renews an entry of the older generation, because a write that is sent again after a rejection needs the full time. */
+  /** Also promotes an entry from the older generation, because a write that is resent after a rejection needs the full retention time. */
   #keep({ client, sequence }: WriteId, entry: Entry): void {
     const entries = this.#newer.get(client) ?? new Map<number | string, Entry>();
     if (entryIn(entries, sequence, entry.check)) return;
@@ -120,7 +125,7 @@ export class RecentWrites {
     const fresh = operations.filter((operation) => !parts[batchIndexOf(operation)]?.result);
     if (fresh.length === 0) return gathered(parts, operations);
     const part: Part = { places: fresh.map(batchIndexOf), result: undefined };
-    // The entry has counted as the batch's first write.
+    // The entry itself was already counted as the batch's first write.
     this.#newerCount += fresh.length - (parts.length === 0 ? 1 : 0);
     for (const place of part.places) parts[place] = part;
     part.result = commit(fresh).then((result) => this.#onResult(part, result, false));
@@ -135,7 +140,7 @@ export class RecentWrites {
     [this.#newer, this.#newerCount, this.#newerSinceMs] = [new Map(), 0, nowMs];
   }
 
-  /** `isStored`: the key's register stores any success of this write, so memory need not. */
+  /** `isStored`: the key's register records any success of this write, so it need not be cached in memory. */
   #onResult(slot: Slot, result: CommitResult, isStored: boolean): CommitResult {
     const { outcomes } = result;
     if (outcomes.every(isRetryable) || (isStored && !(outcomes[0] instanceof Error))) slot.result = undefined;
@@ -148,13 +153,16 @@ export class RecentWrites {
   }
 }
 
-/** Writes share a sequence if their processes were started from one memory snapshot, or if a request was copied for another key. */
+/**
+ * Finds the entry for a sequence and hash. Different writes share a sequence if their processes were
+ * started from the same memory snapshot, or if a request was copied for another key.
+ */
 function entryIn(entries: Entries | undefined, sequence: number, check: number): Entry | undefined {
   const first = entries?.get(sequence);
   return !first || first.check === check ? first : entries?.get(`${sequence} ${check}`);
 }
 
-/** The keys of a batch are in its fingerprint instead. */
+/** Hashes the nonce, namespace and key of a write. The keys of a batch are covered by its fingerprint instead. */
 function checkOf(
   namespace: string,
   { nonce }: WriteId,
@@ -170,7 +178,10 @@ function batchIndexOf({ at }: KeyMutation): number {
   return at;
 }
 
-/** The outcomes of some writes of a batch, from the parts that carried them out. @throws UnknownWrite */
+/**
+ * The outcomes of some writes of a batch, collected from the parts that committed them.
+ * @throws UnknownWrite
+ */
 async function gathered(
   parts: readonly (Part | undefined)[],
   operations: readonly KeyMutation[],
@@ -183,7 +194,7 @@ async function gathered(
   return { outcomes: await Promise.all(outcomes) };
 }
 
-/** Such a write had no effect, and its client sends it again under the same id. */
+/** Whether the outcome is a retryable error. Such a write had no effect, and its client resends it under the same id. */
 function isRetryable(outcome: unknown): boolean {
   if (!(outcome instanceof MeridianError)) return false;
   return outcome.figures.parameter === WRITE_ID || ['retry', 'later'].includes(ERRORS[outcome.code].retry);

@@ -1,3 +1,5 @@
+// Builds the preconditions, ETags and idempotency ids of writes to strong namespaces.
+
 import { tagsIn, versionTagOf } from '@meridian/core/base/entity-tags';
 import { MeridianError } from '@meridian/core/base/errors';
 import { type RecordKey, recordKey, type StoreId } from '@meridian/core/base/ids';
@@ -104,8 +106,8 @@ function versionsOf(namespace: Namespace, header: string, seen: number | undefin
 }
 
 /**
- * The content of a client's write request. Its hash shows whether a request with a known idempotency key is a retry or a different
- * request.
+ * The content of a client's write request. Its hash shows whether a request with a known idempotency
+ * key is a retry or a different request.
  */
 export interface WriteContent {
   readonly mutation: Mutation<PutValue>;
@@ -118,8 +120,8 @@ interface Hashing {
 }
 
 /**
- * Computes the ids by which a register recognizes retries of a request: the one to store, and all others that it may have been stored
- * under.
+ * Computes the ids by which a register recognizes retries of a request: the id to store, and all other
+ * ids under which the request may have been stored.
  * @throws INVALID_PARAMETER
  */
 export function requestIdsOf(
@@ -138,8 +140,8 @@ export function requestIdsOf(
 }
 
 /**
- * The id of a request that stays the same in a restored namespace, and in a cluster with another secret. It needs no secret: a register
- * compares it only with its own few requests, and whoever could make two of them alike may write the key anyway.
+ * A request id that stays the same in a restored namespace, and in a cluster with another secret. It needs no secret: a register
+ * compares it only with its own few requests, and anyone who could make two of them collide may write the key anyway.
  */
 function stableIdOf(hashes: Hashes, idempotencyKey: string, asked: WriteContent): string {
   const digits = (text: string, length: number): string =>
@@ -149,8 +151,8 @@ function stableIdOf(hashes: Hashes, idempotencyKey: string, asked: WriteContent)
 }
 
 /**
- * The condition by which a request is recognized. Entity tags from before a restore match no version any more, but a retry that carries
- * them is still the same request.
+ * The condition that is used to recognize a retried request. Entity tags from before a restore match
+ * no version, but a retry that carries them is still the same request.
  */
 export function conditionAsAsked(condition: Condition, { ifMatch }: WriteConditions = {}): Condition {
   if (condition.kind !== 'versions' || condition.versions.length > 0 || ifMatch === undefined) return condition;
@@ -188,7 +190,7 @@ function bytesOfIdempotencyKey(idempotencyKey: string): Uint8Array {
   });
 }
 
-/** One operation of a transaction, as the client has sent it. */
+/** One operation of a transaction, as sent by the client. */
 export interface AskedStep {
   readonly key: string;
   readonly action: 'get' | 'check' | Mutation<PutValue>;
@@ -196,8 +198,9 @@ export interface AskedStep {
 }
 
 /**
- * Finds the idempotency record of a transaction. Its key must not depend on the cluster's secret, or a retry during a rotation would look elsewhere. It
- * is the idempotency key itself, so no two of them share an idempotency record. @throws INVALID_PARAMETER
+ * Locates the idempotency record of a transaction. The record's key must not depend on the cluster's secret, or a retry during a
+ * secret rotation would look up a different key. It is the idempotency key itself, so no two idempotency keys share a record.
+ * @throws INVALID_PARAMETER
  */
 export function idempotencyRecordPlaceOf(
   hashes: Hashes,

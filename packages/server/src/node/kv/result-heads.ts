@@ -1,3 +1,5 @@
+// Builds the metadata (*head*) of a read or write result: causal context, ETag, session token and receipt.
+
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import type { Ticket } from '@meridian/core/base/write-id';
 import type { Context } from '@meridian/core/record/causality/context';
@@ -11,7 +13,7 @@ import type { Receipt, ResultHead } from '../service/key-values.ts';
 import type { Level } from '../service/request.ts';
 import { etagOf, type SignedRead, type Tokens } from './tokens.ts';
 
-/** What a client knows once it has the answer: the key's versions, its session's writes, and how stale the answer may be. */
+/** What a client has seen once it has the result: the key's versions, its session's writes, and how stale the result may be. */
 export interface Seen {
   readonly key: RecordKey;
   readonly context: Context;
@@ -19,15 +21,18 @@ export interface Seen {
   readonly stalenessMs: number | null;
   /** An explicit ETag. If it is absent, the ETag is derived from the context. */
   readonly etag?: string;
-  /** Appended to an ETag that is derived from the context. It makes the ETag change when a value expires, which the context does not. */
+  /**
+   * Appended to an ETag that is derived from the context. It makes the ETag change when a value expires,
+   * although the context stays the same.
+   */
   readonly etagSuffix?: string;
   readonly version?: number;
   readonly ticket?: Ticket | undefined;
-  /** Set for a read, whose tokens other readers of the key will get too. */
+  /** Set for a read. Other readers of the key will get the same tokens. */
   readonly isRead?: boolean;
 }
 
-/** What a client knows after a read in an eventual namespace. It is worked out on demand, because a Redis client asks for none of it. */
+/** What a client has seen after a read in an eventual namespace. Computed lazily, because a Redis client needs none of it. */
 export class SeenByRead implements Seen {
   readonly key: RecordKey;
   readonly isRead = true;
@@ -62,7 +67,7 @@ export class SeenByRead implements Seen {
   }
 }
 
-/** The same after a write. It does not keep the outcome, which would keep the written record in memory. */
+/** What a client has seen after a write. Does not retain the outcome, which would keep the written record in memory. */
 export class SeenByWrite implements Seen {
   readonly key: RecordKey;
   readonly context: Context;
@@ -87,14 +92,17 @@ export class SeenByWrite implements Seen {
   }
 }
 
-/** Builds the metadata (*head*) of an answer about a key: its context, ETag, session token, and the receipt that says how it was served. */
+/**
+ * Builds the metadata (*head*) of a result for a key: its context, ETag, session token, and the
+ * receipt that describes how the request was served.
+ */
 export function headOf(tokens: Tokens, seen: Seen, served: Served, level: Level, deadline: Deadline): ResultHead {
   return new LazyHead(tokens, seen, served, level, deadline.spentMs);
 }
 
 /**
- * The metadata of an answer, with tokens that are signed only when they are read. That saves work, because a batch needs only one session
- * token for all its answers, and a Redis client needs none.
+ * The metadata of a result, with tokens that are signed lazily, on access. That saves work, because a batch
+ * needs only one session token for all its results, and a Redis client needs none.
  */
 class LazyHead implements ResultHead {
   readonly version: number | undefined;

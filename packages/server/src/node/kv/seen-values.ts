@@ -1,3 +1,5 @@
+// Converts stored records into the values that clients see.
+
 import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Sibling, VersionedRecord } from '@meridian/core/record/entries/record';
@@ -16,10 +18,10 @@ import type { Tokens } from './tokens.ts';
 
 const EMPTY_BODY = new Uint8Array(0);
 
-/** What it takes to show stored values to a client. */
+/** The dependencies needed to convert stored values for a client. */
 export type ValueReader = Pick<NodeContext, 'clusterClock' | 'placement' | 'valueCompressor'>;
 
-/** How a node shows the records of a namespace right now. */
+/** The options for viewing a record of this namespace at the current time. */
 export function viewOptionsOf(
   { clusterClock, valueCompressor }: ValueReader,
   { conflict }: Namespace,
@@ -34,7 +36,7 @@ export function viewOptionsOf(
   };
 }
 
-/** The live values of a record as clients see them, winner first. In a conflict, each has a context of its own. */
+/** The live values of a record as clients see them, winner first. In a conflict, each value has its own context. */
 export function seenValues(
   reader: ValueReader,
   tokens: Tokens,
@@ -62,8 +64,8 @@ export function seenValues(
 }
 
 /**
- * The winning value of a record, for a reader that takes a hash or set entry by entry. `onDecompress` is told the size of its stored values
- * before they are parsed.
+ * The winning value of a record, for a reader that accesses a hash or set entry by entry.
+ * `onDecompress` receives the size of the record's stored values before they are parsed.
  */
 export function seenWithFields(
   reader: ValueReader,
@@ -91,7 +93,7 @@ function isCollection(sibling: Sibling): boolean {
   return collectionOf(typeOfValue(sibling)) !== undefined;
 }
 
-/** The type, the time and the TTL of a record's winning value. Nothing is written out for that. */
+/** The content type, timestamp and TTL of a record's winning value. The body is not serialized. */
 export function winnerWithoutBody(
   reader: ValueReader,
   record: VersionedRecord,

@@ -8,7 +8,7 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clock' | 'peers' | 'store' | 'upgrade'>;
 
-/** The cache of a shared store can show a replaced record for two seconds (`BEHIND_MS_MAX`). This is that time with a margin. */
+/** The cache of a shared store can return a replaced record for two seconds (`BEHIND_MS_MAX`). This is that time plus a margin. */
 const CACHED_MS = 3_000;
 
 interface Sample {
@@ -19,8 +19,8 @@ interface Sample {
 const NO_SAMPLE: Sample = { atMs: Number.NEGATIVE_INFINITY, claims: EMPTY_VECTOR };
 
 /**
- * Knows which writes are *settled*: every store that they concern has them on its disk, and no cache can show anything older. No
- * reader has to wait for such a write, so a value need not store that its writer had seen it.
+ * Tracks which writes are *settled*: they are on the disk of every store that should have them, and no cache can return anything
+ * older. No reader has to wait for such a write, so a value need not record that its writer had seen it.
  */
 export class SettledWrites {
   readonly #context: Dependencies;
@@ -37,8 +37,9 @@ export class SettledWrites {
   }
 
   /**
-   * The part of a writer's session that its value must store. With one store per region that is all of it: it is short there, and it lets
-   * a node that restarts in a network partition serve readers of the value before any peer has confirmed its disk.
+   * The part of a writer's session token that must be stored with its value. With one store per region,
+   * that is the whole token: it is short there, and it lets a node that restarts during a network
+   * partition serve reads of the value before any peer has confirmed its disk.
    */
   toStore(session: SessionToken): SessionToken {
     const { catalog, clock, upgrade } = this.#context;
@@ -60,7 +61,10 @@ export class SettledWrites {
     }
   }
 
-  /** Each store says that of its own writes. The claims tell it later, but also for stores that are down or were replaced. */
+  /**
+   * The writes that are on every disk. Each store reports this for its own writes. The claims give the
+   * same information later, but also cover stores that are down or were replaced.
+   */
   #onAllDisks(): VersionVector {
     const { peers, store } = this.#context;
     const reported = [...peers.all()].flatMap(({ storeId, deliveredTo }) =>
@@ -69,7 +73,10 @@ export class SettledWrites {
     return join(this.#claimsOfAll(), new Map([...reported, [store.id, this.#deliveredTo()]]));
   }
 
-  /** The lowest claims of all stores. One that is down counts with its last report. So does a retired one, which may still serve reads. */
+  /**
+   * The lowest claims across all stores. A store that is down counts with its last report. So does a
+   * retired store, which may still serve reads.
+   */
   #claimsOfAll(): VersionVector {
     const { appliedSequences, peers } = this.#context;
     const least = new Map(appliedSequences.allClaims());

@@ -21,7 +21,7 @@ interface Dependencies {
 
 type ReadResults = readonly KeyReadResult[];
 
-/** The service for atomic steps on several keys. `read.ts`, `write.ts` and `update.ts` do the work. */
+/** The service for atomic multi-key operations (*steps*). Delegates to `read.ts`, `write.ts` and `update.ts`. */
 export class SeveralKeys implements SeveralKeysService {
   readonly #context: DeciderContext;
   readonly #dependencies: Dependencies;
@@ -66,7 +66,7 @@ export class SeveralKeys implements SeveralKeysService {
     return this.#dependencies.updates.run(name, keys, updater, options);
   }
 
-  /** It begins at once if the namespace is known, so that the work is charged to the caller's time slice. */
+  /** Starts synchronously if the namespace is known, so that the work is charged to the caller's time slice. */
   #inAtomicBatch<Result>(
     name: string,
     keys: readonly string[],

@@ -6,15 +6,15 @@ type Dependencies = Pick<NodeContext, 'clock' | 'hashes' | 'peers' | 'store'>;
 
 /** Tokens of up to this many stores keep their full ids. */
 const FULL_IDS_MAX = 16;
-/** No name of a store begins with it. */
+/** The prefix of a shortened id. No store name starts with it. */
 const MARK = '~';
-/** In base 36. Two of 1,000 ids have the same 41 bits with a chance of 1 in 5 million. */
+/** The length of a shortened id, in base 36 digits (41 bits). Among 1,000 ids, the chance of a collision is 1 in 5 million. */
 const DIGITS = 8;
 const REFRESH_MS = 1_000;
 
 /**
- * Keeps the session tokens of large clusters short, by naming stores with a hash of their id. Only ids that every node has reported are
- * shortened, so whichever node gets the token can read it.
+ * Keeps the session tokens of large clusters short, by replacing store ids with their hashes. Only ids that
+ * every node has reported are shortened, so any node that receives the token can decode it.
  */
 export class ShortStoreIds {
   readonly #context: Dependencies;
@@ -33,7 +33,8 @@ export class ShortStoreIds {
   }
 
   /**
-   * An id that this node does not know stays as it is. That happens only on a new disk, which reads from others until it is bootstrapped.
+   * Restores the full ids. An id that this node does not know is left unchanged. That happens only on a
+   * new disk, which reads from other stores until it is bootstrapped.
    */
   restore(token: SessionToken): SessionToken {
     const short = [...token.keys()].filter((id) => id.startsWith(MARK));

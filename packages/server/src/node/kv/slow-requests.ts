@@ -1,7 +1,7 @@
 import type { Clock } from '../../ports/clock.ts';
 import type { SlowRequest, SlowRequestService } from '../service/status.ts';
 
-/** An operation counts as slow from this duration on. Faster ones have waited for nothing but the local disk. */
+/** The duration from which an operation counts as slow. Faster operations have waited only for the local disk. */
 export const SLOW_FROM_MS = 10;
 const KEPT_MAX = 50;
 const KEPT_MS = 15 * 60_000;
@@ -9,8 +9,8 @@ const KEPT_MS = 15 * 60_000;
 type Operation = Omit<SlowRequest, 'count'>;
 
 /**
- * Keeps this node's slowest recent operations on keys, for operators: at most `KEPT_MAX`, each for `KEPT_MS`. Like operations with one
- * request id share an entry, so that a batch or a pipeline of Redis does not push all others out.
+ * Keeps this node's slowest recent key operations, for operators: at most `KEPT_MAX`, each for `KEPT_MS`. Similar operations with
+ * the same request id share an entry, so that one batch or Redis pipeline does not evict all other entries.
  */
 export class SlowRequests implements SlowRequestService {
   readonly #clock: Pick<Clock, 'monotonicMs'>;

@@ -17,31 +17,34 @@ import type { SessionService, WithSession } from '../service/key-values.ts';
 import type { ShortStoreIds } from './short-store-ids.ts';
 
 const writer = new ByteWriter();
-/** A session token is looked up by so many characters at the end of its signature. */
+/** A session token is cached under this many characters from the end of its signature. */
 const SESSION_NAME_LENGTH = 8;
-/** An ETag has so many characters from the end of the key's context token, where the signature is. */
+/** An ETag uses this many characters from the end of the key's context token, where the signature is. */
 const ETAG_LENGTH = 20;
-/** Only one miss in this many is kept, so that keys which are read once cost little. */
+/** Only one in this many cache misses is added to the cache, so that keys that are read only once cost little. */
 const MISSES_PER_INSERT = 8;
 
-/** Stands for `BY_DOT` if no field is counted, because an empty list of totals says that too many are. */
+/**
+ * Encodes `BY_DOT` when no field is a counter. It needs its own marker, because an empty list of
+ * totals means that too many fields are counters.
+ */
 const BY_DOT_WITHOUT_COUNTS = 2;
-/** Says that `Context.version` follows, and then `shownAs`. */
+/** Marks that `Context.version` follows, and then `shownAs`. */
 const WITH_VERSION = 3;
-/** Says that `Context.inherited` follows, and then whatever else stands in this place, if anything. */
+/** Marks that `Context.inherited` follows, and then whatever would otherwise be at this position, if anything. */
 const WITH_INHERITED = 4;
 /**
- * As the sequence of a dot without a store, says that `Context.incarnation` follows, and then whatever else follows the vector, if
- * anything.
+ * Used as the sequence of a dot without a store. Marks that `Context.incarnation` follows, and then
+ * whatever would otherwise follow the vector, if anything.
  */
 const WITH_INCARNATION = 1;
 
-/** The signed tokens of a key that is read often. */
+/** The cached signed tokens of a frequently read key. */
 export interface SignedRead {
   readonly vector: VersionVector;
   readonly context: string;
   readonly etag: string;
-  /** For a reader whose session has seen nothing else. */
+  /** The session token for a reader whose session has seen nothing else. */
   readonly session: string;
 }
 
@@ -51,20 +54,21 @@ interface Session {
 }
 
 /**
- * Encodes, signs and verifies the two kinds of tokens that clients send back: contexts (the versions of one key that a client has seen)
- * and session tokens (the writes of all keys). The signature keeps a client from claiming to have seen writes that were not made yet.
+ * Encodes, signs and verifies the two kinds of tokens that clients send back: contexts (the versions of one key
+ * that a client has seen) and session tokens (the writes that it has seen across all keys). The signature
+ * prevents a client from claiming to have seen writes that were not made yet.
  */
 export class Tokens implements SessionService {
   readonly #seal: Seal;
   readonly #limits: CacheLimits;
-  /** The session token that was opened or issued last. A read that shows nothing new answers with the same one. */
+  /** The session token that was verified or issued last. A read that sees nothing new returns the same token. */
   #lastSession: Session = { text: '', token: EMPTY_VECTOR };
-  /** Session tokens that were opened lately, because a client sends the same one until it sees a newer write. */
+  /** Caches recently verified session tokens, because a client sends the same token until it sees a newer write. */
   #sessions = new KeyMap<Session>();
   #reads = new KeyMap<SignedRead>();
   #misses = 0;
 
-  /** Caches the encoding of the last version vector, because most answers sign it twice: as context and as session token. */
+  /** Caches the encoding of the last version vector, because most responses sign it twice: as context and as session token. */
   #lastWritten: { readonly vector: VersionVector; readonly bytes: Uint8Array } | undefined;
 
   readonly #shortIds: ShortStoreIds | undefined;
@@ -76,8 +80,8 @@ export class Tokens implements SessionService {
   }
 
   /**
-   * Saves signing for keys that are read often. Nothing has to tell it of writes, because they change the vector. A context that carries more
-   * than its vector and its incarnation is never kept.
+   * Caches the signed tokens of frequently read keys. Writes need no invalidation, because they change the
+   * vector. A context that carries more than its vector and its incarnation is never cached.
    */
   ofRead(key: RecordKey, context: Context): SignedRead | undefined {
     if ('totals' in context) return undefined;
@@ -111,8 +115,9 @@ export class Tokens implements SessionService {
       for (const number of incarnationEntries(incarnation)) writer.varint(number);
     }
     if (hasMore) {
-      // Optional fields follow the version vector: the dot of the client's last write, the counter subtotals that it has seen, and what it
-      // has seen of changes in fields. Their positions are fixed, so a missing dot is written as an empty store id with sequence 0.
+      // Optional fields follow the version vector: the dot of the client's last write, the counter subtotals
+      // that the client has seen, and the field changes that it has seen. Their positions are fixed, so a
+      // missing dot is written as an empty store id with sequence 0.
       writer.shortText(own?.store ?? '');
       writer.varint(own?.sequence ?? 0);
       if (totals || hasFields || inherited) writeTotals(writer, totals ?? NO_TOTALS);
@@ -176,7 +181,7 @@ export class Tokens implements SessionService {
     }
     const written = this.#open('session', text, readVector);
     const token = written && (this.#shortIds?.restore(written) ?? written);
-    // While the secret is changed, the answer must have a token that is signed with the new one.
+    // During a secret rotation, skip the cache: the response must carry a token that is signed with the new secret.
     if (token && !this.#seal.others) this.#remember({ text, token });
     if (token) return token;
     const several = text.split(',');
@@ -216,7 +221,7 @@ export function etagOf(context: Context, signed: string): string {
   return writesInTag(context) + signed.slice(-ETAG_LENGTH);
 }
 
-/** Copies a string into one piece. One that was concatenated keeps all of its parts in memory, and is slower to send. */
+/** Flattens a string into contiguous memory. A concatenated string keeps all of its parts in memory, and is slower to send. */
 function flat(text: string): string {
   return [text.slice(0, 1), text.slice(1)].join('');
 }

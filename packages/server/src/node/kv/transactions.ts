@@ -4,7 +4,7 @@ import type { RequestedTransaction, TransactionResult, TransactionService } from
 import { checkLimits } from './strong-transactions.ts';
 import type { Writes } from './write.ts';
 
-/** The service for transactions. `write.ts` does the work. */
+/** The transaction service. Delegates to `write.ts`. */
 export class Transactions implements TransactionService {
   readonly #writes: Writes;
 

@@ -7,7 +7,7 @@ import type { TypedBytes } from '@meridian/core/record/values/compressed-value';
 import type { WallClock } from '../../ports/clock.ts';
 import type { PutValue } from '../service/key-values.ts';
 
-/** Gives a value the TTL that the client has asked for, or else the default of the namespace. */
+/** Gives a value the TTL that the client requested, or else the namespace's default TTL. */
 export function withTtl(
   { body, contentType }: TypedBytes,
   asked: Pick<PutValue, 'ttlSeconds' | 'expiresAtMs'>,
@@ -27,18 +27,18 @@ export function withTtl(
   };
 }
 
-/** Tells an edit the namespace's default TTL. It takes effect only if the edit creates the key and names no TTL. */
+/** Adds the namespace's default TTL to an edit. It takes effect only if the edit creates the key and specifies no TTL. */
 export function withDefaultTtl(edit: Edit, { defaultTtlSeconds }: Namespace): Edit {
   return edit.kind === 'touch' || defaultTtlSeconds === null
     ? edit
     : { ...edit, defaultTtlMs: defaultTtlSeconds * 1000 };
 }
 
-/** The error for a value whose time of expiry has passed already, or `undefined` for any other value. */
+/** The error for a value whose expiry time has already passed, or `undefined` for any other value. */
 export function rejectionIfExpired({ expiresAtMs }: PutValue, clock: WallClock): MeridianError | undefined {
   if (expiresAtMs === undefined || expiresAtMs > clock.wallMs()) return undefined;
   return invalidBody(
-    // Clients up to 0.5.0 know this refusal by its first words, so those must stay.
+    // Clients up to 0.5.0 recognize this rejection by its first words, so those must not change.
     'The time in "expiresAt" has passed, so the value would expire at once. Nothing was written. Send a "ttl" to give it a new TTL.',
     { reason: 'expired' },
   );

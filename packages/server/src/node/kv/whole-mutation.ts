@@ -16,8 +16,9 @@ interface ReadKey {
 }
 
 /**
- * Turns all that an update wants to do into one put or delete. A strong namespace needs no more, because the key cannot change in between.
- * @throws what a refused edit throws
+ * Collapses all changes of an update into one put or delete. That suffices in a strong namespace,
+ * because the key cannot change between the read and the write.
+ * @throws the error of a rejected edit
  */
 export function wholeMutationOf(
   { clusterClock, valueCompressor }: Dependencies,
@@ -46,7 +47,7 @@ export function wholeMutationOf(
   };
 }
 
-/** The value that a put would leave now, with its time of expiry. */
+/** The value that a put would store at this moment, with its expiry time. */
 export function plainValueOfPut(value: PutValue, namespace: Namespace, clock: WallClock): PlainValue {
   const { body, contentType, ttlMs, expiresAtMs } = withTtl(value, value, namespace, clock);
   return {

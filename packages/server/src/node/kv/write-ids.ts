@@ -1,4 +1,5 @@
-// Issues tickets, and checks the ids of writes against them (docs/internals/retries.md).
+// Issues tickets (a cluster time and a namespace epoch, which clients send back in write ids), and
+// validates write ids against them (docs/internals/retries.md).
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { type Ticket, WRITE_ID } from '@meridian/core/base/write-id';
@@ -10,19 +11,22 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'upgrade'>;
 
-/** The other half is for the write itself. */
+/** Half of the maximum age of a write. The other half is left for executing the write. */
 const TICKET_AGE_MS_MAX = WRITE_AGE_MS_MAX / 2;
-/** The clocks of nodes agree within about a second, and that of a client drifts. */
+/** How far in the future a ticket may be. Node clocks agree within about a second, and a client's clock drifts. */
 const TICKET_AHEAD_MS_MAX = 5_000;
 
-/** `undefined` if some node would not recognize a retry in this namespace. */
+/** Issues a ticket. Returns `undefined` if some node would not recognize a retry in this namespace. */
 export function ticketFor({ clusterClock, upgrade }: Dependencies, namespace: Namespace): Ticket | undefined {
   if (namespace.mode !== 'strong' || !upgrade.isOn(RETRYABLE_WRITES_SINCE)) return undefined;
   const { id, versionBase = 0 } = namespace;
   return { timeMs: clusterClock.wallMs(), epoch: `${id.slice(id.lastIndexOf('.') + 1)}_${versionBase}` };
 }
 
-/** Rule 6. @throws INVALID_PARAMETER */
+/**
+ * Rejects an outdated ticket (rule 6).
+ * @throws INVALID_PARAMETER
+ */
 export function checkTicket(context: Dependencies, namespace: Namespace, { timeMs, epoch }: Ticket): void {
   const now = ticketFor(context, namespace);
   if (now?.epoch !== epoch || timeMs < now.timeMs - TICKET_AGE_MS_MAX || timeMs > now.timeMs + TICKET_AHEAD_MS_MAX)
@@ -34,7 +38,7 @@ export function outdatedWriteId(): MeridianError {
   return new MeridianError('INVALID_PARAMETER', detail, { parameter: WRITE_ID });
 }
 
-/** What the key's register stores of this write, if anything. */
+/** The data that the key's register stores to recognize this write, if any. */
 export function clientWriteOf(
   { clusterClock, hashes, upgrade }: Dependencies & Pick<NodeContext, 'hashes'>,
   { writeId, batchPart, conditions }: RequestOptions,

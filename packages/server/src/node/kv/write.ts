@@ -48,7 +48,7 @@ export interface WriteCollaborators {
   readonly operations: OperationRecords;
 }
 
-/** What all operations of one commit share. */
+/** The state that all operations of one commit share. */
 interface CommitScope {
   readonly namespace: Namespace;
   readonly session: SessionToken;
@@ -59,18 +59,16 @@ type PreparedWrite = PreparedOperation & KeyWrite;
 type Mutations = readonly Outcome<PreparedWrite>[];
 
 /**
- * Every write of a client is a commit: a single request, the writes of a batch, a step on several keys, or a transaction. Its keys go
- * through these stages together:
- *
- * 1. **Find** the namespace, with its current settings.
- * 2. **Prepare** each operation: check that the namespace allows it and has room for it, compress its value, and settle its TTL
- *    (`kv/preparer.ts`).
- * 3. **Apply** the operations at the replicas of their keys. They are durable when this stage ends. In an eventual namespace that is the
- *    work of `eventual/record-writes.ts`. In a strong one, `kv/strong-key-values.ts` or `kv/strong-transactions.ts` does it,
- *    and also the last stage.
- * 4. **Answer** with the tokens that the client's next requests send back.
- *
- * A restore (`admin/restore.ts`) prepares its values itself and goes straight to the third stage, so no quota refuses it.
+ * Runs every client write as a commit: a single request, the writes of a batch, an atomic multi-key
+ * step, or a transaction. A commit's keys go through these stages together:
+ * 1. **Resolve** the namespace, with its current settings.
+ * 2. **Prepare** each operation: check that the namespace allows it and has quota for it, compress its
+ * value, and determine its TTL (`kv/preparer.ts`).
+ * 3. **Apply** the operations at the replicas of their keys. They are durable when this stage ends. In an
+ * eventual namespace, `eventual/record-writes.ts` runs this stage. In a strong namespace,
+ * `kv/strong-key-values.ts` or `kv/strong-transactions.ts` runs it, and also the last stage.
+ * 4. **Respond** with the tokens that the client sends back in later requests.
+ * A restore (`admin/restore.ts`) prepares its values itself and goes straight to the third stage, so no quota rejects it.
  */
 export class Writes {
   readonly #context: Dependencies;
@@ -82,13 +80,13 @@ export class Writes {
   }
 
   /**
-   * Returns an outcome for each operation, in their order.
+   * Returns one outcome per operation, in order.
    * @throws Conflict if a check fails, and any other failure of a commit that is atomic or has checks
    */
   async commit(name: string, commit: ClientCommit, options: RequestOptions): Promise<CommitResult> {
     const { catalog, clock, upgrade } = this.#context;
     const { throttle, catalogMonitor, namespaces, tokens, preparer, recordWrites, operations } = this.#collaborators;
-    // A step is atomic only in the store that decides it, or is a transaction, so it has no level to choose.
+    // A step is either atomic only in the store that decides it, or runs as a transaction. So it has no choice of consistency level.
     const hasOtherLevel = commit.kind === 'step' && options.level !== 'eventual';
     const request = begin(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
     let committed: CommitResult;
@@ -147,7 +145,7 @@ export class Writes {
     });
   }
 
-  /** `written` has an outcome for each operation that was not refused before. */
+  /** `written` has an outcome for each operation that was not rejected earlier. */
   #buildResults(
     run: CommitScope,
     prepared: readonly Outcome<PreparedOperation>[],
@@ -175,7 +173,7 @@ export class Writes {
       const operation = prepared[at] as PreparedOperation;
       const outcome = written[at] as WriteOutcome;
       if (action !== 'get') return this.#buildResult(run, operation, outcome);
-      // The writes are durable, so a value that cannot be shown must fail only its own read.
+      // The writes are already durable, so a value that cannot be decoded must fail only its own read.
       try {
         const values = reads.plainValuesOf(namespace, operation.key, outcome.record, request);
         if (!(values instanceof Promise)) return this.#buildResult(run, operation, outcome, values);
@@ -196,7 +194,7 @@ export class Writes {
     const { served, sequence } = outcome;
     const { level, deadline } = request;
     recordWrite(request, served.store, sequence);
-    // Below level quorum, the answer shows what one replica holds, which may be stale.
+    // Below level `quorum`, the result reflects one replica, which may be stale.
     const stalenessMs = countsAllRegions(level)
       ? 0
       : served.rounds === 0
@@ -233,7 +231,7 @@ function accepted(prepared: Mutations): readonly PreparedWrite[] {
   return prepared.every(isWrite) ? prepared : prepared.filter(isWrite);
 }
 
-/** Keys that fail separately have their errors as outcomes. The only key of an update fails like an atomic commit. */
+/** Keys that fail independently have their errors returned as outcomes. A single-key update throws, like an atomic commit. */
 function throwFailureOf({ kind, checks }: ClientCommit, { outcomes, failure }: CommitResult): void {
   const thrown = kind === 'each' ? checks && outcomes[0] : failure;
   if (!(thrown instanceof Error)) return;

@@ -21,11 +21,12 @@ type Dependencies = Pick<
 >;
 
 /**
- * Accepts the losses that this node knows of, so that their strong keys are served again, with versions above the lost ones. When this
- * resolves, all connected nodes know. If it fails half-way, the rest stays among the problems.
- *
- * Disks that were put back together cannot notice it. So if no loss is known, or some disks are known to be older, this raises the versions
- * of all strong namespaces. So does going back to a fenced disk, which discards the writes to its replacement.
+ * Accepts the data losses known to this node, so that the affected strong keys are served again, with
+ * versions above the lost ones. When this resolves, all connected nodes know of the acceptance. If it
+ * fails partway, the remaining losses are still reported as problems.
+ * Disks that were all rolled back together cannot detect the rollback. So if no loss is known, or some
+ * disks are known to be older, this raises the versions of all strong namespaces. So does reverting to
+ * a fenced disk, which discards the writes to its replacement.
  * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, LAYOUT_CONFLICT
  */
 export async function acceptLoss(
@@ -60,7 +61,7 @@ export async function acceptLoss(
   } catch (error) {
     throw withAdvice(error);
   }
-  // Recorded last, it stops only a node that was away, until that has learned the new versions.
+  // This loss is recorded last, so it blocks only a node that was unreachable, until that node has learned the new versions.
   if (unnoticed.length > 0) await losses.learn(unnoticed);
   const accepted = {
     stores: storesIn(open),
@@ -74,7 +75,7 @@ export async function acceptLoss(
   return accepted;
 }
 
-/** The usual advice is to try again later, but a store that was put back may wait for a node that nobody has started. */
+/** Replaces the usual advice to retry later, because a store that was rolled back may be waiting for a node that has not been started. */
 function withAdvice(error: unknown): unknown {
   if (!(error instanceof MeridianError) || error.code !== 'QUORUM_UNAVAILABLE') return error;
   const { required, reached, missingRegions } = error.figures;
@@ -102,7 +103,7 @@ function namesIn(losses: readonly Loss[]): readonly string[] {
   return [...new Set(ids.map(namespaceNameOf))].sort();
 }
 
-/** The earlier ids of these stores. A store that is down is left out, because it may have got its old disk back. */
+/** The former ids of these stores. A store that is down is omitted, because its old disk may have been reattached. */
 function replacedIds(
   { appliedSequences, peers, store }: Dependencies,
   stores: readonly StoreName[],

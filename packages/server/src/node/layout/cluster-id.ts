@@ -12,8 +12,9 @@ type Dependencies = Pick<
 const AGREE: RequestOptions = { requestId: 'cluster-id', level: 'strong', timeoutMs: 5_000 };
 
 /**
- * Gives a cluster its id, by consensus on the layout's definition. It waits until all stores are connected and none has told an id.
- * Otherwise a majority that was rolled back to older snapshots would choose a second id, and reject the rest of its cluster.
+ * Assigns a cluster its id, by consensus on the layout's definition. Waits until all stores are
+ * connected and none has reported an id. Otherwise a majority that was rolled back to older snapshots
+ * would choose a second id, and reject the rest of its cluster.
  */
 export function clusterIdJob(context: Dependencies, agreement: LayoutAgreement): Job {
   const { bootstrap, catalog, hashes, membership, peers, self, store, upgrade } = context;
@@ -27,7 +28,7 @@ export function clusterIdJob(context: Dependencies, agreement: LayoutAgreement):
       membership.isUnanimous &&
       [...peers.all()].every((peer) => self.node < peer.node || !peers.isLive(peer)),
     pass: async () => {
-      // A store's id is random.
+      // The store's id is random, so its hash serves as a random cluster id.
       const fresh = BigInt.asUintN(64, hashes.text(store.id)).toString(36);
       await agreement.change(AGREE, (found) =>
         found && !found.clusterId ? { ...found, clusterId: membership.id ?? fresh } : undefined,

@@ -7,8 +7,8 @@ import { asMeridianError } from '../store/store-errors.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'log' | 'losses' | 'peers' | 'self' | 'store'>;
 
 /**
- * Lets a cluster's only store go back to a disk whose loss was accepted. No other store holds data that contradicts it. The fence names
- * the store's id, so a new id lifts it, also for nodes of earlier releases and for stores that join later.
+ * Lets a cluster's only store revert to a disk whose loss was accepted. No other store holds data that contradicts that disk. The
+ * fence applies to the store's id, so a new id lifts it, even for nodes of earlier releases and for stores that join later.
  * @throws LAYOUT_CONFLICT, STORE_UNAVAILABLE, STORE_FULL
  */
 export async function reinstateOnlyStore(context: Dependencies, rollback: Loss): Promise<void> {

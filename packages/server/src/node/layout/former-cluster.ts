@@ -34,8 +34,9 @@ export async function leaveFormerCluster(store: Store, node: NodeName, file: Lay
   const own = file.regions.flatMap(({ nodes }) => nodes);
   // A fenced disk may have the last copy of some keys. The new id lets it serve them, and the new name keeps it out of its former cluster.
   const isApart = own.length === 1 && (known.some(({ name }) => name !== node) || isFenced(store));
-  // If the store has not recorded its cluster's name, it may be a real member whose cluster file is out of date. So it counts as a copy
-  // only on two more signs: the stored layout does not list this node at its present address, and the store last ran on another file.
+  // If the store has not recorded its cluster's name, it may be a real member whose cluster file is out of
+  // date. So it counts as a copy only if two more conditions hold: the stored layout does not list this node at
+  // its current address, and the store last ran with a different cluster file.
   const isElsewhere = known.every(({ name, peer }) => name !== node || peer !== own[0]?.peer);
   if (!isApart || (former === undefined && !(isElsewhere && mayBeCopy(store)))) {
     // Only `Membership` may replace a name, once the peers have confirmed the rename. It also retries if this write fails.

@@ -29,7 +29,7 @@ const LAYOUT_EXCHANGE_MS_MAX = 2_000;
 /** How long the cluster file may differ from the agreed layout before that is logged. After a start, the nodes need time to agree. */
 const DIFFERENCE_UNREPORTED_MS = 10_000;
 
-/** Caches the fingerprint of each list of regions, because the same ones are needed on every tick. */
+/** Caches the fingerprint of each list of regions, because the same fingerprints are needed on every tick. */
 const fingerprints = new WeakMap<readonly PlacedRegion[], number>();
 
 /**
@@ -43,11 +43,11 @@ export function fingerprintOf(regions: readonly PlacedRegion[], hashes: Hashes):
 }
 
 /**
- * Keeps the layout that the nodes have agreed on by consensus. It proposes the layout of the cluster file as a new version at the first
- * start, and after all nodes were restarted with a changed file. Once the layout has been changed online, files are not proposed any more.
- *
- * A file's layout is proposed only if the files of all live nodes have that layout, and those nodes serve a majority of the stores. So
- * nodes with different files never keep overwriting each other's layout.
+ * Maintains the layout that the nodes have agreed on by consensus. Proposes the cluster file's layout as
+ * a new version at the first start, and after all nodes were restarted with a changed file. Once the
+ * layout has been changed online, cluster files are never proposed again.
+ * A file's layout is proposed only if the files of all live nodes have that layout, and those nodes serve a majority
+ * of the stores. So nodes with different files never keep overwriting each other's layout.
  */
 export class LayoutAgreement {
   readonly job: Job;
@@ -94,7 +94,7 @@ export class LayoutAgreement {
     return { pauseMs: AGREE_AGAIN_MS };
   }
 
-  /** The live peers, and those that count as down only because of their cluster files. */
+  /** The live peers, plus the peers that count as down only because their cluster files differ. */
   #live() {
     const { peers } = this.#context;
     return [...peers.all()].filter(
@@ -117,9 +117,9 @@ export class LayoutAgreement {
     const { catalog, placement, log } = this.#context;
     if (!catalog.layout.latest) await this.#default.settle(options);
     const agreed = await this.change(options, (found) =>
-      // Propose nothing if the agreed layout, `found`, equals that of the cluster file, or was ever changed online (`running` is set).
-      // After an online change, cluster files no longer define the layout. This read may be the first that this node hears of such a
-      // change.
+      // Propose nothing if the agreed layout, `found`, equals the cluster file's layout, or was ever changed
+      // online (`running` is set). After an online change, cluster files do not define the layout. This node
+      // may first learn of such a change from this read.
       found?.running || (found && isSameLayout(placement.layout, found))
         ? undefined
         : definitionOf(placement.layout, found),
@@ -149,7 +149,7 @@ export class LayoutAgreement {
     );
   }
 
-  /** Nodes whose cluster files differ from the agreed layout. They refuse requests. */
+  /** The nodes whose cluster files differ from the agreed layout. They reject requests. */
   differingNodes(): readonly NodeName[] {
     const { catalog, self, hashes, layoutFingerprint: ofFile } = this.#context;
     const { latest } = catalog.layout;
@@ -167,8 +167,7 @@ export class LayoutAgreement {
     const { catalog, clock } = this.#context;
     const request = begin(clock, options);
     if (catalog.layout.latest) return catalog.layout.latest;
-    // Wait briefly before giving up, because the nodes of a new cluster may not have told each other yet which layout their cluster files
-    // have.
+    // Wait briefly before failing, because the nodes of a new cluster may not yet have exchanged the layouts in their cluster files.
     const isPossible = (): boolean => catalog.layout.latest !== undefined || this.#obstacle() === undefined;
     if (!(await isDoneWithin(clock, Math.min(LAYOUT_EXCHANGE_MS_MAX, request.deadline.leftMs), isPossible)))
       throw new MeridianError('LAYOUT_CONFLICT', `The nodes have not agreed on a layout yet: ${this.#obstacle()}.`);

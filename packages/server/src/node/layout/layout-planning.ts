@@ -28,14 +28,14 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'placemen
  * earlier layouts. 512 rows give an error below 5% with 95% confidence.
  */
 const SAMPLE = { rowsMax: 512, bytesMax: 512 * 1024 };
-/** Enough for about a million new keys. */
+/** The time limit for counting recent writes. Enough for about a million new keys. */
 const COUNTING_MS_MAX = 5_000;
 
 /**
- * Computes which data a change of the layout would move, without changing anything. `regions` is the new layout. If it is omitted, the plan
- * balances the data among the existing stores of each region.
- * @throws INVALID_BODY for an invalid layout; LAYOUT_CONFLICT if the change would lose data, if its new stores fail `problemsOfNewStores`,
- * if another change is under way, or if the nodes have different layouts
+ * Computes which data a layout change would move, without changing anything. `regions` is the new layout. If
+ * it is omitted, the plan balances the data among the existing stores of each region.
+ * @throws INVALID_BODY for an invalid layout; LAYOUT_CONFLICT if the change would lose data, if its new stores fail
+ * `problemsOfNewStores`, if another change is in progress, or if the nodes have different layouts
  */
 export async function planChange(
   context: Dependencies,
@@ -85,10 +85,10 @@ async function balancedRegions(
   return inTimeSlices(clock, evenedRegions(before, groups, hashes.text));
 }
 
-/** Sizes lag behind writes, so a plan that follows an import would otherwise see an empty store. */
+/** Refreshes the size estimates. They lag behind writes, so a plan that follows an import would otherwise see an empty store. */
 async function countRecentWrites({ storeChunks, clock }: Dependencies, forMs: number): Promise<void> {
   const untilMs = clock.monotonicMs() + forMs;
-  // Of a store that cannot be read, the plan says that its sizes are unknown.
+  // If the store cannot be read, the plan reports its sizes as unknown.
   for (const id of storeChunks.namespaces())
     await storeChunks
       .of(id)
@@ -122,7 +122,9 @@ async function usageOf({ storeChunks, store, catalog }: Dependencies, id: Namesp
   return { keys: keys * share, bytes: bytes * share };
 }
 
-/** Refuses to plan while cluster files differ from the agreed layout, because the plan would start from a layout that not all nodes use. */
+/**
+ * Rejects planning while cluster files differ from the agreed layout, because the plan would start from a layout that not all nodes use.
+ */
 function rejectDifferingNodes(agreement: LayoutAgreement): void {
   const nodes = agreement.differingNodes();
   if (nodes.length === 0) return;
@@ -133,7 +135,7 @@ function rejectDifferingNodes(agreement: LayoutAgreement): void {
   );
 }
 
-/** Returns a snapshot of the current placement, which stays the same even if a change of the layout begins during the planning. */
+/** Returns a snapshot of the current placement, which stays the same even if a layout change starts during planning. */
 function present({ placement, hashes }: Dependencies): PlacementTable {
   return runToCompletion(placement.continuedBy(placement.layout, hashes.text));
 }

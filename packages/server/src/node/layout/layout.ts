@@ -1,4 +1,5 @@
-// The entry of layout/: the layout that the nodes agree on, retired stores, and rebalancing. Other folders import only this file.
+// The entry file of layout/: the layout that the nodes agree on, retired stores, and rebalancing.
+// Other directories import only this file.
 
 import { LAYOUT_NAME, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
@@ -58,7 +59,7 @@ type Dependencies = Pick<
 >;
 
 interface Collaborators {
-  /** The placement of the context, which only this subsystem changes. */
+  /** The node context's placement, which only this subsystem changes. */
   readonly placement: CurrentPlacement;
   readonly transport: Transport;
   readonly strong: Pick<Strong, 'proposer' | 'learner' | 'unfinished' | 'grants' | 'knownStores'>;
@@ -69,22 +70,22 @@ interface Collaborators {
 }
 
 export interface LayoutManager extends FileChecks {
-  /** What operators ask for, and the move of a namespace to other regions. */
+  /** Handles operators' layout requests, and moves of a namespace to other regions. */
   readonly requests: LayoutService & Pick<LayoutRequests, 'move' | 'status'>;
-  /** Begins a change of the layout, and takes it from phase to phase. */
+  /** Starts a layout change, and advances it through its phases. */
   readonly changes: Pick<LayoutChanges, 'apply' | 'progress'>;
   readonly agreement: Pick<LayoutAgreement, 'differingNodes'>;
-  /** Compares a peer's phase of the layout with this node's, and brings the one that is behind up to date. */
+  /** Compares a peer's layout phase with this node's, and updates whichever node is behind. */
   readonly news: Pick<LayoutPropagation, 'fitOf' | 'sendLayoutTo' | 'learnFrom'>;
-  /** The keys that this store gains by a running change. */
+  /** The keys that this store gains in a running layout change. */
   readonly arrivals: Pick<Arrivals, 'mayLack'>;
   /** Erases the bytes of deleted records from the store's files. */
   readonly leftoverBytes: Pick<LeftoverBytes, 'eraseNow'>;
   /** How much this store has copied for the running change. */
   copiedHere(): ReturnType<typeof copiedHere>;
-  /** Makes the node work by a new phase of the layout. Returns the peers that are no longer in it. */
+  /** Switches the node to a new layout phase. Returns the peers that have left the layout. */
   follow(running: RunningLayout): readonly Peer[];
-  /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
+  /** `wiring/background-tasks.ts` describes and orders these tasks. */
   readonly tasks: Readonly<
     Record<
       'leftoverBytes' | 'agreement' | 'clusterId' | 'storeReturn' | 'news' | 'connections' | 'rebalancing' | 'phases',
@@ -134,8 +135,8 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
       },
     },
     saveChosen: () => {
-      // Record on disk at once that consensus has chosen this layout. The flag that says so would otherwise stay in memory for some
-      // seconds, and delay every phase of the layout change by that long.
+      // Record on disk immediately that consensus has chosen this layout. The chosen flag would otherwise stay in
+      // memory for some seconds, and delay every phase of the layout change by that long.
       const saving = learner.saveNow(LAYOUT_KEY);
       if (saving) inBackground(log, 'saving the layout', saving);
     },

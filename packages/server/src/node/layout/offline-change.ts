@@ -1,4 +1,5 @@
-// Checks a cluster file that differs from the agreed layout. No plan has checked such a change, because it was made while the nodes were stopped.
+// Checks a cluster file that differs from the agreed layout. No plan has validated such a change,
+// because it was made while the nodes were stopped.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey, type StoreName } from '@meridian/core/base/ids';
@@ -30,8 +31,8 @@ export function fileChecks(context: Dependencies): FileChecks {
 }
 
 /**
- * Rejects a file that keeps the stores of a namespace, but in none of its regions, as after renaming a region. Call it before the store is
- * written.
+ * Rejects a file that keeps a namespace's stores, but in none of the namespace's regions, as after
+ * renaming a region. Call this before anything is written to the store.
  * @throws LAYOUT_CONFLICT
  */
 function rejectStrandingFile(context: Dependencies): void {
@@ -58,10 +59,9 @@ function rejectStrandingFile(context: Dependencies): void {
 }
 
 /**
- * Records a loss if the file leaves out all replicas of some keys. The file is not rejected, because these stores may be dead.
- *
- * Call it at the end of a bootstrap. All stores have the file by then, so one node with a wrong file cannot block a namespace. And the
- * loss is durable before this store votes for the new layout.
+ * Records a data loss if the file omits all replicas of some keys. The file is not rejected, because those stores may be dead.
+ * Call this at the end of a bootstrap. All stores have the file by then, so one node with a wrong file cannot
+ * block a namespace. The loss is also durable before this store votes for the new layout.
  */
 async function recordStrandedKeys(context: Dependencies): Promise<void> {
   const { catalog, hashes, log, losses } = context;
@@ -83,7 +83,7 @@ async function recordStrandedKeys(context: Dependencies): Promise<void> {
   await losses.learn([{ ...loss, placedBy: fingerprintOf(agreed.layout.regions, hashes) }]);
 }
 
-/** The agreed placement, if the cluster file is about to replace it. After an online change, files no longer do. */
+/** The agreed placement, if the cluster file is about to replace it. After an online change, cluster files never replace it. */
 function replacedPlacement({ catalog, hashes, placement }: Dependencies): PlacementTable | undefined {
   const { latest } = catalog.layout;
   if (!latest || latest.running || isSameLayout(placement.layout, latest)) return undefined;
@@ -91,7 +91,7 @@ function replacedPlacement({ catalog, hashes, placement }: Dependencies): Placem
   return new PlacementTable({ ...placement.layout, regions }, hashes.text);
 }
 
-/** The different sets of stores that hold keys of the namespace. */
+/** The distinct sets of stores that hold keys of the namespace. */
 function replicaSets({ catalog }: Dependencies, table: PlacementTable, namespace: Namespace): readonly StoreName[][] {
   const { id, partitionBy, placement } = namespace;
   const partitions = partitionBy === 'namespace' ? [catalog.partitionIn(namespace, recordKey(id, ''))] : ALL_PARTITIONS;

@@ -9,7 +9,10 @@ import type { LayoutAgreement } from './layout-agreement.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clusterClock' | 'peers' | 'placement' | 'self'>;
 
-/** Unlike a retirement, this needs no majority, and reports the loss of keys that had no other replica. */
+/**
+ * Advice for error messages: replace the store first. Unlike a retirement, that needs no majority, and
+ * reports the loss of keys that had no other replica.
+ */
 const REPLACE_FIRST =
   'If its data is lost, start its node with an empty store, and run "meridian layout accept-loss" if "meridian status" then reports a loss. The other stores keep their keys. Afterwards, "meridian layout apply" can remove the store.';
 
@@ -43,7 +46,7 @@ export async function retireStore(
   return (await changing.catch((error: unknown) => rejectWithAdvice(error, store))) ?? catalog.layout.latest ?? agreed;
 }
 
-/** The usual advice is to try again later, but the majority may need the lost store itself. */
+/** Replaces the usual advice to retry later, because the majority may need the lost store itself. */
 function rejectWithAdvice(error: unknown, store: StoreName): never {
   if (!(error instanceof MeridianError) || error.code !== 'QUORUM_UNAVAILABLE') throw error;
   throw new MeridianError(

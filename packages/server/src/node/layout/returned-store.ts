@@ -9,11 +9,11 @@ import type { LayoutAgreement } from './layout-agreement.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'store'>;
 
 /**
- * Keeps a store that returns after it was retired (declared lost) from taking a new id twice. Under this key, the store's metadata holds
- * the layout version of the retirement, and the new id.
+ * Prevents a store that returns after it was retired (declared lost) from taking a new id twice. This
+ * metadata entry holds the layout version of the retirement, and the new id.
  */
 const METADATA_NAME = 'returned-after';
-/** The name of the task of giving a returning store its new id. If several nodes share the store, `LinkOwner` picks one to do it. */
+/** The name of the task that gives a returning store its new id. If several nodes share the store, `LinkOwner` picks one to run it. */
 const TASK = 'return';
 const CALL_TIMEOUT_MS = 5_000;
 const RETRY_MS = 2_000;
@@ -26,9 +26,9 @@ interface Collaborators {
 }
 
 /**
- * Brings this store back into the cluster if it was retired (declared lost) while it was away. The store may hold values whose tombstones
- * the other stores have removed, so they treat it as down until it has taken a new id. It is then bootstrapped again. Writes that
- * only this store has are replicated as writes of its former id.
+ * Brings this store back into the cluster if it was retired (declared lost) while it was unreachable. The store may hold
+ * values whose tombstones the other stores have removed, so they treat it as down until it has taken a new id. It is then
+ * bootstrapped again. Writes that only this store has are replicated as writes of its former id.
  */
 export class ReturnedStore {
   readonly job: Job;

@@ -5,7 +5,7 @@ import { asMeridianError } from '../store/store-errors.ts';
 
 type Dependencies = Pick<NodeContext, 'emptyStart' | 'membership' | 'self' | 'status'>;
 
-/** See `LayoutService.startAlone`. */
+/** Lets a node that is waiting for its peers start without them. See `LayoutService.startAlone`. */
 export async function startAlone({ emptyStart, membership, self, status }: Dependencies): Promise<LoneStart> {
   const wasWaiting = status.state === 'empty-alone' || (membership.isUnconfirmed && !membership.isOutvoted);
   if (wasWaiting) await (membership.isUnconfirmed ? membership.confirm() : emptyStart.skip().catch(asMeridianError));

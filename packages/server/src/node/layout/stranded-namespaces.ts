@@ -1,3 +1,5 @@
+// Detects layout changes that would leave a namespace without replicas ("strand" it).
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
 import { placedIn, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
@@ -16,10 +18,9 @@ import type { Catalog } from '../store/catalog/catalog.ts';
 const AFTER_ONLY: ReadonlySet<LayoutPhase> = new Set(['switched', 'cleaning']);
 
 /**
- * Whether a change of the layout would "strand" a namespace: leave it without replicas in some phase. There are two cases:
+ * Whether a layout change would "strand" a namespace: leave it without replicas in some phase. There are two cases:
  * - The change removes all of the namespace's regions, so its data would be lost.
- * - All of its regions are only now being added, so it would be unusable until the new replicas take over.
- *
+ * - All of its regions are only being added by this change, so it would be unusable until the new replicas take over.
  * `defined` is the placement in the namespace's definition.
  */
 export function isStranded(id: NamespaceId, defined: Placement, running: RunningLayout): boolean {
@@ -29,7 +30,7 @@ export function isStranded(id: NamespaceId, defined: Placement, running: Running
   return !hasReplicas(placement, after) || (!AFTER_ONLY.has(phase) && !hasReplicas(movingFrom, before));
 }
 
-/** Returns the check that an acceptor makes of each value. It refuses a namespace that the running change would strand. */
+/** Returns the check that a Paxos acceptor applies to each value. The check rejects a namespace that the running change would strand. */
 export function strandsNothingIn(catalog: Catalog): (key: RecordKey, value: RegisterValue | null) => boolean {
   return (key, value) => {
     const { isChanging, latest } = catalog.layout;
@@ -37,15 +38,16 @@ export function strandsNothingIn(catalog: Catalog): (key: RecordKey, value: Regi
   };
 }
 
-/** Whether this entry of the catalog defines a namespace that the running change of the layout would leave without replicas. */
+/** Whether this catalog entry defines a namespace that the running layout change would leave without replicas. */
 export function definesStranded(key: RecordKey, value: RegisterValue | null, running: RunningLayout): boolean {
   if (!value?.body || !isNamespaceKey(key)) return false;
   return isStrandedBy(plainKeyOf(key), JSON.parse(new TextDecoder().decode(value.body)) as Definition, running);
 }
 
 /**
- * Whether the change of the layout would delete the last replicas of a dropped namespace that can still be restored. It is false for a
- * namespace that had no replicas even before the change, which can happen if an operator has removed its regions from the cluster files.
+ * Whether the layout change would delete the last replicas of a dropped namespace that can still be
+ * restored. It is false for a namespace that had no replicas even before the change, which can happen
+ * if an operator has removed its regions from the cluster files.
  */
 export function losesDropped(id: NamespaceId, defined: Placement, running: RunningLayout): boolean {
   const { placement, movingFrom = placement } = placedIn(running, id, defined);
@@ -60,7 +62,7 @@ export function isStrandedBy(name: string, definition: Definition, running: Runn
   return kept.some((drop) => losesDropped(namespaceIdFor(name, drop.generation), drop.placement, running));
 }
 
-/** @throws LAYOUT_CONFLICT if a new layout leaves a namespace without replicas. Dropped ones count as long as they can be restored */
+/** @throws LAYOUT_CONFLICT if a new layout leaves a namespace without replicas. Dropped namespaces count as long as they can be restored */
 export function rejectStranded(
   catalog: Catalog,
   isStrandedNow: (namespace: Namespace, isDropped: boolean) => boolean,

@@ -2,11 +2,11 @@ import type { Fragment } from '@meridian/core/protocol/messages';
 import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
 import { FLOWS, type Flow } from './traffic.ts';
 
-/** A flow counts as arriving for so many ticks after a sign of it. Its sender gives one with each tick. */
+/** A flow counts as arriving for this many ticks after its last activity. The sender signals activity on every tick. */
 const ARRIVING_TICKS = 3;
-/** After so many ticks without a sign, the unfinished messages of a flow are dropped: their last fragments were lost. */
+/** After this many ticks without activity, a flow's incomplete messages are dropped: their last fragments were lost. */
 const ABANDONED_TICKS = 20;
-/** The most memory for the unfinished messages of one peer. */
+/** The memory limit for one peer's incomplete messages. */
 const BYTES_MAX = 3 * MESSAGE_BYTES_MAX;
 
 interface Unfinished {
@@ -15,14 +15,14 @@ interface Unfinished {
   filled: number;
 }
 
-/** The receiving end of the bulk lane of one connection. It puts fragments together, and knows in which flows more is to come. */
+/** The receiving end of the bulk lane of one connection. Reassembles fragments, and tracks which flows have more data coming. */
 export class BulkReceiver {
   readonly #unfinished = new Map<number, Unfinished>();
   #bytes = 0;
-  /** Ticks are counted instead of time, so that a process that was paused does not give up on data that it has yet to read. */
+  /** Ticks are counted instead of time, so that a process that was paused does not discard data that it has yet to read. */
   readonly #quietTicks = FLOWS.map(() => ABANDONED_TICKS);
 
-  /** Whether the peer has data of this flow on its way, or waiting for the link. */
+  /** Whether the peer has data of this flow in flight, or queued for the link. */
   isArriving(flow: Flow): boolean {
     return (this.#quietTicks[flow] as number) < ARRIVING_TICKS;
   }

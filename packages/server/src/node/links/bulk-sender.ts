@@ -6,25 +6,28 @@ import { SendWindow } from './send-window.ts';
 import { FLOW, FLOWS, type Flow } from './traffic.ts';
 
 const KIB = 1024;
-/** How much may wait in one flow. It is checked before a message is added, so one message can exceed it. */
+/** The maximum number of queued bytes per flow. It is checked before a message is added, so one message can exceed it. */
 const FLOW_BYTES_MAX = 64 * KIB * KIB;
-/** Within a region, links are taken to be wide. A longer round trip there means a busy node, which a smaller window would not help. */
+/**
+ * The fixed send window within a region, where links are assumed to have high bandwidth. A longer
+ * round trip there means a busy node, which a smaller window would not help.
+ */
 const NEAR_WINDOW_BYTES = 8 * KIB * KIB;
-/** A window has about so many fragments, and as many marks. */
+/** A window holds about this many fragments, and as many marks. */
 const FRAGMENTS_IN_WINDOW = 8;
 const FRAGMENT_BYTES_MAX = 1024 * KIB;
-/** Calls of about the same size wait in one queue. These are the bounds between the queues. */
+/** Calls of about the same size share a queue. These are the size boundaries between the queues. */
 const SIZE_CLASSES = [32 * KIB, 256 * KIB, 2048 * KIB];
-/** An idle lane carries a mark after so many ticks, so that the transport notices if its connection has died. */
+/** An idle lane sends a mark after this many ticks, so that the transport detects a dead connection. */
 const IDLE_TICKS = 10;
-/** Under a cap, so much time that was not used can be made up for. */
+/** Under a bandwidth cap, up to this much unused time can be spent as a burst. */
 const BURST_MS = 50;
 
 /** A message in the bulk lane. */
 export interface Transfer {
-  /** Whether some of it was sent. */
+  /** Whether any part of the message has been sent. */
   readonly hasBegun: boolean;
-  /** Whether it still waits, or is on its way. */
+  /** Whether the message is still queued or in flight. */
   readonly isMoving: boolean;
   /** Drops the part that is still unsent. Returns `true` if there was one: the peer then never receives the message. */
   cancel(): boolean;
@@ -34,10 +37,10 @@ export interface BulkSenderDependencies {
   readonly clock: Clock;
   readonly codec: MessageCodec;
   readonly isFar: boolean;
-  /** The cap that the operator has set. */
+  /** The bandwidth cap that the operator has set. */
   readonly bytesPerMsMax: number;
   send(message: Message, lane: Lane, traffic: Traffic, bytes?: number): void;
-  /** Called when less of the stream waits than before. */
+  /** Called when the replication stream's queued bytes have decreased. */
   onStreamMoved(): void;
 }
 
@@ -45,44 +48,44 @@ interface Queued {
   readonly number: number;
   readonly flow: Flow;
   readonly traffic: Traffic;
-  /** What it counts for while it waits. */
+  /** The size that the message counts as while it is queued. */
   readonly bytes: number;
-  /** Becomes its bytes once it is split, and `undefined` once it is sent or cancelled. */
+  /** The message. Replaced by its encoded bytes once it is fragmented, and by `undefined` once it is sent or cancelled. */
   content: Message | Uint8Array | undefined;
   sentBytes: number;
-  /** The lane's count of sent bytes after its last fragment. */
+  /** The lane's count of sent bytes after this message's last fragment. */
   endsAt: number;
 }
 
 /**
- * The sending end of the bulk lane of one connection. It hands the transport only what the window allows, so the rest waits here, where
- * flows take turns and a message can still be dropped. Large messages are split into fragments, so that none holds up the others.
- *
- * Marks measure the lane: the peer echoes each, which shows that everything before it has left the link. Nothing is ever sent again, so a
- * message whose fragment is lost is lost like any other.
+ * The sending end of the bulk lane of one connection. Passes the transport only what the send window
+ * allows. The rest is queued here, where flows are served round-robin and a message can still be dropped.
+ * Large messages are split into fragments, so that none blocks the others.
+ * *Marks* are probes that measure the lane: the peer echoes each mark, which shows that everything before it has left the
+ * link. Nothing is ever retransmitted, so a message that loses a fragment is lost like any other message.
  */
 export class BulkSender {
   readonly #dependencies: BulkSenderDependencies;
   readonly #window: SendWindow | undefined;
   readonly #beganAtMs: number;
-  /** In the order of their turns. None is empty. */
+  /** In round-robin order. No queue is empty. */
   readonly #queues = new Map<number, Queued[]>();
   readonly #queuedBytes = FLOWS.map(() => 0);
-  /** For each flow, `#sentBytes` after its latest fragment: now, and as of the last tick. */
+  /** For each flow, `#sentBytes` after its latest fragment: currently, and as of the last tick. */
   readonly #endsAt = FLOWS.map(() => 0);
   #endsAtLastTick = FLOWS.map(() => 0);
   #sentBytes = 0;
   #markedBytes = 0;
   #receivedBytes = 0;
   #lastNumber = 0;
-  /** The first tick measures the round trip. */
+  /** Starts at the limit, so that the first tick sends a mark and measures the round trip. */
   #idleTicks = IDLE_TICKS;
   #capFreeAtMs = Number.NEGATIVE_INFINITY;
   #cancelCapTimer: CancelTimer | undefined;
   #hasWaited = false;
-  /** For how many ticks in a row data had to wait for the link. */
+  /** The number of consecutive ticks in which data had to wait for the link. */
   fullTicks = 0;
-  /** For how many ticks in a row data was on its way, and none was confirmed. */
+  /** The number of consecutive ticks in which data was in flight and none was acknowledged. */
   stuckTicks = 0;
 
   constructor(dependencies: BulkSenderDependencies) {
@@ -99,7 +102,7 @@ export class BulkSender {
     return this.measuredBytes ?? NEAR_WINDOW_BYTES;
   }
 
-  /** What waits here, in one flow or in all. */
+  /** The queued bytes of one flow, or of all flows. */
   queuedBytes(flow?: Flow): number {
     return flow === undefined
       ? this.#queuedBytes.reduce((sum, bytes) => sum + bytes)
@@ -110,15 +113,15 @@ export class BulkSender {
     return this.queuedBytes(flow) > 0 || (this.#endsAt[flow] as number) > this.#receivedBytes;
   }
 
-  /** Whether messages of the flow wait, or have been on their way since before the last tick. */
+  /** Whether messages of the flow are queued, or have been in flight since before the last tick. */
   #hasBacklog(flow: Flow): boolean {
     return this.queuedBytes(flow) > 0 || (this.#endsAtLastTick[flow] as number) > this.#receivedBytes;
   }
 
-  /** Returns `undefined` if too much waits already. */
+  /** Queues a message. Returns `undefined` if the flow's queue is full. */
   add(message: Message, bytes: number, flow: Flow, traffic: Traffic): Transfer | undefined {
     const sizeClass = flow < FLOW.requests ? 0 : SIZE_CLASSES.filter((bound) => bytes > bound).length;
-    // Long calls must not take all room from short ones.
+    // Leave extra room for small calls, so that large calls cannot starve them.
     if (this.queuedBytes(flow) >= (sizeClass === 0 && flow >= FLOW.requests ? 1.5 : 1) * FLOW_BYTES_MAX)
       return undefined;
     const queued: Queued = {
@@ -169,7 +172,7 @@ export class BulkSender {
     this.#pumpAndNotify();
   }
 
-  /** Marks what is unconfirmed, which also makes up for a lost mark, and tells the peer in which flows it has to expect more. */
+  /** Sends a mark for unacknowledged data, which also replaces a lost mark, and notifies the peer of the flows that have a backlog. */
   onTick(): void {
     const flows = FLOWS.filter((flow) => this.#hasBacklog(flow));
     if (flows.length > 0) this.#dependencies.send([BACKLOG, flows], 'urgent', 'heartbeat');
@@ -207,7 +210,7 @@ export class BulkSender {
       const queued = queue[0] as Queued;
       this.#sendPart(queued);
       if (queued.content === undefined) queue.shift();
-      // The loop meets the queue again, after all others.
+      // Move the queue to the end, so that the loop reaches it again after all others.
       this.#queues.delete(id);
       if (queue.length > 0) this.#queues.set(id, queue);
     }

@@ -26,16 +26,19 @@ import { BulkReceiver } from './bulk-receiver.ts';
 import { BulkSender, type Transfer } from './bulk-sender.ts';
 import { FLOW, type Flow, flowOf, trafficOf } from './traffic.ts';
 
-/** Within a region, calls up to this size are urgent. They take no time to send there, and the bulk lane costs processor time. */
+/**
+ * Within a region, calls up to this size use the urgent lane. Their transmission time is negligible
+ * there, and the bulk lane costs CPU time.
+ */
 const NEAR_URGENT_BYTES_MAX = 64 * 1024;
-/** A link counts as full once data has waited for it for so many ticks in a row. */
+/** A link counts as saturated once data has waited for it for this many consecutive ticks. */
 const FULL_TICKS = 6;
-/** Even the thinnest link confirms some of its data within so many ticks. */
+/** Even the slowest link acknowledges some data within this many ticks. */
 const STUCK_TICKS = 4;
-/** The weight of the last tick in the average rate, which so covers a few seconds. */
+/** The weight of the last tick in the moving average of the rate. With this weight, the average covers a few seconds. */
 const RATE_SMOOTHING = 0.25;
 
-/** What an urgent message is: gone as soon as it is sent. */
+/** The `Transfer` of an urgent message, which is complete as soon as it is sent. */
 const COMPLETED_TRANSFER: Transfer = { hasBegun: true, isMoving: false, cancel: () => false };
 
 export interface LinkDependencies {
@@ -48,7 +51,7 @@ export interface LinkDependencies {
   readonly isFar: (node: NodeName) => boolean;
 }
 
-/** What has gone to one peer since this node started. */
+/** Counters of the data sent to one peer since this node started. */
 interface Counts {
   readonly sentBytes: Record<Traffic, number>;
   bytesThisTick: number;
@@ -63,11 +66,11 @@ interface Bulk {
 }
 
 /**
- * Everything that this node sends to its peers goes through here (docs/internals/links.md). Urgent messages go to the transport at once.
- * Streams, published messages and large calls take the bulk lane, which never fills the link.
- *
- * So an urgent message can overtake a bulk message that was sent before it. Nothing may conclude from a ping that earlier bulk data has
- * arrived: ask `isArriving` instead.
+ * Carries everything that this node sends to its peers, over two priority lanes
+ * (docs/internals/links.md). Urgent messages go to the transport immediately. Replication streams,
+ * published messages and large calls use the bulk lane, which never saturates the link.
+ * So an urgent message can overtake a bulk message that was sent before it. Never infer from a ping
+ * that earlier bulk data has arrived: use `isArriving` instead.
  */
 export class Links {
   readonly #dependencies: LinkDependencies;
@@ -83,8 +86,8 @@ export class Links {
   }
 
   /**
-   * Starts the transport. The handler gets whole messages, and none of those that only serve the lanes. `onStreamMoved` is called when less
-   * of the stream waits for a peer than before.
+   * Starts the transport. The handler receives reassembled messages, and none of the lanes' control messages.
+   * `onStreamMoved` is called when the replication stream's queued bytes for a peer have decreased.
    */
   open(handler: TransportHandler, onStreamMoved: (node: NodeName) => void): Promise<void> {
     return this.#dependencies.transport.start({
@@ -113,12 +116,12 @@ export class Links {
     return this.#dependencies.transport.stop();
   }
 
-  /** Returns `false` if the peer is not connected, or too much waits for it. `true` does not promise that the message arrives. */
+  /** Returns `false` if the peer is not connected, or its queue is full. `true` does not guarantee delivery. */
   send(to: NodeName, message: Message): boolean {
     return this.transfer(to, message, trafficOf(message)) !== undefined;
   }
 
-  /** Like `send`, for a sender that wants to follow its message, or to take it back. */
+  /** Like `send`, but returns a handle with which the caller can track or cancel the message. */
   transfer(to: NodeName, message: Message, traffic: Traffic): Transfer | undefined {
     const bytes = messageBytes(message);
     const bulk = this.#bulk.get(to);
@@ -137,34 +140,34 @@ export class Links {
     return this.#dependencies.transport.isUp(node);
   }
 
-  /** The bytes that wait in this node for the link to the peer: of one flow, or all. */
+  /** The bytes queued on this node for the link to the peer: of one flow, or of all flows. */
   queuedBytes(node: NodeName, flow?: Flow): number {
     const sender = this.#bulk.get(node)?.sender;
     if (sender && flow !== undefined) return sender.queuedBytes(flow);
     return (sender?.queuedBytes() ?? 0) + this.#dependencies.transport.bufferedBytes(node);
   }
 
-  /** About what the link to a peer in another region carries in one round trip, or 0 if that is not measured. */
+  /** The approximate bandwidth-delay product of the link to a peer in another region, or 0 if it is not measured. */
   measuredBytes(node: NodeName): number {
     return this.#bulk.get(node)?.sender.measuredBytes ?? 0;
   }
 
-  /** Whether messages of this flow wait for the link to the peer, or are not known to have crossed it. */
+  /** Whether messages of this flow are queued for the link to the peer, or are not yet acknowledged. */
   isSending(node: NodeName, flow: Flow): boolean {
     return this.#bulk.get(node)?.sender.isSending(flow) ?? false;
   }
 
-  /** Asks the peer now, instead of at the next tick, to confirm the bulk data that was sent to it. */
+  /** Asks the peer immediately, instead of at the next tick, to acknowledge the bulk data that was sent to it. */
   requestConfirmation(node: NodeName): void {
     this.#bulk.get(node)?.sender.markSent();
   }
 
-  /** Whether messages of this flow are late from the peer because of the link. They are not lost, so they must not be asked for again. */
+  /** Whether messages of this flow from the peer are delayed by the link. They are not lost, so they must not be requested again. */
   isArriving(node: NodeName, flow: Flow): boolean {
     return this.#bulk.get(node)?.receiver.isArriving(flow) ?? false;
   }
 
-  /** Whether bulk data is on its way to the peer, and none of it arrives. */
+  /** Whether bulk data is in flight to the peer, and none of it is arriving. */
   isStuck(node: NodeName): boolean {
     return (this.#bulk.get(node)?.sender.stuckTicks ?? 0) >= STUCK_TICKS;
   }
@@ -173,7 +176,7 @@ export class Links {
     return [...this.#bulk.values()].some(({ receiver }) => receiver.isArriving(flow));
   }
 
-  /** Whether large calls or their answers are held up by a link, on their way to this node or from it. */
+  /** Whether large calls or their responses are delayed by a link, in either direction. */
   get hasLargeCalls(): boolean {
     return [...this.#bulk.values()].some(({ sender, receiver }) =>
       [FLOW.requests, FLOW.answers].some((flow) => receiver.isArriving(flow) || sender.queuedBytes(flow) > 0),

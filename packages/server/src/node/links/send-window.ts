@@ -1,29 +1,29 @@
 const KIB = 1024;
-/** At 1 Mbit/s, this much takes about a round trip between continents. */
+/** The minimum window. At 1 Mbit/s, sending this much takes about one intercontinental round trip. */
 const BYTES_MIN = 16 * KIB;
 const FIRST_BYTES = 64 * KIB;
 /** Enough for 1 Gbit/s at 250 ms. */
 const WINDOW_BYTES_MAX = 32 * KIB * KIB;
-/** How long bulk data may wait in the buffers on its way. Urgent messages share the routers with it, and wait as long. */
+/** How long bulk data may be queued in buffers along the path. Urgent messages share the routers with it, and are delayed just as long. */
 const QUEUE_MS = 40;
-/** The window changes once in each round. The shortest of so many samples is not disturbed by a busy moment at either end. */
+/** The window is resized once per round. The minimum round trip of this many samples is not distorted by a busy moment at either end. */
 const ROUND = { samples: 4, urgentSamples: 6, ms: 50 };
-/** The least and the most by which one round changes the window. */
+/** The minimum and maximum factor by which one round changes the window. */
 const GROWTH = { min: 1.1, max: 2 };
 const SHRINKING = 0.9;
-/** A link counts as losing packets for so long after the last sign of it. */
+/** A link counts as lossy for this long after the last sign of packet loss. */
 const LOSSY_MS = 15_000;
-/** Marks arrive together if they are so many times closer to each other than the pause before them was long. */
+/** Marks count as arriving together if the gap between them is this many times shorter than the preceding pause. */
 const TOGETHER = 20;
 /**
- * How many round trips bulk data may take while the routers have no queue. A packet that is lost twice adds two. Without loss, TCP needs
- * only a little data in hand to find a higher rate, and more would delay large calls for no gain.
+ * How many round trips bulk data may take while the routers have no queue. A packet that is lost twice adds two. Without loss,
+ * TCP needs only a little buffered data to probe for a higher rate, and more would delay large calls for no gain.
  */
 const TRIPS = { lossy: 3, clean: 1.5 };
-/** Each packet of the urgent lane may be lost, and hold up requests. So that lane gets at most so many marks in a round trip. */
+/** The maximum number of marks per round trip in the urgent lane. Each packet in that lane may be lost, which delays requests. */
 const URGENT_MARKS = 4;
 
-/** What the round trip of one mark has shown. */
+/** The measurement from the round trip of one mark (a probe that the peer echoes). */
 export interface Sample {
   readonly sentAtMs: number;
   readonly arrivedAtMs: number;
@@ -32,35 +32,35 @@ export interface Sample {
 }
 
 /**
- * How many bytes may be on their way to a peer: what the link carries in a round trip, and a short queue. TCP alone would fill every buffer
- * on the way, because it slows down only when packets are lost. This window shrinks as soon as round trips grow, to the measured rate times
- * the round trip without a queue, as in BBR (Cardwell and others, 2016).
- *
- * Bulk data also waits where it holds up no request: at the receiver until a lost packet is repeated, and in the sender's kernel, which
- * paces it. Both call for a larger window. So marks in the urgent lane tell these delays from a queue: they pass the same routers, but wait
- * for nothing else.
+ * Congestion control for the bulk lane: how many bytes may be in flight to a peer. That is the link's
+ * bandwidth-delay product plus a short queue. TCP alone would fill every buffer along the path, because it
+ * slows down only when packets are lost. This window shrinks as soon as round trips grow, to the measured rate
+ * times the unqueued round-trip time, as in BBR (Cardwell and others, 2016).
+ * Bulk data also waits in places where it delays no request: at the receiver until a lost packet is retransmitted, and in
+ * the sender's kernel, which paces it. Both call for a larger window. Marks (echoed probes) in the urgent lane distinguish
+ * these delays from router queueing: they pass the same routers, but wait for nothing else.
  */
 export class SendWindow {
   bytes = FIRST_BYTES;
-  /** The round trip without a queue. */
+  /** The round-trip time without queueing. */
   #baseMs = Number.POSITIVE_INFINITY;
-  /** Only marks that were sent since then show the effect of the present size. */
+  /** When the window was last resized. Only marks sent since then show the effect of the current size. */
   #changedAtMs = 0;
-  /** The samples of this round: the first, their number, and the shortest round trip. */
+  /** The samples of this round: the first sample, their count, and the shortest round trip. */
   #first: Sample | undefined;
   #samples = 0;
   #shortestMs = Number.POSITIVE_INFINITY;
   #urgentSamples = 0;
   #shortestUrgentMs = Number.POSITIVE_INFINITY;
   #peakBytes = 0;
-  /** The latest sample, and for how long it was overdue while no other came. */
+  /** The latest sample, and for how long it was overdue while no other sample arrived. */
   #last: Sample | undefined;
   #pauseMs = 0;
   #lossyUntilMs = 0;
   #step = GROWTH.max;
   #urgentMarkAtMs = 0;
 
-  /** Called after each send, with all bytes that are on their way. */
+  /** Called after each send, with the total bytes in flight. */
   onSent(inFlightBytes: number): void {
     this.#peakBytes = Math.max(this.#peakBytes, inFlightBytes);
   }
@@ -73,7 +73,7 @@ export class SendWindow {
     return true;
   }
 
-  /** Takes the round trip of a mark that had no bulk data before it. */
+  /** Records the round trip of a mark that had no bulk data ahead of it. */
   onUrgentSample({ sentAtMs, arrivedAtMs }: Sample): void {
     const rttMs = arrivedAtMs - sentAtMs;
     this.#baseMs = Math.min(this.#baseMs, rttMs);
@@ -91,12 +91,13 @@ export class SendWindow {
     this.#shortestMs = Math.min(this.#shortestMs, rttMs);
     if (++this.#samples < ROUND.samples || sample.arrivedAtMs - this.#changedAtMs < ROUND.ms) return;
     const isLossy = sample.arrivedAtMs < this.#lossyUntilMs;
-    // Urgent marks are lost too. One that is quick shows that there is no queue, but only several slow ones that there is.
+    // Urgent marks can be lost too. One fast mark proves that there is no queue, but it takes several slow
+    // marks to prove that there is one.
     if (isLossy && this.#routerQueueMs >= QUEUE_MS / 2 && this.#urgentSamples < ROUND.urgentSamples) return;
-    // So little makes no queue that matters. A longer round trip then means a longer route, or the traffic of others.
+    // So little data causes no significant queueing. A longer round trip then means a longer route, or cross traffic.
     if (Math.min(this.bytes, this.#peakBytes) <= BYTES_MIN)
       this.#baseMs = Math.min(this.#shortestMs, this.#shortestUrgentMs);
-    // What was sent in a burst arrives at the rate of the link, even while the window is too small to keep the link busy.
+    // Data sent in a burst arrives at the rate of the link, even while the window is too small to keep the link busy.
     const spanMs = Math.max(1, sample.arrivedAtMs - this.#first.arrivedAtMs);
     if (isLossy) this.#resizeBySteps(TRIPS.lossy);
     else if (this.#shortestMs - this.#shortestUrgentMs > QUEUE_MS / 4) this.#resizeBySteps(TRIPS.clean);
@@ -115,7 +116,7 @@ export class SendWindow {
     return Math.min(this.#shortestMs, this.#shortestUrgentMs) - this.#baseMs;
   }
 
-  /** Data leaves a queue evenly. Behind a lost packet it pauses, and then arrives all at once. */
+  /** Detects packet loss. Data leaves a queue at an even rate. Behind a lost packet it pauses, and then arrives in a burst. */
   #detectLoss(sample: Sample): void {
     const { sentAtMs, arrivedAtMs, receivedBytes } = sample;
     const last = this.#last ?? sample;
@@ -127,7 +128,10 @@ export class SendWindow {
     this.#last = sample;
   }
 
-  /** Data that TCP has held back does not show the link's rate. So the steps are small after a queue, and grow while none follows. */
+  /**
+   * Data that TCP has held back does not reveal the link's rate. So the window grows in steps, which are
+   * small after queueing was seen, and increase while none recurs.
+   */
   #resizeBySteps(tripsMax: number): void {
     const queueMs = this.#routerQueueMs;
     const room = (tripsMax * this.#baseMs + QUEUE_MS) / Math.max(1, this.#shortestMs);

@@ -1,9 +1,11 @@
+// Classifies peer messages by traffic category, for metrics, and by flow in the bulk lane.
+
 import * as asked from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import * as wire from '@meridian/core/protocol/messages';
 import type { Traffic } from '../service/status.ts';
 
-/** What a call and its answer count as. */
+/** The traffic category of a call and its response. */
 export function trafficOfCall(call: asked.Call): Traffic {
   switch (call[KIND]) {
     case asked.MERGE:
@@ -30,7 +32,7 @@ export function trafficOfCall(call: asked.Call): Traffic {
   }
 }
 
-/** What a message counts as. An answer does not say to which call it belongs, so its sender should. */
+/** The traffic category of a message. A response does not identify the kind of its call, so its sender should supply the category. */
 export function trafficOf(message: wire.Message): Traffic {
   switch (message[KIND]) {
     case wire.REQUEST:
@@ -55,8 +57,8 @@ export function trafficOf(message: wire.Message): Traffic {
 }
 
 /**
- * The flows that share the bulk lane. Messages of the stream keep their order, and so do those of channels. A short request or answer may
- * pass a long one.
+ * The flows that share the bulk lane. Messages of the replication stream keep their order, and so do
+ * channel messages. A short request or response may overtake a long one.
  */
 export const FLOW = { stream: 0, channels: 1, requests: 2, answers: 3 } as const;
 export type Flow = (typeof FLOW)[keyof typeof FLOW];

@@ -9,8 +9,9 @@ import { sendRows } from '../store/rows/send-rows.ts';
 type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'peers'>;
 
 /**
- * The longest wait for a node to confirm a new definition. After it the node is treated as cut off even if it still sends pings, so that
- * one broken disk cannot block all changes. It is longer than `SUSPECT_MS`, so a node that really is cut off has been detected by then.
+ * The maximum wait for a node to confirm a new definition. After it the node is treated as unreachable
+ * even if it still sends pings, so that one broken disk cannot block all changes. It is longer than
+ * `SUSPECT_MS`, so a node that really is unreachable has been detected by then.
  */
 const CONFIRM_MS_MAX = 3_000;
 /** The timeout of one attempt, in addition to two round trips. */
@@ -23,9 +24,9 @@ const RETRY_AFTER_MS = 50;
 const NO_RETRY_NEEDED: ReadonlySet<ErrorCode> = new Set(['STORE_FULL', 'STORE_UNAVAILABLE', 'SHUTTING_DOWN']);
 
 /**
- * Sends a new definition to all other nodes, and resolves when every connected node has it. Only then may the
- * change be acknowledged: with the old definition, a node would give new values the old TTL, or write into a dropped
- * namespace, or accept a revoked token. Nodes that are cut off ask a majority when they are back (`CatalogMonitor`).
+ * Sends a new definition to all other nodes, and resolves when every connected node has it. Only then may the change be
+ * acknowledged: with the old definition, a node would give new values the old TTL, write into a dropped namespace, or accept a
+ * revoked token. Unreachable nodes read the definitions from a majority when they reconnect (`CatalogMonitor`).
  * @throws OUTCOME_UNKNOWN if the request times out first
  */
 export async function broadcastDefinition(
@@ -48,7 +49,7 @@ export async function broadcastDefinition(
   );
 }
 
-/** Sends the row to one node, with retries. Resolves to `true` once the node has it or is cut off, and to `false` at the deadline. */
+/** Sends the row to one node, with retries. Resolves to `true` once the node has it or is unreachable, and to `false` at the deadline. */
 async function sendToNode(
   { peers, calls, clock }: Dependencies,
   peer: Peer,

@@ -27,11 +27,11 @@ const SETTLE_MS = 20;
 const REQUEST_ID = 'catalog';
 
 /**
- * Keeps this node from writing with an outdated definition of a namespace. It would otherwise write values without their expiry, or into a
- * dropped namespace.
- *
- * A change of a definition reaches all connected nodes before it is acknowledged (`broadcastDefinition`). So a node can miss one only while
- * it is cut off, suspended or down. After such an interruption, it rereads the definitions from a majority before its next write.
+ * Prevents this node from writing with an outdated namespace definition. It would otherwise write
+ * values without their expiry, or into a dropped namespace.
+ * A definition change reaches all connected nodes before it is acknowledged (`broadcastDefinition`). So
+ * a node can miss a change only while it is disconnected, suspended or down. After such an interruption,
+ * it rereads the definitions from a majority before its next write.
  */
 export class CatalogMonitor {
   readonly #context: Dependencies;
@@ -41,16 +41,16 @@ export class CatalogMonitor {
   #isChecking = false;
   #isFresh: boolean;
   #rereading: Promise<void> | undefined;
-  /** Counts the interruptions (silent peers, suspensions of the process) in which this node may have missed a change of a definition. */
+  /** Counts the interruptions (silent peers, process suspensions) during which this node may have missed a definition change. */
   #gaps = 0;
-  /** By `Sleeps.uptimeMs`. */
+  /** The time of the last tick, measured by `Sleeps.uptimeMs`. */
   #tickedAtMs: number;
   /**
-   * True while a new store has yet to check its definition of the namespace "default" against a peer's, which it does at the first ping. It
-   * begins with the built-in definition, but the cluster may have replaced that one by restoring a backup.
+   * True until a new store has compared its definition of the namespace "default" with a peer's, which it does at the first ping.
+   * The store starts with the built-in definition, but the cluster may have replaced that by restoring a backup.
    */
   #isDefaultUnverified: boolean;
-  /** The writes of a new store wait for that ping, but not past `untilMs`, because its peers may not have been started yet. */
+  /** The writes of a new store wait for the first ping, but not past `untilMs`, because its peers may not have been started yet. */
   #firstPing: { readonly came: PromiseWithResolvers<void>; readonly untilMs: number } | undefined;
 
   constructor(context: Dependencies, namespaces: Namespaces) {
@@ -67,8 +67,8 @@ export class CatalogMonitor {
   }
 
   /**
-   * Whether the namespace definitions count as current: nothing has cut this node off since its last attempt to reread them. `nowMs` is on
-   * the monotonic clock.
+   * Whether the namespace definitions count as current: this node has had no interruption since its last
+   * attempt to reread them. `nowMs` is on the monotonic clock.
    */
   isFresh(nowMs: number): boolean {
     return this.#isFresh && !this.#firstPing && !this.#wasSuspended(this.#context.sleeps.uptimeMs(nowMs));
@@ -93,8 +93,8 @@ export class CatalogMonitor {
   }
 
   /**
-   * Waits for the definitions to be refreshed, for at most half of the remaining time. It never rejects: a node that is cut off goes on
-   * with the definitions that it has.
+   * Waits for the definitions to be refreshed, for at most half of the remaining time. Never rejects: a
+   * disconnected node continues with the definitions that it has.
    */
   async untilFresh(deadline: Deadline): Promise<void> {
     await deadline
@@ -111,8 +111,8 @@ export class CatalogMonitor {
   }
 
   /**
-   * Called after an interruption in which this node may have missed a change of a namespace. It marks the definitions as stale, and starts
-   * to reread them. If they were stale already, the rereading is left to the read in progress, or to the next write.
+   * Called after an interruption during which this node may have missed a namespace change. Marks the definitions as stale, and
+   * starts to reread them. If they were already stale, the rereading is left to the read in progress, or to the next write.
    */
   #onGap(): void {
     this.#gaps += 1;
@@ -127,11 +127,11 @@ export class CatalogMonitor {
       await sleep(clock, SETTLE_MS);
       asked = this.#gaps;
       try {
-        // Wait until the node is ready. Before that, it has not heard from any peer that it could ask.
+        // Wait until the node is ready. Before that, it has had no contact with any peer that it could ask.
         await untilReady(this.#context, new Deadline(clock, ASK_MS_MAX), notReady);
         await this.#namespaces.refreshAll({ requestId: REQUEST_ID, timeoutMs: ASK_MS_MAX, level: 'strong' });
       } catch {
-        // No majority answered, so this node is still cut off. It refreshes again when the next peer reconnects.
+        // No majority responded, so this node is still disconnected. It refreshes again when the next peer reconnects.
       }
     }
     this.#isFresh = true;

@@ -11,9 +11,9 @@ export function chosenRow(key: RecordKey, ballot: Ballot, value: RegisterValue |
 }
 
 /**
- * Reduces a register's row to its chosen value, to send it to another store. Returns `undefined` if no value is known to be chosen.
- * Undecided proposals are left out. The Paxos promise is left out too, because a store that copied it would refuse even the proposer that
- * got the promise. Rows that are not registers are returned unchanged.
+ * Reduces a register's row to its chosen value, to send it to another store. Returns `undefined` if no value is known to be
+ * chosen. Undecided proposals are omitted. The Paxos promise is omitted too, because a store that copied it would reject even
+ * the proposer that received the promise. Rows that are not registers are returned unchanged.
  */
 export function withoutPromises({ key, bytes }: RowToMerge): RowToMerge | undefined {
   if (!isRegisterBytes(bytes)) return { key, bytes };

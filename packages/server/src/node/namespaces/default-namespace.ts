@@ -16,13 +16,15 @@ type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'log' 
 const SETTLE: RequestOptions = { requestId: 'default', level: 'strong', timeoutMs: 5_000 };
 
 /**
- * Gives the namespace `default` of a new cluster the default placement and hash tags. Older clusters have no definition of it, and keep the
- * built-in one. A node with an empty disk cannot tell the two apart by itself, so the nodes *settle* it by consensus.
- *
+ * Gives the namespace `default` of a new cluster the default placement and hash tags. Older clusters have no
+ * stored definition of it, and keep the built-in definition. A node with an empty disk cannot distinguish the
+ * two cases by itself, so the nodes *settle* the definition by consensus.
  * Invariants:
- * - A new cluster settles before it first agrees on a layout. So a cluster with a layout and no such definition is an old one.
- * - Where the two definitions would place keys differently, a node serves no request in `default` until it knows which one holds.
- *   The same goes for a cluster in which they once did, because it has dropped the built-in one, and drops whatever is written there.
+ * - A new cluster settles the definition before it first agrees on a layout. So a cluster with a
+ * layout and no such definition is an old cluster.
+ * - If the two definitions would place keys differently, a node serves no request in `default` until it knows
+ * which definition applies. The same holds for a cluster in which they once placed keys differently, because it
+ * has dropped the built-in namespace, and discards whatever is written there.
  */
 export class DefaultNamespace {
   readonly job: Job;
@@ -42,7 +44,10 @@ export class DefaultNamespace {
     });
   }
 
-  /** For a new namespace that asks for none. It becomes part of the agreed definition, so nodes of all releases place the keys alike. */
+  /**
+   * The placement for a new namespace that specifies none. It becomes part of the agreed definition, so
+   * nodes of all releases place the keys identically.
+   */
   get placement(): Placement {
     if (!this.#isOn) return 'all';
     const { catalog, placement, upgrade } = this.#context;
@@ -80,7 +85,10 @@ export class DefaultNamespace {
     });
   }
 
-  /** Where keys get other replicas, it is a new generation. The first one is empty, because no node has served it. */
+  /**
+   * If the keys get different replicas, the definition starts a new generation. The first generation is
+   * empty, because no node has served it.
+   */
   #ofNewCluster(): Definition {
     const generation = this.#context.catalog.hasRegionOfSeveralStores ? 2 : 1;
     return { ...DEFAULT_DEFINITION, generation, partitionBy: 'tag', placement: this.placement };

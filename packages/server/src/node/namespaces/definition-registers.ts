@@ -45,9 +45,9 @@ export class DefinitionRegisters<Stored extends object = Definition> {
   }
 
   /**
-   * Changes a definition, and starts again if another change came between reading and writing it. `change` returns the new
-   * definition, or `undefined` to leave the old one. When this resolves, all connected nodes use the new one.
-   * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, and what `change` throws
+   * Changes a definition, and retries if another change intervened between the read and the write. `change` returns the new
+   * definition, or `undefined` to keep the old one. When this resolves, all connected nodes use the new definition.
+   * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, and any error of `change`
    */
   async change<Changed extends Stored | undefined>(
     name: string,

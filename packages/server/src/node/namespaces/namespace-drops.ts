@@ -24,8 +24,9 @@ import { ensureLasting } from './placement-checks.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'peers' | 'placement' | 'self'>;
 
 /**
- * Keeps the nodes from all ending the retention of a dropped namespace at once, since only one has to record that. The live node with the
- * lowest name acts as soon as the time is up. Each further node waits this much longer, and so acts only if those before it failed.
+ * Staggers the nodes' attempts to end the retention of a dropped namespace, since only one node has to
+ * record that. The live node with the lowest name acts as soon as the retention expires. Each further node
+ * waits this much longer, and so acts only if the nodes before it failed.
  */
 const STAGGER_MS = 10_000;
 /** The pause after an attempt to mark expired dropped namespaces for deletion. */
@@ -60,8 +61,8 @@ export class NamespaceDrops implements DropService {
   }
 
   /**
-   * Drops a namespace, and returns what can be restored and until when, or `undefined` if the data is removed at once. It is idempotent, so
-   * a client that retries after a lost answer gets the same answer.
+   * Drops a namespace, and returns what can be restored and until when, or `undefined` if the data is removed
+   * immediately. It is idempotent, so a client that retries after a lost response gets the same result.
    */
   async drop(name: string, options: RequestOptions): Promise<DroppedNamespace | undefined> {
     const definition = await this.#change(name, options, (found) =>
@@ -71,8 +72,8 @@ export class NamespaceDrops implements DropService {
   }
 
   /**
-   * Drops a namespace and deletes its data at once, so that it cannot be restored. This also works on a namespace that is already dropped.
-   * Older dropped namespaces with the same name stay restorable, however often this is called.
+   * Drops a namespace and deletes its data immediately, so that it cannot be restored. This also works on a namespace that is
+   * already dropped. Older dropped namespaces with the same name stay restorable, however often this is called.
    */
   async purge(name: string, options: RequestOptions): Promise<void> {
     await this.#change(name, options, (found) => {
@@ -87,7 +88,7 @@ export class NamespaceDrops implements DropService {
   async #change(name: string, options: RequestOptions, change: (found: Definition) => Definition): Promise<Definition> {
     if (name === DEFAULT_NAMESPACE) throw cannotDropDefault();
     const notFound = () => namespaceNotFound(name, this.#context.catalog.restorable());
-    // An invalid name is not looked up, because peers may refuse the key of its definition.
+    // An invalid name is not looked up, because peers may reject the key of its definition.
     if (!isNamespaceName(name)) throw notFound();
     return this.#definitions.change(name, options, (found): Definition => {
       if (!found) throw notFound();

@@ -1,3 +1,5 @@
+// Validates namespace names, and builds the errors for namespace requests.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';

@@ -29,7 +29,7 @@ type Dependencies = Pick<
   'catalog' | 'clock' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'
 >;
 
-/** How many definitions a node begins to reread in one turn of the event loop. That many take a few milliseconds. */
+/** How many definition reads a node starts per turn of the event loop. This many take a few milliseconds. */
 const READS_PER_TURN = 64;
 
 export type MoveNamespace = (namespace: Namespace, placement: Placement, options: RequestOptions) => Promise<void>;
@@ -44,7 +44,7 @@ export class Namespaces implements NamespaceService {
   readonly #learning = new Map<string, Promise<void>>();
   readonly #nonAtomic = new Map<string, NonAtomic>();
 
-  /** `move` takes the keys of a namespace to the replicas of another placement. */
+  /** `move` moves the keys of a namespace to the replicas of another placement. */
   constructor(
     context: Dependencies,
     definitions: DefinitionRegisters,
@@ -88,7 +88,7 @@ export class Namespaces implements NamespaceService {
     const count = (this.#nonAtomic.get(`${name} ${command}`)?.count ?? 0) + 1;
     this.#nonAtomic.set(`${name} ${command}`, { namespace: name, command, count });
     if (count > 1) return;
-    // The text of an error is left out, because it may quote a key.
+    // The error's message is omitted, because it may quote a key.
     const code = obstacle instanceof MeridianError ? obstacle.code : 'unnamed keys';
     const cause = obstacle instanceof NotAtomic ? obstacle.obstacle : code;
     this.#context.log.warn(
@@ -113,7 +113,7 @@ export class Namespaces implements NamespaceService {
     const names = [...this.#context.catalog.all().map(({ name }) => name), ACCESS_NAME, LAYOUT_NAME];
     const slices: Promise<unknown>[] = [];
     for (let at = 0; at < names.length; at += READS_PER_TURN) {
-      // Wait only for the event loop. Waiting for the responses would cost writers a round trip per slice.
+      // Yield only to the event loop. Waiting for the responses would cost writers a round trip per slice.
       if (at > 0) await yieldToOthers(this.#context.clock);
       const reads = names.slice(at, at + READS_PER_TURN).map((name) => this.#definitions.refresh(name, options));
       const slice = Promise.all(reads);
@@ -182,7 +182,7 @@ export class Namespaces implements NamespaceService {
     await ensureKnownToAll(change, this.#context, options);
   }
 
-  /** The definition of a new namespace. `dropped` is that of the last one with this name. */
+  /** The definition of a new namespace. `dropped` is the definition of the last namespace with this name. */
   #created(dropped: Definition | undefined, settings: NamespaceChange): Definition {
     const definition = withSettings(dropped, {
       ...settings,
@@ -194,8 +194,8 @@ export class Namespaces implements NamespaceService {
   }
 
   /**
-   * Versions are fencing tokens, so they begin above those of a dropped namespace of this name. If definitions were ever lost, there may have
-   * been one that nobody remembers.
+   * Versions are fencing tokens, so they start above the versions of a dropped namespace with this name. If
+   * definitions were ever lost, there may have been such a namespace of which no record remains.
    */
   #aboveEarlierVersions(definition: Definition, former: Definition | undefined): Definition {
     const { catalog, losses, clusterClock } = this.#context;
@@ -211,14 +211,14 @@ export class Namespaces implements NamespaceService {
   }
 
   /**
-   * Starts to move the namespace if it exists and the request gives it another placement. This runs before the other settings are changed,
-   * so that the request has no effect if the move is refused.
+   * Starts to move the namespace if it exists and the request gives it another placement. This runs before the
+   * other settings are changed, so that the request has no effect if the move is rejected.
    */
   async #movePlacement(name: string, change: NamespaceChange, options: RequestOptions): Promise<void> {
     const { catalog } = this.#context;
     const { placement } = change;
     if (placement === undefined) return;
-    // Read the current placement from a quorum, because another node may have moved the namespace while this one was cut off.
+    // Read the current placement from a quorum, because another node may have moved the namespace while this node was disconnected.
     await this.#definitions.refresh(name, options);
     if (catalog.layout.epoch > 0) await this.#definitions.refresh(LAYOUT_NAME, options);
     const namespace = catalog.get(name);
@@ -252,7 +252,10 @@ function rejectFixedSettings(namespace: Namespace, change: NamespaceChange): voi
   }
 }
 
-/** The error keeps its class and its code, by which clients decide. It is not changed in place, because requests share some errors. */
+/**
+ * Adds a hint about "atomicOnly" to the error's message. The error keeps its class and code, on which
+ * clients branch. It is not modified in place, because requests share some error objects.
+ */
 function withAtomicOnlyHint(obstacle: unknown): unknown {
   if (!(obstacle instanceof Error)) return obstacle;
   const value = `${obstacle.message} The namespace's setting "atomicOnly" forbids running the command in parts.`;

@@ -12,11 +12,11 @@ const PURGE_AGAIN_MS = 60_000;
 export class Purge {
   readonly job: Job;
   readonly #context: Pick<NodeContext, 'store' | 'clock' | 'log'>;
-  /** The purges to come, each with the monotonic time at which it is due. */
+  /** The scheduled purges, each with the monotonic time at which it is due. */
   readonly #planned = new Set<{ readonly id: NamespaceId; readonly atMs: number }>();
   readonly #isNeeded: (id: NamespaceId) => boolean;
 
-  /** A purge is put off while its namespace `isNeeded`. */
+  /** A purge is postponed while `isNeeded` returns true for its namespace. */
   constructor(context: Pick<NodeContext, 'store' | 'clock' | 'log'>, isNeeded = (_id: NamespaceId) => false) {
     this.#isNeeded = isNeeded;
     this.#context = context;
@@ -40,7 +40,7 @@ export class Purge {
     return new Set([...this.#planned].flatMap(({ id, atMs }) => (atMs <= nowMs && !this.#isNeeded(id) ? id : []))).size;
   }
 
-  /** A namespace that fails stays due, and does not hold up the others. */
+  /** A namespace whose purge fails stays due, and does not block the others. */
   async #pass(): Promise<void> {
     const { clock, log } = this.#context;
     const errors: unknown[] = [];
@@ -58,7 +58,7 @@ export class Purge {
     if (errors.length > 0) throw errors[0];
   }
 
-  /** Resolves with the number of rows that it has removed. It may run beside a purge of the same namespace. */
+  /** Resolves with the number of rows removed. May run concurrently with a purge of the same namespace. */
   async removeAll(id: NamespaceId): Promise<number> {
     const { store } = this.#context;
     if (this.#isNeeded(id))

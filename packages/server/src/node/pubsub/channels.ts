@@ -70,7 +70,7 @@ export class Channels implements ChannelService {
     return this.#withNamespace(name, options, (namespace) => {
       this.#published += 1;
       const after = options.lastWrites?.size ? new Map(options.lastWrites) : EMPTY_VECTOR;
-      // Later messages of this client follow this one anyway.
+      // This client's later messages are ordered after this message anyway.
       if (after.size > 0) options.lastWrites?.clear();
       for (const peer of this.#context.peers.all())
         if (this.#takesPart(peer, namespace)) this.#relay.send(peer.node, namespace.id, channel, body, after);
@@ -142,7 +142,10 @@ export class Channels implements ChannelService {
     return replicasPerRegion(namespace, peer.region) > 0 && !this.#context.peers.isRetired(peer);
   }
 
-  /** Refuses to subscribe in a region without replicas of the namespace, because its messages, like its keys, are not sent there. */
+  /**
+   * Rejects a subscription in a region without replicas of the namespace, because the namespace's
+   * messages, like its keys, are not sent there.
+   */
   #checkRegion(namespace: Namespace): void {
     const { self, placement } = this.#context;
     if (replicasPerRegion(namespace, self.region) > 0) return;
@@ -174,7 +177,8 @@ export class Channels implements ChannelService {
   }
 
   /**
-   * Ends the subscriptions that can get no more messages, for example in a dropped namespace, so that their clients do not wait in vain.
+   * Ends the subscriptions that can receive no more messages, for example in a dropped namespace, so
+   * that their clients do not wait forever.
    */
   onTick(): void {
     const { catalog } = this.#context;

@@ -4,9 +4,9 @@ import type { Clock } from '../../ports/clock.ts';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { AppliedSequences } from '../store/freshness/applied-sequences.ts';
 
-/** Messages that another node has sent together. */
+/** A batch of published messages received from another node. */
 export interface Arrival {
-  /** The writes that their publishers had made before. */
+  /** The writes that the publishers made before publishing these messages. */
   readonly after: VersionVector;
   readonly bytes: number;
   readonly deliver: () => void;
@@ -18,8 +18,9 @@ interface Queue {
 }
 
 /**
- * Holds messages back until this store has the writes that came before them. Otherwise a subscriber that is told of a change would read the
- * old value. The messages of one node keep their order. If replication is far behind, they are delivered without those writes.
+ * Delays published messages until this store has the writes that preceded them. Otherwise a subscriber
+ * that is notified of a change would read the old value. The messages from one node keep their order. If
+ * replication lags far behind, they are delivered without those writes.
  */
 export class Inbox {
   readonly #appliedSequences: AppliedSequences;

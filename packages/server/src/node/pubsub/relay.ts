@@ -17,26 +17,26 @@ const ORIGIN_LENGTH = 12;
 
 interface QueuedRun extends MessageRun {
   readonly sinceMs: number;
-  /** The writes that its publishers had made before. */
+  /** The writes that the publishers made before publishing this run's messages. */
   after: VersionVector;
 }
 
-/** What one namespace has for one node. */
+/** The messages of one namespace that are queued for one node. */
 interface Outbox {
   readonly runs: QueuedRun[];
   bytes: number;
 }
 
 interface Queue {
-  /** In the order of their turns. None is empty. */
+  /** In round-robin order. No outbox is empty. */
   readonly outboxes: Map<NamespaceId, Outbox>;
   bytes: number;
 }
 
 /**
- * Sends published messages to other nodes, in batches. While a link is busy, they are queued here. Messages that wait too long are dropped,
- * and none is ever resent.
- * Namespaces take turns, and a full queue drops only the messages of those that have their share of it.
+ * Sends published messages to other nodes, in batches. While a link is busy, they are queued here.
+ * Messages that wait too long are dropped, and none is ever resent.
+ * Namespaces are served round-robin. A full queue drops messages only of namespaces that already use their fair share of it.
  */
 export class Relay {
   /** The number of dropped messages. A message is counted once for each node that it could not be sent to. */
@@ -47,7 +47,10 @@ export class Relay {
   readonly #queues = new Map<NodeName, Queue>();
   /** Identifies the last batch that was received from each node, in order to detect duplicates. */
   readonly #lastReceived = new Map<NodeName, { readonly origin: string; readonly number: number }>();
-  /** A random id of this process. Batch numbers start again after a restart, and the id keeps new batches from looking like duplicates. */
+  /**
+   * A random id of this process. Batch numbers start again after a restart, and the id keeps new batches
+   * from being mistaken for duplicates.
+   */
   #origin: string | undefined;
   #lastNumber = 0;
 
@@ -116,7 +119,7 @@ export class Relay {
   }
 }
 
-/** A namespace that has more than fits into the batch goes to the end of the queue. */
+/** Dequeues the next batch. A namespace that has more messages than fit into the batch moves to the end of the queue. */
 function nextBatch(queue: Queue): readonly QueuedRun[] {
   const batch: QueuedRun[] = [];
   const restBytes = queue.bytes - RUN_BYTES;

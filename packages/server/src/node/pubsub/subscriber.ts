@@ -17,13 +17,13 @@ export interface SubscriberDependencies {
   readonly onEnd: (subscriber: Subscriber) => void;
 }
 
-/** One connection with subscriptions. Its rights are checked before each delivery, because connections outlive tokens. */
+/** One connection with subscriptions. Its permissions are checked before each delivery, because connections outlive tokens. */
 export class Subscriber {
   readonly sink: ChannelSink;
   readonly groups = new Set<Group>();
   readonly #options: RequestOptions;
   readonly #dependencies: SubscriberDependencies;
-  /** The client's identity at the last check of its rights. If the identity changes, all groups are checked again. */
+  /** The client's identity at the last permission check. If the identity changes, all groups are checked again. */
   #checked: PermissionCheck | undefined;
   /** The groups that were joined since the last check. They may have been authorized with an earlier token, so they are checked again. */
   readonly #unchecked = new Set<Group>();
@@ -54,7 +54,7 @@ export class Subscriber {
     this.#dependencies.figures[isTaken ? 'delivered' : 'dropped'] += delivery.bodies.length;
   }
 
-  /** Ends all of the client's subscriptions if it has lost the right to any of them. */
+  /** Ends all of the client's subscriptions if it has lost the permission for any of them. */
   checkPermissions(): void {
     if (this.#held) return;
     try {

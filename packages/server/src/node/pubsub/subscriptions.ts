@@ -71,8 +71,9 @@ export class Subscriptions {
   }
 
   /**
-   * One namespace may take all subscriptions of the node, but has to give them up to others that have fewer. Redis's protocol cannot tell a
-   * client that one of its subscriptions has ended, so a whole connection goes.
+   * Evicts a subscriber to make room. One namespace may use all of the node's subscriptions, but must
+   * yield them to namespaces that have fewer. The Redis protocol cannot notify a client that one of its
+   * subscriptions has ended, so a whole connection is closed.
    * @throws RATE_LIMITED
    */
   #makeRoomFor(namespace: NamespaceId, asking: Subscriber): void {
@@ -137,7 +138,7 @@ export class Subscriptions {
       }
   };
 
-  /** Disconnects the subscribers that have lost their rights, and all subscribers in each namespace for which `check` throws. */
+  /** Disconnects the subscribers that have lost their permissions, and all subscribers in each namespace for which `check` throws. */
   check(check: (topics: Topics) => void): void {
     for (const topics of this.#topics.values()) {
       try {

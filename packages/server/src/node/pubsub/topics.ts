@@ -18,7 +18,7 @@ export class Topics {
   };
   #patternBytes = 0;
   #subscriptions = 0;
-  /** How many of the subscriptions each subscriber has. */
+  /** The number of subscriptions per subscriber. */
   readonly #held = new Map<Subscriber, number>();
 
   constructor(id: NamespaceId, name: string) {
@@ -30,12 +30,12 @@ export class Topics {
     return this.#subscriptions;
   }
 
-  /** The subscriber with most subscriptions here. Of several, it is the latest. */
+  /** The subscriber with the most subscriptions here. In a tie, the most recent subscriber. */
   get largestSubscriber(): Subscriber {
     return [...this.#held].reduce((one, other) => (other[1] >= one[1] ? other : one))[0];
   }
 
-  /** Notes that a subscriber has joined or left a group. */
+  /** Records that a subscriber has joined or left a group. */
   recordMembership(subscriber: Subscriber, change: 1 | -1): void {
     const held = (this.#held.get(subscriber) ?? 0) + change;
     if (held > 0) this.#held.set(subscriber, held);
@@ -47,7 +47,10 @@ export class Topics {
     return Object.values(this.#groups).flatMap((groups) => [...groups.values()]);
   }
 
-  /** Makes the group if it is missing. @throws RATE_LIMITED */
+  /**
+   * Returns the topic's group, creating it if necessary.
+   * @throws RATE_LIMITED
+   */
   groupOf(topic: Topic): Group {
     const known = this.#groups[topic.kind].get(topic.name);
     if (known) return known;
@@ -75,7 +78,7 @@ export class Topics {
     if (kind === 'shard') return audience;
     for (const group of this.#groups.pattern.values()) {
       const pattern = group.topic as Pattern;
-      // Subscribers were authorized only for names with the prefix `start`, so the prefix is enforced here, whatever `matches` says.
+      // Subscribers were authorized only for names with the prefix `start`, so the prefix is enforced here, whatever `matches` returns.
       if (name.startsWith(pattern.start) && pattern.matches(name)) audience.push(group);
     }
     return audience;

@@ -2,14 +2,14 @@ import type { Log } from '../../ports/log.ts';
 import type { Caller } from '../service/request.ts';
 import type { LimitReached } from '../service/request-limits.ts';
 
-/** The period over which refusals are counted. At its end, the number of refusals that were not logged one by one is logged. */
+/** The period over which rejections are counted. At its end, the number of rejections that were not logged individually is logged. */
 const PERIOD_MS = 10_000;
-/** The most lines that are logged in one period. Further refusals are only counted. */
+/** The maximum number of log lines per period. Further rejections are only counted. */
 const LINES_MAX = 20;
 
 /**
- * Logs the clients that have reached a rate limit, each at most once in ten seconds, up to `LINES_MAX` of them. Other refusals are only
- * counted.
+ * Logs the clients that have reached a rate limit, each at most once in ten seconds, up to `LINES_MAX`
+ * clients. Other rejections are only counted.
  */
 export class LimitLog {
   readonly #log: Log;

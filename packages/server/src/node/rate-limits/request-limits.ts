@@ -35,7 +35,7 @@ export class RequestLimiter implements service.RequestLimits {
   readonly #log: LimitLog;
   readonly #addresses = new RateBuckets(COUNTED_CLIENTS_MAX);
   readonly #clients = new RateBuckets(COUNTED_CLIENTS_MAX);
-  /** Requests that were refused, by limit. */
+  /** The number of rejected requests per limit. */
   readonly rejected: Record<LimitName, number> = { perAddress: 0, perToken: 0 };
 
   constructor(limits: RateLimits, clock: Clock, log: Log) {

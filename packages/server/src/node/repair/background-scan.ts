@@ -14,11 +14,11 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'lo
 const SCAN_EVERY_MS = 500;
 const SCAN_FOR_MS = 10;
 /**
- * A run finishes its last chunk, which can take several times as long. The next pause then grows by as much, up to this factor. The work
- * that is put off cannot pile up, because a chunk needs one scan however often it has changed.
+ * A run finishes its last chunk, which can make it take several times as long. The next pause then grows in proportion, up to
+ * this factor. The deferred work cannot pile up, because a chunk needs only one scan however often it has changed.
  */
 const OVERRUN_MAX = 6;
-/** A namespace that was not scanned since the start gets about 15% of the time, because its size is only an estimate until then. */
+/** A namespace that has not been scanned since startup gets about 15% of the time, because its size is only an estimate until then. */
 const FIRST_SCAN_FOR_MS = 90;
 const SAVE_EVERY_MS = 30_000;
 const SAVE_WAIT_MS = 500;
@@ -28,17 +28,16 @@ const SAVE_WAIT_MS = 500;
  */
 const ROUND_EVERY_MS = 5_000;
 /**
- * The most chunks (ranges of adjacent keys) that one run checks for changes. The limit is high because most chunks are up to date, and need
- * no scan.
+ * The maximum number of chunks (ranges of adjacent keys) that one run checks for changes. The limit is
+ * high because most chunks are up to date, and need no scan.
  */
 const CHECKED_CHUNKS_MAX = 10_000;
 
 /**
- * Keeps the store's digests and sizes up to date in the background. It cycles through the chunks, which are ranges of adjacent keys, and
- * scans the records of each chunk that has changed.
- *
- * It also finds records that the disk has damaged, because a scan decodes them. For that, even an unchanged chunk is scanned again after
- * `SCRUB_EVERY_MS`.
+ * Keeps the store's digests and sizes up to date in the background. It cycles through the chunks, which
+ * are ranges of adjacent keys, and scans the records of each chunk that has changed.
+ * It also detects records that are corrupt on disk, because a scan decodes them. For that, even an
+ * unchanged chunk is scanned again after `SCRUB_EVERY_MS`.
  */
 export class BackgroundScan {
   readonly job: Job;
@@ -65,7 +64,7 @@ export class BackgroundScan {
     const { catalog, clock } = this.#context;
     const forMs = this.#isFirstScan ? FIRST_SCAN_FOR_MS : SCAN_FOR_MS;
     await this.#scanSome(clock.monotonicMs() + forMs);
-    // Only a scan gives a quota the room of expired values back.
+    // Do not slow down if there may be quotas: only a scan returns the space of expired values to a quota.
     if (catalog.mayHaveQuotas) return {};
     return { pace: { share: forMs / SCAN_EVERY_MS, pauseMsMax: OVERRUN_MAX * SCAN_EVERY_MS } };
   }
@@ -76,7 +75,7 @@ export class BackgroundScan {
     return first !== undefined && storeChunks.of(first)?.list.isScanned === false && !catalog.layout.isChanging;
   }
 
-  /** Saves the sizes when the node stops, unless the store takes no write at once. */
+  /** Saves the sizes when the node stops, unless the store cannot accept the write promptly. */
   saveSizes(): Promise<void> {
     const { clock, storeChunks } = this.#context;
     return new Deadline(clock, SAVE_WAIT_MS).race(storeChunks.save(), () => new Error('late')).catch(() => undefined);
@@ -86,7 +85,7 @@ export class BackgroundScan {
     const { clock, storeChunks } = this.#context;
     if (clock.monotonicMs() - this.#savedAtMs >= SAVE_EVERY_MS) {
       this.#savedAtMs = clock.monotonicMs();
-      // A full disk is reported elsewhere, and the next attempt follows.
+      // A full disk is reported elsewhere, and the save is retried later.
       storeChunks.save().catch(() => undefined);
     }
     if (this.#left.length === 0) this.#beginRound();

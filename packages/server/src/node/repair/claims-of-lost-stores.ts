@@ -15,8 +15,8 @@ type Dependencies = Pick<
 /** What this store knows of another store at the start of an anti-entropy comparison with it. */
 interface BeforeComparison extends ClaimReport {
   /**
-   * The ids of the disks that were already lost when the comparison began. The peer can receive no more writes from them. So the comparison
-   * brings this store every write of those disks that the peer will ever have.
+   * The ids of the disks that were already lost when the comparison started. The peer can receive no more writes from
+   * them. So the comparison gives this store every write of those disks that the peer will ever have.
    */
   readonly lostDisks: ReadonlySet<StoreId>;
 }
@@ -24,18 +24,18 @@ interface BeforeComparison extends ClaimReport {
 interface Compared extends BeforeComparison {
   readonly store: StoreName;
   /**
-   * How many bootstraps this store had begun at the time of the comparison. A later bootstrap voids the comparison, because this store may
-   * have lost the records that the comparison brought.
+   * How many bootstraps this store had started at the time of the comparison. A later bootstrap invalidates the
+   * comparison, because this store may have lost the records that the comparison transferred.
    */
   readonly bootstrapCount: number;
 }
 
 /**
- * Lets the surviving stores agree on how many writes of a lost store they have merged. Until their claims agree, records that contain its
- * last writes cannot be garbage-collected.
- *
- * The claims differ because no stream carries the last writes of a lost disk. After anti-entropy comparisons with all peers, this store has
- * every write that they have. It then raises its claims to theirs, as far as is safe if the lost store should come back.
+ * Lets the surviving stores converge on their claims about a lost store: the watermarks of how many of its writes they have
+ * merged. Until their claims agree, records that contain its last writes cannot be garbage-collected.
+ * The claims differ because no stream carries the last writes of a lost disk. After anti-entropy
+ * comparisons with all peers, this store has every write that they have. It then raises its claims to
+ * theirs, as far as is safe if the lost store should come back.
  */
 export class ClaimsOfLostStores {
   readonly #context: Dependencies;
@@ -94,8 +94,8 @@ export class ClaimsOfLostStores {
   }
 
   /**
-   * Whether the disk behind `id` is gone for good, which is known when its store has taken another id. It is false for a store that was
-   * retired or has left the layout, because such a store may still have its disk.
+   * Whether the disk behind `id` is permanently gone, which is known when its store has taken another id. It is false for
+   * a store that was retired or has left the layout, because such a store may still have its disk.
    */
   #isDiskLost(id: StoreId): boolean {
     const { peers, self, catalog } = this.#context;
@@ -153,22 +153,21 @@ export class ClaimsOfLostStores {
     );
   }
 
-  /** The claims that this store may take over after anti-entropy comparisons with all other stores. */
+  /** The claims that this store may adopt after anti-entropy comparisons with all other stores. */
   #claimsAfter(compared: readonly Compared[]): VersionVector {
     const { catalog, placement, self, appliedSequences } = this.#context;
     const most = compared.reduce((claims, other) => join(claims, other.claims), EMPTY_VECTOR);
     const lostDisks = [...most].filter(([id]) => compared.every((other) => other.lostDisks.has(id)));
-    // A store that seems lost may come back with writes that nobody else has. If this store claimed too much, it would drop those writes as
-    // already seen. So raise a claim only to a sequence that, for every key held here, some replica has reached.
+    // A store that seems lost may come back with writes that no other store has. If this store claimed too much, it would drop
+    // those writes as already seen. So raise a claim only to a sequence that, for every key held here, some replica has reached.
     const placements = placementsOf(catalog.held());
     const holders = [...compared, { store: self.store, claims: appliedSequences.allClaims() }];
     const inherited = inheritedClaims(self.store, holders, placements, placement);
-    // A store that left in an online change of the layout has handed over all its keys, and never comes back with data. The comparisons
-    // have brought all its writes here, so take the highest claim of any peer about it.
-    //
-    // That is unsafe in two cases: a retired store may still return with some of those writes, or the layout was never changed online. Then
-    // raise the claim only to a sequence that, for every key held here, some other replica has reached. Keys with no other replica are
-    // ignored.
+    // A store that left in an online layout change has handed over all its keys, and never comes back with data. The
+    // comparisons have copied all its writes here, so take the highest claim of any peer about it.
+    // That is unsafe in two cases: a retired store may still return with some of those writes, or the layout
+    // was never changed online. Then raise the claim only to a sequence that, for every key held here, some
+    // other replica has reached. Keys with no other replica are ignored.
     const { hasRetired, epoch } = catalog.layout;
     const ofOthers = hasRetired || epoch === 0 ? inheritedClaims(self.store, compared, placements, placement) : most;
     const ofLeft = [...ofOthers].filter(([id]) => this.#hasLeft(id));

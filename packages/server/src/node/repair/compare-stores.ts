@@ -42,7 +42,7 @@ type Dependencies = ClusterView &
 /** Limits of one page of a comparison. */
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 
-/** A database is compared with many peers each hour. This keeps it from rereading a small namespace for each of them. */
+/** A database is compared with many peers each hour. This age limit keeps it from rereading a small namespace for each peer. */
 const SPOT_CHECK_AGE_MS = 1_800_000;
 
 interface Counts {
@@ -56,7 +56,7 @@ interface Counts {
   received: number;
   /** The number of undecided proposals of the peers that this store has not accepted, because it has promised a higher ballot. */
   refused: number;
-  /** How often a peer lacked records, and could not vouch for its data. */
+  /** How often a peer lacked records and could not confirm that its data is complete. */
   inconclusive: number;
 }
 
@@ -84,10 +84,9 @@ export class StoreComparison implements ComparisonService {
   }
 
   /**
-   * Compares with each store of one region or of all regions, over one namespace or everything. A store that cannot be reached
-   * does not stop the comparison with the others.
-   * @throws REPLICA_UNAVAILABLE with the stores that could not be reached, INVALID_PARAMETER for an unknown region,
-   * NAMESPACE_NOT_FOUND
+   * Compares this store with each store of one region or of all regions, over one namespace or all of
+   * them. An unreachable store does not stop the comparison with the others.
+   * @throws REPLICA_UNAVAILABLE with the stores that could not be reached, INVALID_PARAMETER for an unknown region, NAMESPACE_NOT_FOUND
    */
   async compareRegions(
     region: string | undefined,
@@ -147,7 +146,10 @@ export class StoreComparison implements ComparisonService {
     if (wasBootstrapped && counts.inconclusive === 0) await missedDeletes.settle(store, before);
   }
 
-  /** Compares the eventual namespaces with one store, and returns whether it could vouch for its data. @throws REPLICA_UNAVAILABLE */
+  /**
+   * Compares the eventual namespaces with one store, and returns whether that store could confirm that its data is complete.
+   * @throws REPLICA_UNAVAILABLE
+   */
   async compareEventualWith(store: StoreName, options: RequestOptions): Promise<boolean> {
     const eventual = this.#context.catalog.held().filter(({ mode }) => mode === 'eventual');
     const ids = eventual.map(({ id }) => id);
@@ -157,8 +159,9 @@ export class StoreComparison implements ComparisonService {
   }
 
   /**
-   * Compares one strong namespace. Returns whether this store now knows of every proposal that the peer's had accepted before, or of a
-   * later one. @throws CallFailed, MeridianError
+   * Compares one strong namespace. Returns whether this store then knows every proposal that the peer's
+   * store had accepted before, or a later proposal.
+   * @throws CallFailed, MeridianError
    */
   async takeRegistersOf(peer: Peer, id: NamespaceId, options: RequestOptions): Promise<boolean> {
     const counts = noCounts();
@@ -188,7 +191,10 @@ export class StoreComparison implements ComparisonService {
     metrics.comparisons += 1;
   }
 
-  /** Leaves out the namespaces of which the peer and this store share no partition. Skipping many one by one would block the node. */
+  /**
+   * Filters out the namespaces in which the peer and this store share no partition. Skipping many of
+   * them one by one would block the node.
+   */
   #sharedAmong(ids: readonly NamespaceId[], { storeName }: Peer): readonly NamespaceId[] {
     const { catalog, self } = this.#context;
     const shared = withSomePartition(catalog.held(), (namespace, partition) =>
@@ -200,7 +206,8 @@ export class StoreComparison implements ComparisonService {
 
   async #compareNamespace(run: Run, id: NamespaceId, mayRecheck: boolean): Promise<void> {
     const { peer, counts, options } = run;
-    // Skip the namespace if no partition of it has both stores as replicas, because a store that is no replica must not see its keys.
+    // Skip the namespace if none of its partitions has both stores as replicas, because a store that is
+    // not a replica must not see its keys.
     if (this.#countShared(run, id) === 0) return;
     const whole = { after: recordKey(id, ''), upTo: endOfNamespace(id) };
     const differing = mayRecheck
@@ -266,7 +273,7 @@ export class StoreComparison implements ComparisonService {
       theirs.delete(key);
       if (!catalog.isHeldBy(peer.storeName, key)) continue;
       if (fingerprint && sameBytes(fingerprint, fingerprintOf(record, hashes))) continue;
-      // Skip a damaged record. `DamagedRecords` replaces it, and it must not block the comparison of other keys.
+      // Skip a corrupt record. `CorruptRecords` replaces it, and it must not block the comparison of other keys.
       if (!isReadable(record)) continue;
       if (fingerprint) toFetch.push(key);
       (fingerprint ? toSend : missingThere).push(key);
@@ -308,13 +315,16 @@ export class StoreComparison implements ComparisonService {
 
 /** The timeout of each call that `compareInBootstrap` makes. */
 const BEFORE_BOOTSTRAP_END_MS = 10_000;
-/** These comparisons mostly wait for round trips, and the store cannot vote until all have ended. */
+/**
+ * How many peers are compared concurrently. These comparisons mostly wait for round trips, and the
+ * store cannot vote until all have finished.
+ */
 const CONCURRENT_PEERS = 8;
 
 /**
- * Keeps deleted keys from coming back when a store that already had data is bootstrapped again. Its old data may include records that the
- * peers have garbage-collected since. An anti-entropy comparison with each live, fully bootstrapped peer removes them here too. It covers
- * only the eventual namespaces. The other peers are compared as soon as they can be.
+ * Prevents deleted keys from being resurrected when a store that already had data is bootstrapped again. Its old data may include
+ * records that the peers have garbage-collected since. An anti-entropy comparison with each live, fully bootstrapped peer removes
+ * them here too. It covers only the eventual namespaces. The remaining peers are compared as soon as possible.
  */
 export async function compareInBootstrap(
   context: Dependencies & Pick<NodeContext, 'appliedSequences' | 'bootstrap'>,
@@ -333,7 +343,10 @@ export async function compareInBootstrap(
     await missedDeletes.add(unchecked, appliedSequences.allClaims());
 }
 
-/** A row that was merged from the peer's is often the same as that, and need not cross again. */
+/**
+ * Whether the row is worth sending to the peer. A row that was merged from the peer's row is often
+ * identical to it, and need not be sent back.
+ */
 function differsFromPeer(mine: Uint8Array, theirs: Uint8Array | undefined): boolean {
   return !theirs || !sameBytes(mine, theirs);
 }

@@ -10,14 +10,17 @@ import { type MergeRules, mergeRows, type RowToMerge } from '../store/rows/merge
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'log' | 'metrics'>;
 
-/** The most damaged keys that are remembered for repair. Any further ones are found again when the background scan next reads them. */
+/**
+ * The maximum number of corrupt keys that are queued for repair. Any further keys are found again when
+ * the background scan next reads them.
+ */
 const KEYS_MAX = 10_000;
 const REPLACE_EVERY_MS = 5_000;
 const FETCH_TIMEOUT_MS = 10_000;
 /**
- * How long a damaged Paxos register waits before it is replaced by the copies of the other replicas. The damage has erased the promises
- * that this replica made. Once a round has ended, the other replicas know all of its promises that matter. So the wait lets every round end
- * that was running when the damage occurred.
+ * How long a corrupt Paxos register waits before it is replaced by the copies of the other replicas. The corruption has
+ * erased the promises that this replica made. Once a round has ended, the other replicas know all of its promises that
+ * matter. So the wait lets every round end that was running when the corruption occurred.
  */
 const REGISTER_WAIT_MS = 5 * 60_000;
 
@@ -25,7 +28,7 @@ const REGISTER_WAIT_MS = 5 * 60_000;
 export class CorruptRecords {
   readonly job: Job;
   readonly #context: Dependencies;
-  /** When each key was found, in monotonic time. */
+  /** When each corrupt key was found, in monotonic time. */
   readonly #foundAtMs = new Map<RecordKey, number>();
   #unrepairedAtMs = 0;
 
@@ -62,7 +65,10 @@ export class CorruptRecords {
     else if (clock.monotonicMs() - this.#unrepairedAtMs > reportedMs) metrics.recordsCorruptRecently = 0;
   }
 
-  /** Tries each damaged record, even if some fail. What cannot be replaced yet stays for the next pass. */
+  /**
+   * Attempts to repair each corrupt record, even if some attempts fail. Records that cannot be replaced
+   * yet stay queued for the next pass.
+   */
   async #replaceEach(): Promise<PassEnd> {
     const errors: unknown[] = [];
     for (const key of [...this.#foundAtMs.keys()]) {
@@ -87,8 +93,9 @@ export class CorruptRecords {
   }
 
   /**
-   * Fetches the key from all other replicas. Returns `undefined` if any of them is down or still bootstrapping, because that one alone may
-   * have the latest value. Replication would never resend that value, because this store claims to have merged it already.
+   * Fetches the key from all other replicas. Returns `undefined` if any of them is down or still
+   * bootstrapping, because that replica may be the only one with the latest value. Replication would
+   * never resend that value, because this store claims to have merged it already.
    */
   async #fetch(key: RecordKey): Promise<readonly RowToMerge[] | undefined> {
     const { catalog, self, peers, calls } = this.#context;
@@ -100,7 +107,7 @@ export class CorruptRecords {
       const found = await calls.call(peer.node, 'scrub', { timeoutMs: FETCH_TIMEOUT_MS }, [FETCH, [key]], fetchResult);
       rows.push(...found.map(([, bytes]) => ({ key, bytes })));
     }
-    // If the key has no other replica, keep the damaged record, because there is nothing to replace it with.
+    // If the key has no other replica, keep the corrupt record, because there is nothing to replace it with.
     return others.length > 0 ? rows : undefined;
   }
 }
@@ -109,7 +116,7 @@ function isCorrupt(record: Uint8Array | undefined): boolean {
   return record !== undefined && !isReadable(record);
 }
 
-/** Replaces the damaged record with the merge of `rows`, unless it was overwritten meanwhile. If no replica has the key, it is deleted. */
+/** Replaces the corrupt record with the merge of `rows`, unless it was overwritten meanwhile. If no replica has the key, it is deleted. */
 function decide(
   view: UpdateView,
   key: RecordKey,

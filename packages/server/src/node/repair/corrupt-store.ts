@@ -8,10 +8,9 @@ type Dependencies = Pick<
 >;
 
 /**
- * Recovers a store whose files are damaged. The store stops answering, and the node restarts with whatever data could be salvaged.
- *
- * The salvaged store gets a new id and has no claims, so it bootstraps again from its peers. It counts in no quorum until it has got back
- * what it lost. The peers in turn get any salvaged writes that they lack.
+ * Recovers a store whose files are corrupt. The store stops serving, and the node restarts with whatever data could be salvaged.
+ * The salvaged store gets a new id and has no claims, so it bootstraps again from its peers. It counts in no quorum
+ * until it has recovered what it lost. The peers in turn receive any salvaged writes that they lack.
  */
 export class CorruptStore {
   readonly job: Job;
@@ -20,7 +19,7 @@ export class CorruptStore {
   #isReported = false;
   #unrepairedAtMs = 0;
 
-  /** `startAgain` restarts the node with a salvaged store. See `NodeOptions.onStoreDamaged`. */
+  /** `restart` restarts the node with a salvaged store. See `NodeOptions.onStoreCorrupt`. */
   constructor(context: Dependencies, restart: () => void, reportedMs: number) {
     this.#context = context;
     this.#restart = restart;
@@ -34,8 +33,8 @@ export class CorruptStore {
   }
 
   /**
-   * Makes a store that was just salvaged from damaged files bootstrap again. Call it before the node talks to peers, because the salvaged
-   * metadata may still say that the store has all its data.
+   * Makes a store that was just salvaged from corrupt files bootstrap again. Call this before the node contacts its
+   * peers, because the salvaged metadata may still indicate that the store has all its data.
    * @throws StoreFailedError, StoreFullError
    */
   async beginBootstrap(): Promise<void> {
@@ -78,8 +77,9 @@ export class CorruptStore {
   }
 
   /**
-   * Records that the recovery from damaged files is complete, and which keys are lost for good because they had no other replica. That is
-   * known only now, after the bootstrap. The namespace definitions say where the replicas are, and they may have been lost too.
+   * Records that the recovery from corrupt files is complete, and which keys are permanently lost
+   * because they had no other replica. That is known only after the bootstrap: the namespace definitions
+   * determine where the replicas are, and they may have been lost too.
    */
   async #end(): Promise<void> {
     const { lostKeys, catalog, log } = this.#context;
@@ -102,7 +102,7 @@ export class CorruptStore {
   }
 }
 
-/** The number of damaged files for the metrics. It is at least 1, because a store may detect damage before it knows in which file. */
+/** The number of corrupt files, for the metrics. It is at least 1, because a store may detect corruption before it knows in which file. */
 function countOf(files: readonly string[]): number {
   return Math.max(1, files.length);
 }

@@ -1,3 +1,5 @@
+// The first step of anti-entropy: compares digests of key ranges with a peer, to find the ranges in which the two stores differ.
+
 import { compareKeys, type NodeName, namespaceIdOf, type StoreName } from '@meridian/core/base/ids';
 import { DIGESTS, type DigestsCall, type DigestsResult, digestsResult } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
@@ -25,11 +27,11 @@ type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes'
  */
 const CHUNKS_JOINED = 256;
 /**
- * How long a store may spend recomputing stale digests for one answer. The answer then covers only the range that is up to date, and the
- * caller asks again for the rest.
+ * How long a store may spend recomputing stale digests for one response. The response then covers only
+ * the range that is up to date, and the caller requests the rest in another call.
  */
 const COUNT_MS = 500;
-/** An answer covers at least one chunk, and one of large values can have gigabytes. So a running peer is asked again for this long. */
+/** How long a call to a running peer is retried. A response covers at least one chunk, and a chunk of large values can hold gigabytes. */
 const RETRY_FOR_MS = 120_000;
 /** The time within which a write normally reaches all reachable stores. Differences that last longer are not just writes in flight. */
 const REPLICATED_MS = 2_000;
@@ -37,13 +39,14 @@ const REPLICATED_MS = 2_000;
 const WORK_MS = 10;
 
 export interface ComparisonOptions extends RequestOptions {
-  /** If set, each side that is a database begins with `StoreChunks.spotCheck`. */
+  /** If set, each side that is a shared database first runs `StoreChunks.spotCheck`. */
   readonly spotCheckAgeMs?: number;
 }
 
 /**
- * Yields the ranges of keys in which this store and the peer's differ, by comparing digests of their records. Every differing key lies in
- * one of the ranges, unless it was written during the comparison. @throws CallFailed, MeridianError
+ * Yields the key ranges in which this store and the peer's store differ, by comparing digests of their records.
+ * Every differing key is in one of the ranges, unless it was written during the comparison.
+ * @throws CallFailed, MeridianError
  */
 export async function* differingIn(
   context: Dependencies,
@@ -59,8 +62,8 @@ export async function* differingIn(
 }
 
 /**
- * Yields the ranges of keys in which this store and the peer's differ for longer than replication takes. It compares digests, waits
- * `REPLICATED_MS`, and compares the differing ranges again. That leaves out differences that were only writes in flight.
+ * Yields the key ranges in which this store and the peer's store differ for longer than replication takes. Compares digests,
+ * waits `REPLICATED_MS`, and compares the differing ranges again. That filters out differences that were only writes in flight.
  */
 export async function* differingForLonger(
   context: Dependencies,
@@ -100,7 +103,7 @@ async function* compare(
   }
 }
 
-/** The peer goes on counting after a call has timed out, so a later one finds the digests ready. */
+/** Requests digests, with retries. The peer continues to compute them after a call has timed out, so a later call finds them ready. */
 async function askDigests(
   { calls, clock, peers }: Dependencies,
   peer: Peer,
@@ -126,7 +129,7 @@ export function scanAgain(context: Dependencies, { after, upTo }: DigestRange): 
   context.storeChunks.of(namespaceIdOf(after))?.list.scanAgain(after, upTo);
 }
 
-/** Answers a peer's anti-entropy request with this store's digests for a range of keys. */
+/** Responds to a peer's anti-entropy request with this store's digests for a range of keys. */
 export async function handleDigestsCall(
   context: Dependencies,
   from: NodeName,
@@ -151,8 +154,9 @@ function pairWith(context: Dependencies, other: StoreName): StorePair {
 }
 
 /**
- * Returns the chunks that cover a range of keys, with their digests brought up to date. A chunk is a run of adjacent keys. If that takes
- * longer than `forMs`, it stops early, at the next chunk whose last key belongs on both stores. The returned `upTo` says how far it got.
+ * Returns the chunks (runs of adjacent keys) that cover a key range, with their digests brought up to
+ * date. If that takes longer than `forMs`, stops early, at the next chunk whose last key belongs on
+ * both stores. The returned `upTo` is the end of the covered range.
  */
 async function readChunks(context: Dependencies, { after, upTo }: DigestRange, forMs: number, { isShared }: StorePair) {
   const { clock, storeChunks } = context;

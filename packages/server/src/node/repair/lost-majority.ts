@@ -1,3 +1,5 @@
+// Detects, during a bootstrap, that a majority of some keys' replicas has lost its data, and records the loss.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
@@ -14,14 +16,14 @@ import { olderStores, seemsOlder, seenByAny } from './older-disks.ts';
 type Dependencies = ClusterView &
   Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'clock' | 'incompleteStores' | 'losses' | 'lostKeys'>;
 
-/** Enough for two pings and their answers over a slow link. */
+/** Enough for two pings and their responses over a slow link. */
 const FRESH_PINGS_MS_MAX = 10_000;
 
 /**
- * Finds out whether this store has lost its data together with a majority. Call it when a bootstrap has read its peers, and before it takes
- * over their claims. Of several such stores, the first to get here sees that the others are still empty or older, and they hear of the
- * loss from it.
- * @throws if it cannot tell yet, or cannot write; the bootstrap must then try again
+ * Determines whether this store has lost its data together with a majority. Call this when a bootstrap has read
+ * its peers, and before it adopts their claims. Of several such stores, the first to reach this point sees that
+ * the others are still empty or older, and the others learn of the loss from it.
+ * @throws if the result cannot be determined yet, or cannot be written; the bootstrap must then retry
  */
 export async function recordLostMajority(context: Dependencies): Promise<void> {
   const { peers, losses, bootstrap } = context;
@@ -32,7 +34,7 @@ export async function recordLostMajority(context: Dependencies): Promise<void> {
     const unreported = [...peers.all()].find((peer) => peers.isLive(peer) && peer.layout === undefined);
     if (unreported) throw notKnownYet();
     const stores = emptyStores(context);
-    // A damaged store knows which of the keys without another replica it has lost: see `LostKeys`.
+    // A corrupt store already knows which of its keys without another replica it has lost: see `LostKeys`.
     const namespaces = namespacesWhere(
       context,
       (replicas) => (replicas.length > 1 || bootstrap.isNeverBootstrapped) && areMajorityOf(stores, replicas),
@@ -45,8 +47,8 @@ export async function recordLostMajority(context: Dependencies): Promise<void> {
 }
 
 /**
- * Records a loss for the keys that an incomplete store may lack, if each of their other replicas is empty, or retired and away. Otherwise
- * the end of a refill would clear the only alarm.
+ * Records a loss for the keys that an incomplete store may lack, if each of their other replicas is empty,
+ * or retired and down. Otherwise the end of a refill would clear the only alarm.
  */
 async function recordLastCopyLost(context: Dependencies): Promise<void> {
   const { bootstrap, catalog, incompleteStores, losses, peers, self } = context;
@@ -54,7 +56,7 @@ async function recordLastCopyLost(context: Dependencies): Promise<void> {
   const everIncomplete = incompleteStores.ids().map(storeNameOf);
   const lacksRows = ({ storeId, storeName, isBootstrapped }: Peer): boolean =>
     incompleteStores.has(storeId) || (!isBootstrapped && everIncomplete.includes(storeName));
-  // A refill gets its rows from an incomplete peer too, because two stores rarely lose the same ones.
+  // A refill copies rows from an incomplete peer too, because two stores rarely lose the same rows.
   const incomplete = isRefill
     ? [self.store]
     : otherStores(context)
@@ -76,7 +78,7 @@ async function recordLastCopyLost(context: Dependencies): Promise<void> {
   if (lost.length > 0) await losses.add([...new Set(suspects)], lost);
 }
 
-/** Records a loss for the keys whose majority is lost only if the older disks are counted too. */
+/** Records a loss for the keys whose majority is lost only if the rolled-back (older) disks are counted too. */
 async function recordOlderMajority(context: Dependencies, isEmptied: boolean): Promise<void> {
   const { peers, losses, self } = context;
   const seen = seenByAny(context);
@@ -84,7 +86,7 @@ async function recordOlderMajority(context: Dependencies, isEmptied: boolean): P
   const lossWith = (suspects: readonly Peer[]) => {
     const empty = emptyStores(context).filter((name) => isEmptied || name !== self.store);
     const stores = [...new Set([...empty, ...olderStores(context, seen), ...suspects.map((peer) => peer.storeName)])];
-    // One older disk needs an operator only if fencing tokens would fall.
+    // A single older disk needs an operator only if fencing tokens would go backwards.
     const isLost = (replicas: readonly Replica[], isStrong: boolean): boolean =>
       (replicas.length > 1 || isStrong) && areMajorityOf(stores, replicas) && !areMajorityOf(empty, replicas);
     return { stores, namespaces: stores.length > empty.length ? namespacesWhere(context, isLost) : [] };
@@ -93,7 +95,8 @@ async function recordOlderMajority(context: Dependencies, isEmptied: boolean): P
   const suspects = live.filter((peer) => !peer.isBootstrapped || seemsOlder(peer, seen));
   if (lossWith(suspects).namespaces.length === 0) return;
   await untilReported(context, () => suspects);
-  // A peer that has not noticed yet will do so when it hears from the store that has seen more. Each would then take itself for the only one.
+  // A peer that has not detected its rollback yet will do so when it receives a report from the store that
+  // has seen more. Each would then assume that it is the only rolled-back store.
   const unaware = suspects.filter((peer) => seemsOlder(peer, seen));
   if (unaware.length > 0 && lossWith(unaware).namespaces.length > 0) throw notKnownYet();
   const lost = lossWith([]);
@@ -113,9 +116,9 @@ function emptyStores(context: Dependencies): readonly StoreName[] {
 }
 
 /**
- * Whether the layout cannot have been agreed without one of the empty stores. This finds a loss even if the survivors have forgotten their
- * claims, because they were bootstrapped again. It takes fresh pings, for the stores of a new cluster may have been bootstrapped a moment
- * ago.
+ * Whether the layout cannot have been agreed without one of the empty stores. This detects a loss even if
+ * the survivors have lost their claims because they were bootstrapped again. It needs fresh pings, because
+ * the stores of a new cluster may have been bootstrapped a moment ago.
  */
 async function haveVotedBefore(context: Dependencies): Promise<boolean> {
   const { catalog } = context;
@@ -127,7 +130,7 @@ async function haveVotedBefore(context: Dependencies): Promise<boolean> {
   return areMost();
 }
 
-/** Waits for reports that these peers have made after this call. */
+/** Waits until each of these peers has sent a report after this call. */
 async function untilReported({ clock }: Dependencies, awaited: () => readonly Peer[]): Promise<void> {
   const sinceMs = clock.monotonicMs();
   const areFresh = (): boolean => awaited().every(({ reportedAtMs }) => reportedAtMs > sinceMs);
@@ -141,13 +144,13 @@ function notKnownYet(): MeridianError {
   );
 }
 
-/** Tells a replaced disk from the first one of a store. A disk has positions for the ids that it has had itself. */
+/** Distinguishes a store's replacement disk from its first disk. A disk has stream positions for the ids that it has had itself. */
 function hadAnotherDisk({ peers, self, store }: Dependencies): boolean {
   const ids = [...peers.all()].flatMap(({ applied }) => [...applied.keys()]);
   return ids.some((id) => storeNameOf(id) === self.store && id !== store.id && !store.positions.has(id));
 }
 
-/** The namespaces in which the replicas of some of this store's keys `areLost`. */
+/** The namespaces in which `areLost` is true for the replicas of some of this store's keys. */
 function namespacesWhere(
   { catalog, self }: Dependencies,
   areLost: (replicas: readonly Replica[], isStrong: boolean) => boolean,

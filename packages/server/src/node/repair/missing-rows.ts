@@ -19,16 +19,15 @@ type Dependencies = ClusterView &
 interface Checked {
   /** The keys with writes that the peer has not merged. */
   readonly toSend: readonly RecordKey[];
-  /** False if the peer could not vouch for its data. */
+  /** False if the peer could not confirm that its data is complete. */
   readonly isConclusive: boolean;
 }
 
 /**
- * Decides what it means if a comparison finds a record on one side only, although the other side claims to have merged it.
- *
- * No replica removes a tombstone before all have merged it. So if a store that has been current all along has a live value, the key was not
- * deleted: the other store has lost the row. The value is kept, and that store is reported. Only a store that may have missed deletes
- * removes its value instead.
+ * Handles a record that a comparison finds on one side only, although the other side claims to have merged it.
+ * No replica removes a tombstone before all replicas have merged it. So if a store that has always been current has a
+ * live value, the key was not deleted: the other store has lost the row. The value is kept, and the other store is
+ * reported as incomplete. Only a store that may have missed deletes removes its value instead.
  */
 export class MissingRows {
   readonly #context: Dependencies;
@@ -39,7 +38,10 @@ export class MissingRows {
     this.#absentRecords = absentRecords;
   }
 
-  /** For local rows that the peer seems to lack. @throws CallFailed, MeridianError */
+  /**
+   * Handles local rows that the peer seems to lack.
+   * @throws CallFailed, MeridianError
+   */
   async onMissingAt(peer: Peer, keys: readonly RecordKey[], options: RequestOptions): Promise<Checked> {
     if (keys.length === 0) return { toSend: keys, isConclusive: true };
     const absence = await this.#absentRecords.ask(peer, keys, options);
@@ -53,8 +55,9 @@ export class MissingRows {
   }
 
   /**
-   * For rows of the peer that this store lacks, and has dropped as already merged. Only the peer knows whether it has been current, so it is
-   * asked to check. @throws CallFailed, MeridianError
+   * Handles rows of the peer that this store lacks, and has dropped as already merged. Only the peer
+   * knows whether it has always been current, so it is asked to check.
+   * @throws CallFailed, MeridianError
    */
   async onMissingHere(
     peer: Peer,
@@ -79,7 +82,7 @@ export class MissingRows {
     const { bootstrap, catalog, localStore, missedDeletes } = this.#context;
     if (bootstrap.mayHaveMissedDeletes) return this.#absentRecords.remove(keys, claims);
     const found = await localStore.readAllBytes(keys);
-    // No tombstone reaches a row that an earlier layout has left here.
+    // A row that is left over from an earlier layout never receives a tombstone.
     const isExempt = (key: RecordKey, at: number): boolean =>
       !catalog.isHeldHere(key) || this.#mayHaveExpired(found[at]);
     const exempt = await this.#absentRecords.remove(keys.filter(isExempt), claims);
@@ -87,7 +90,7 @@ export class MissingRows {
     return new Set([...exempt, ...outdated]);
   }
 
-  /** A refill ignores the store's claims, so a late message can bring a deleted value. No other replica has that key any more. */
+  /** A refill ignores the store's claims, so a late message can resurrect a deleted value. No other replica still has such a key. */
   async #removeCopiedInRefill(keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
     const { bootstrap, peers, store } = this.#context;
     const { currentUpTo } = bootstrap;
@@ -99,8 +102,9 @@ export class MissingRows {
   }
 
   /**
-   * Whether a retired store may have extended this value's TTL. Nobody waited for that store, so the peer may have removed the value as
-   * expired just before the extension arrived here. That concerns only values from before the retirement.
+   * Whether a retired store may have extended this value's TTL. Garbage collection did not wait for that
+   * store, so the peer may have removed the value as expired just before the extension arrived here.
+   * That concerns only values from before the retirement.
    */
   #mayHaveExpired(bytes: Uint8Array | undefined): boolean {
     const retired = this.#context.catalog.layout.latest?.retired ?? [];
@@ -133,7 +137,7 @@ export class MissingRows {
     return [...merged].filter(([key, bytes]) => this.#isLive(bytes, peer) && isCurrent(key)).map(([key]) => key);
   }
 
-  /** A value may have been removed as expired before the clock was set back. The expiry promises remember that time. */
+  /** A value may have been removed as expired before the clock was set back. The expiry promises record that time. */
   #isLive(bytes: Uint8Array, { promisedPastMs }: Peer): boolean {
     const { clusterClock, store } = this.#context;
     const { pastMs, ahead } = recordedPromise(store);
@@ -142,8 +146,9 @@ export class MissingRows {
   }
 
   /**
-   * This store may be outdated without knowing it. If it was retired, it gets no more of the peer's stream, and if it was rolled back, the
-   * peer has more of its writes. So it must first have all that the peer had from the two of them.
+   * This store may be outdated without knowing it. If it was retired, it receives no more of the peer's
+   * stream, and if it was rolled back, the peer has more of its writes. So before it reports a loss, it
+   * must have every write of these two stores that the peer had.
    */
   async #reportIfLost(peer: Peer, absence: Absence, { timeoutMs }: RequestOptions): Promise<void> {
     const { appliedSequences, incompleteStores, log, self, store } = this.#context;

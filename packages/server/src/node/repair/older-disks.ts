@@ -5,8 +5,8 @@ import { join, sequenceIn, type VersionVector } from '@meridian/core/record/caus
 import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 
-// A disk counts as older only if somebody has seen a write of its store that it lacks. Stores send only what is durable, so no crash
-// can make a disk look older, and neither can a move.
+// Detects stores that have come back with an older (rolled-back) disk. A disk counts as older only if some node has seen a write
+// of its store that the disk lacks. Stores send only durable writes, so neither a crash nor a move can make a disk appear older.
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'losses' | 'peers' | 'store'>;
 
@@ -33,7 +33,7 @@ export function olderStores({ bootstrap, peers, store }: Dependencies, seen: Ver
   ];
 }
 
-/** Whether a peer lacks writes of its own, and has not noticed. That is sure only if its report is newer than `seen`. */
+/** Whether a peer lacks some of its own writes, and has not detected that. This is certain only if its report is newer than `seen`. */
 export function seemsOlder(peer: Peer, seen: VersionVector): boolean {
   const report = claimsOf(peer);
   return peer.isBootstrapped && report !== undefined && lacksOwnWrites(report.id, report.claims, seen);

@@ -37,18 +37,18 @@ const COMPARE_TIMEOUT_MS_MAX = 80_000;
 interface HeldOfAbsent {
   /** The names of the two stores. */
   readonly pair: string;
-  /** A text that changes whenever the absent store sends a message, or the live store gets more of its writes. */
+  /** A string that changes whenever the absent store sends a message, or the live store receives more of its writes. */
   readonly state: string;
 }
 
 /**
- * Schedules the anti-entropy comparisons of this store with others. Besides the periodic ones, it runs a comparison whenever stores may
- * differ in a way that no replication stream will repair:
- * - With all others, after a peer's disk was replaced, because each may have received different writes of the lost disk.
- * - With all others, while a store stays down and when it is retired, for the same reason.
- * - With those that may have removed tombstones which this store never saw.
+ * Schedules this store's anti-entropy comparisons with other stores. Besides the periodic comparisons, it
+ * runs one whenever stores may differ in a way that no replication stream will repair:
+ * - With all other stores, after a peer's disk was replaced, because each may have received different writes of the lost disk.
+ * - With all other stores, while a store stays down and when it is retired, for the same reason.
+ * - With stores that may have removed tombstones which this store never saw.
  * - With replicas that missed records of an import.
- * - With all others, if one has a higher claim about a lost store than this one.
+ * - With all other stores, if any of them has a higher claim about a lost store than this store has.
  */
 export class PendingComparisons {
   readonly job: Job;
@@ -58,7 +58,7 @@ export class PendingComparisons {
   readonly #regular: RegularComparisons;
   readonly #retirements: RetirementComparisons;
   /**
-   * The stores with which an anti-entropy comparison is pending. They are kept in memory as well as on disk (`PENDING_NOTE`), in case the
+   * The stores with which an anti-entropy comparison is pending. They are kept in memory as well as on disk (`PENDING_ENTRY`), in case the
    * write to the disk fails.
    */
   readonly #pending = new Set<StoreName>();
@@ -70,8 +70,8 @@ export class PendingComparisons {
   readonly #needSecondComparison = new Set<StoreName>();
   readonly #timeoutsMs = new Map<StoreName, number>();
   /**
-   * Shows when the writes of a store that is down have stopped spreading. For each pair of a peer and a store that is down, it holds what
-   * the peer has received from that store, and since when that is unchanged.
+   * Detects when the writes of a store that is down have stopped propagating. For each pair of a peer and a store that
+   * is down, holds what the peer has received from that store, and since when that is unchanged.
    */
   readonly #lastStates = new Map<string, { readonly state: string; readonly sinceMs: number }>();
   /**
@@ -98,7 +98,7 @@ export class PendingComparisons {
       name: 'repair',
       firstMs: () => (this.hasAny ? COMPARE_AFTER_MS : CHECK_EVERY_MS),
       everyMs: () => CHECK_EVERY_MS,
-      // A longer pause would also hold up the comparisons with healthy stores.
+      // A longer pause would also delay the comparisons with healthy stores.
       retryMs: { min: COMPARE_AFTER_MS, max: COMPARE_AFTER_MS },
       pass: () => this.#compareAll(),
       backlog: () => this.pendingStores().length,
@@ -129,7 +129,7 @@ export class PendingComparisons {
     this.job.checkAfter(COMPARE_AFTER_MS);
   }
 
-  /** Sessions wait for the comparisons after a retirement, so these begin without the usual pause. */
+  /** Sessions wait for the comparisons after a retirement, so those comparisons start without the usual pause. */
   hurryAfterRetirement(): void {
     if (this.#retirements.hasNewlyDue()) this.job.checkAfter(0);
   }
@@ -175,8 +175,8 @@ export class PendingComparisons {
   }
 
   /**
-   * The peers that may have writes which this store missed, from a third store that is now down. Each stays listed until an anti-entropy
-   * comparison with it has brought those writes here.
+   * The peers that may have writes which this store missed, from a third store that is down. Each stays
+   * listed until an anti-entropy comparison with it has copied those writes here.
    */
   #uncompared(): readonly StoreName[] {
     return this.#others()
@@ -243,8 +243,8 @@ export class PendingComparisons {
   }
 
   /**
-   * Removes `other` from the stored list of pending comparisons. It stays listed if any comparison was scheduled while the finished one
-   * ran, because the finished one may have begun too early to satisfy the new request.
+   * Removes `other` from the stored list of pending comparisons. It stays listed if any comparison was scheduled while the
+   * finished one ran, because the finished one may have started too early to satisfy the new request.
    */
   #settle(other: StoreName, addedBefore: number): Promise<void> {
     return changePendingEntry(this.#context.store, ({ pending, added }) => {

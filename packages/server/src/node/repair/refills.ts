@@ -15,10 +15,9 @@ type Dependencies = ClusterView &
   Pick<NodeContext, 'bootstrap' | 'calls' | 'clock' | 'incompleteStores' | 'placement' | 'status'>;
 
 /**
- * Carries out `meridian layout refill`: the store takes a new id, and is bootstrapped in place.
- *
- * It cannot vote meanwhile, so two stores must never do this at once. A node first marks itself as starting, and then asks all others. Of two
- * nodes that start together, at least one therefore finds the other.
+ * Implements `meridian layout refill`: the store takes a new id, and is bootstrapped in place.
+ * The store cannot vote meanwhile, so two stores must never do this concurrently. A node first marks itself as starting, and
+ * then asks all other nodes. So if two nodes start together, at least one of them detects the other.
  */
 export class Refills implements RefillService {
   readonly #context: Dependencies;
@@ -54,7 +53,7 @@ export class Refills implements RefillService {
       throw conflict(`${peer.node} has not begun a refill. If it runs 0.9.0 or earlier, upgrade it first.`);
   }
 
-  /** Does nothing if the store is being bootstrapped already, so a repeated request does not start the copy over. */
+  /** Does nothing if the store is already being bootstrapped, so a repeated request does not restart the copy. */
   async startHere(options: RequestOptions): Promise<void> {
     if (!this.#starting && !this.#context.bootstrap.isBootstrapped()) return;
     this.#starting ??= this.#start(options).finally(() => {
@@ -91,7 +90,10 @@ export class Refills implements RefillService {
     if (missing.length > 0) throw mustWaitFor(missing);
   }
 
-  /** Handles the question of a peer that is about to refill its store. @throws LAYOUT_CONFLICT */
+  /**
+   * Handles the check by a peer that is about to refill its store.
+   * @throws LAYOUT_CONFLICT
+   */
   ensureVoting(): void {
     const { self, status } = this.#context;
     if (this.#starting || !status.mayVote) throw mustWaitFor([self.store]);

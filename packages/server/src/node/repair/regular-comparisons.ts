@@ -5,18 +5,18 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = Pick<NodeContext, 'clock' | 'bootstrap' | 'peers'>;
 
 /**
- * A store that was unreachable for this long gets an anti-entropy comparison ahead of the regular interval. After a shorter absence, the
- * replication streams bring all that it missed.
+ * A store that was unreachable for this long gets an anti-entropy comparison ahead of the regular interval.
+ * After a shorter absence, the replication streams deliver everything that it missed.
  */
 const AWAY_MS = 60_000;
 /**
- * The delay between a store's return and the anti-entropy comparison with it. It lets the replication streams first bring most of what the
- * store missed, because they are cheaper than a comparison.
+ * The delay between a store's return and the anti-entropy comparison with it. It lets the replication streams
+ * first deliver most of what the store missed, because they are cheaper than a comparison.
  */
 const COMPARE_AFTER_RETURN_MS = 60_000;
 
 interface StoreSchedule {
-  /** Since when the store cannot be reached. */
+  /** When the store became unreachable. */
   awaySinceMs: number | undefined;
   dueAtMs: number;
 }

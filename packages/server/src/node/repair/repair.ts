@@ -1,4 +1,4 @@
-// The entry of repair/: anti-entropy, and recovery from damage and lost disks. Other folders import only this file.
+// The entry file of repair/: anti-entropy, and recovery from corruption and lost disks. Other directories import only this file.
 
 import { flag, whole } from '@meridian/core/base/shape';
 import { ABSENT, DIGESTS } from '@meridian/core/protocol/calls';
@@ -29,7 +29,7 @@ import { RetirementComparisons } from './retirement-comparisons.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  // The store, and what it may lack.
+  // The store, and the state that tracks which data it may be missing.
   | ('appliedSequences' | 'bootstrap' | 'localStore' | 'losses' | 'lostKeys' | 'store' | 'storeChunks')
   | ('incompleteStores' | 'missedDeletes' | 'status')
   // The other replicas.
@@ -47,8 +47,8 @@ export interface RepairOptions {
   /** The interval of anti-entropy comparisons with each other store. Default: `COMPARE_EVERY_MS`. */
   readonly compareEveryMs?: number;
   /**
-   * Called when the store is damaged and can be repaired from other stores. The caller must then stop the node, reopen the store (which
-   * salvages it), and start a new node.
+   * Called when the store is corrupt and can be repaired from other stores. The caller must then stop
+   * the node, reopen the store (which salvages it), and start a new node.
    */
   readonly onStoreCorrupt: () => void;
 }
@@ -61,25 +61,25 @@ interface Collaborators {
 }
 
 export interface Repair {
-  /** Compares this store with others now. */
+  /** Compares this store with other stores on demand. */
   readonly comparison: ComparisonService & Pick<StoreComparison, 'takeRegistersOf'>;
   readonly refills: RefillService;
-  /** The comparisons that are owed, because the last writes of a lost disk spread in no other way. */
+  /** The pending comparisons, which are the only way in which the last writes of a lost disk propagate. */
   readonly pending: Pick<PendingComparisons, 'onStoreReplaced' | 'hasAny' | 'pendingStores'>;
-  /** Tells when this store has all surviving writes of a retired one. */
+  /** Detects when this store has all surviving writes of a retired store. */
   readonly retirements: Pick<RetirementComparisons, 'hasAllOf'>;
   /** Lets the remaining stores agree on how many writes of a lost disk they have. */
   readonly lostClaims: Pick<ClaimsOfLostStores, 'comparedAt'>;
   readonly corruptRecords: Pick<CorruptRecords, 'onCorrupt'>;
   readonly corruptStore: Pick<CorruptStore, 'beginBootstrap'>;
-  /** At the start: makes the next backup a full copy if the store has repaired itself. */
+  /** At startup: makes the next backup a full copy if the store has repaired itself. */
   backUpRepairedStore(): Promise<void>;
-  /** In a bootstrap: compares the eventual namespaces with each live store. */
+  /** During a bootstrap: compares the eventual namespaces with each live store. */
   compareInBootstrap(): Promise<void>;
-  /** In a bootstrap: notes the strong keys whose majority is lost. */
+  /** During a bootstrap: records the strong keys whose majority is lost. */
   recordLostMajority(): Promise<void>;
   readonly calls: CallHandlers<typeof ABSENT | typeof DIGESTS>;
-  /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
+  /** `wiring/background-tasks.ts` describes and orders these tasks. */
   readonly tasks: Readonly<
     Record<'corruptFiles' | 'comparisons' | 'retirements' | 'corruptRecords' | 'scannedSizes' | 'scan', BackgroundTask>
   >;

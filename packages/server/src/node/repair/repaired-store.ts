@@ -4,8 +4,8 @@ import type { NodeContext } from '../store/context.ts';
 import { untracedRemoval } from '../store/metadata/removed-summaries.ts';
 
 /**
- * If the store has put wrong rows right when it opened, this makes the next backup a full copy, since the last one may lack rows or have removed
- * ones. On a full disk that is left to the next start.
+ * If the store repaired incorrect rows when it opened, makes the next backup a full copy, since the last backup may
+ * lack rows or contain rows that were removed. On a full disk, that is left to the next start.
  */
 export async function backUpRepairedStore({
   store,

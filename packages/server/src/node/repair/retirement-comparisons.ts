@@ -17,9 +17,9 @@ interface ComparisonStart {
 }
 
 /**
- * Tracks the anti-entropy comparisons that a retirement requires. The retired store's last writes may have reached only some replicas, and
- * no stream brings them to the others. A comparison with each surviving replica does. What this store lacks after that is lost, so
- * sessions stop waiting for it.
+ * Tracks the anti-entropy comparisons that a retirement requires. The retired store's last writes may have reached
+ * only some replicas, and no stream delivers them to the others. A comparison with each surviving replica does. Any
+ * write that this store lacks after that is lost, so sessions stop waiting for it.
  */
 export class RetirementComparisons {
   readonly #context: Dependencies;
@@ -33,7 +33,7 @@ export class RetirementComparisons {
   /** Whether this store has every surviving write of the retired disk `id`, for keys whose replicas are all among `matters`. */
   hasAllOf(id: StoreId, matters: (store: StoreName) => boolean): boolean {
     const { bootstrap, catalog } = this.#context;
-    // An id that the retirement does not list may belong to the store after a return of which this node has not heard yet.
+    // An id that the retirement does not list may be the store's new id, after a return that this node has not learned of yet.
     const retired = catalog.layout.away().find(({ ids }) => ids.includes(id));
     if (!retired || !catalog.layout.isRetiredAndAway(storeNameOf(id)) || !bootstrap.isBootstrapped()) return false;
     return !this.#uncompared(retired.since).some(matters);
@@ -69,7 +69,7 @@ export class RetirementComparisons {
     }
   }
 
-  /** The layout version of the latest retirement whose store is still away, or 0. */
+  /** The layout version of the latest retirement whose store has not returned, or 0. */
   #version(): number {
     return Math.max(0, ...this.#context.catalog.layout.away().map(({ since }) => since));
   }
@@ -85,7 +85,7 @@ export class RetirementComparisons {
     return this.#survivors().filter((name) => !isComparedSince(compared, name, version));
   }
 
-  /** A peer that still reaches a retired store may get more of its writes after the comparison. */
+  /** A peer that can still reach a retired store may receive more of its writes after the comparison. */
   #wouldCount(other: StoreName): boolean {
     const { bootstrap, catalog, peers } = this.#context;
     const unreachable = peers.ofStore(other)?.layout?.unreachable;

@@ -8,7 +8,10 @@ type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'local
 /** A store without other commits syncs its deferred claims after this time. Only background work of other stores waits for them. */
 export const DEFERRED_MS_MAX = 5_000;
 
-/** Decides which replication batches need no commit of their own, and when their claims must be saved (`DeferredClaims`). */
+/**
+ * Saves disk syncs by deferring claims (replication watermarks): decides which replication batches need
+ * no commit of their own, and when their claims must be saved (`DeferredClaims`).
+ */
 export class ClaimDeferral {
   readonly #context: Dependencies;
   #isSaving = false;
@@ -29,7 +32,10 @@ export class ClaimDeferral {
     return localStore.deferredClaims.defer(origin, from, upTo, clock.monotonicMs());
   }
 
-  /** A store that comes back with an older disk learns that from its peers' claims about it. So they are saved as soon as it goes away. */
+  /**
+   * A store that comes back with an older disk detects that from its peers' claims about it. So those
+   * claims are saved as soon as the store goes down.
+   */
   onDown({ storeId }: Peer): void {
     if (this.#context.localStore.deferredClaims.waiting().some(([origin]) => origin === storeId)) this.save();
   }
@@ -46,7 +52,7 @@ export class ClaimDeferral {
       this.save();
   }
 
-  /** Commits all deferred claims. `LocalStore` reports a failure, and a later tick tries again. */
+  /** Commits all deferred claims. `LocalStore` reports a failure, and a later tick retries. */
   save(): void {
     const { clock, localStore } = this.#context;
     const { deferredClaims } = localStore;

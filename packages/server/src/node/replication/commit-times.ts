@@ -7,13 +7,16 @@ import { isReadable } from '@meridian/core/replication/stored-record';
 
 const CHECKPOINTS_MAX = 2048;
 
-/** When the first of these records was last written, by the cluster's clock. A register does not tell: a read can write its row again. */
+/**
+ * When the first of these records was last written, by the cluster clock. Registers are skipped,
+ * because a read can rewrite a register's row.
+ */
 export function firstWrittenAtMs(rows: RowEntries): number | undefined {
   const first = rows.find(([, row]) => !isRegisterBytes(row) && isReadable(row));
   return first && lastTimeOf(decodeRecord(first[ROW_FIELD.bytes]));
 }
 
-/** Remembers roughly when sequences were committed, in bounded memory. Replication lag is computed from it. */
+/** Tracks roughly when sequences were committed, in bounded memory. Replication lag is computed from it. */
 export class CommitTimes {
   #checkpoints: { readonly upTo: Sequence; readonly atMs: number }[];
 

@@ -29,13 +29,16 @@ export type ExpandDependencies = Pick<
   'bootstrap' | 'cacheLimits' | 'calls' | 'catalog' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self'
 >;
 
-/** How long a base that should be on its way is waited for while no other arrives. Then the whole row is fetched. */
+/** How long to wait for a delta's base that should be in flight, while no other base arrives. After that, the whole row is fetched. */
 const WAIT_MS_MAX = 15_000;
-/** The pauses between two looks. A neighbour usually has a row one sync after this node has heard of it. */
+/**
+ * The pauses between two attempts to find a base. A neighbour (another store in this region) usually
+ * has a row one disk sync after this node has received its delta.
+ */
 const PAUSE_MS = { min: 2, max: 250 };
-/** A neighbour that has not brought a row in time is not waited for again for this long. Its disk may be full. */
+/** A neighbour that failed to supply a row in time is not waited for again for this long. Its disk may be full. */
 const DISTRUST_MS = 60_000;
-/** The limits of one call for rows. */
+/** The limits of one call that fetches rows. */
 const FETCH_MAX = { keys: 1_000, bytes: 1024 * 1024 };
 
 /** The stream that the batches belong to. */
@@ -48,10 +51,10 @@ export interface SourceStream extends StreamName {
 /** A row of a batch. */
 interface Row {
   readonly key: RecordKey;
-  /** The end of its batch. */
+  /** The last sequence of the row's batch. */
   readonly upTo: Sequence;
   readonly sent: Uint8Array;
-  /** The row of the same key that came before it. */
+  /** The previous row with the same key. */
   readonly earlier: Row | undefined;
   /** See `deltaRows`. */
   readonly isAtNeighbour: boolean;
@@ -64,9 +67,10 @@ export function hasDeltas(batch: ReplicationBatch): boolean {
 }
 
 /**
- * Makes rows whole again that `shorten-rows.ts` has sent as deltas. It looks for a base in what the stream has brought, in this store, and at a
- * neighbour. The hash in a delta proves that the result is the very row that the origin meant, so nothing that is merged depends on a guess.
- * Where no base fits, it fetches the origin's present row, which has all writes of the one that was meant.
+ * Reconstructs the rows that `shorten-rows.ts` has sent as deltas. It searches for a delta's base in the rows that
+ * the stream has delivered, in this store, and at a neighbour in this region. The hash in a delta proves that the
+ * result is exactly the row that the origin sent, so a wrong base can never be merged.
+ * If no base matches, it fetches the origin's current row, which includes all writes of the row that was sent.
  */
 export class RowExpander {
   readonly #context: ExpandDependencies;
@@ -79,8 +83,9 @@ export class RowExpander {
   }
 
   /**
-   * Returns the same batches with whole rows, or `undefined` if the origin has removed one of them since. The stream must then be requested
-   * again. @throws CallFailed, MeridianError
+   * Returns the same batches with whole rows, or `undefined` if the origin has removed one of the rows
+   * since. The stream must then be requested again.
+   * @throws CallFailed, MeridianError
    */
   async expand(source: SourceStream, batches: readonly ReplicationBatch[]): Promise<ReplicationBatch[] | undefined> {
     const latest = new Map<RecordKey, Row>();
@@ -114,7 +119,7 @@ export class RowExpander {
     }
   }
 
-  /** Tries the bases that there are now. Returns the rows for which one may still come, and the neighbours that they wait for. */
+  /** Tries the bases that are currently available. Returns the rows whose base may still arrive, and the neighbours that they wait for. */
   async #tryBases(
     source: SourceStream,
     open: readonly Row[],
@@ -133,7 +138,7 @@ export class RowExpander {
     const accepted = left.filter(
       ({ key, isAtNeighbour }) => isAcceptArriving && !isAtNeighbour && isStrong(catalog, key),
     );
-    // The large request that is arriving may be for another key. So wait for it only if fetching these rows would cost much.
+    // The large request that is arriving may be for another key. So wait for it only if fetching these rows would be expensive.
     const acceptedBytes = accepted.reduce((sum, { sent }) => sum + lengthAfter(sent), 0);
     const awaited = new Set(acceptedBytes >= LARGE_BYTES ? accepted : []);
     const neighbours: Peer[] = [];
@@ -147,7 +152,7 @@ export class RowExpander {
       for (const row of late) awaited.add(row);
       if (late.length > 0) neighbours.push(peer);
     }
-    // A row may build on the one before it, which a neighbour has only now supplied, or is still waited for.
+    // A row may be based on the previous row, which a neighbour has only just supplied, or which is still awaited.
     for (const row of left) {
       this.#apply(row, row.earlier?.whole);
       if (row.earlier && awaited.has(row.earlier)) awaited.add(row);
@@ -158,7 +163,7 @@ export class RowExpander {
   #expandChange(source: SourceStream, row: Row, own: Uint8Array | undefined): void {
     const { key, sequence } = row;
     const last = this.#received.get(source, key);
-    // A record that was fetched has the writes of those that were on their way meanwhile.
+    // A record that was fetched already includes the writes of the rows that were in flight meanwhile.
     if (last && last.sequence >= sequence) row.whole = last.row;
     this.#apply(row, last?.row, row.earlier?.whole, own);
     if (row.whole) this.#received.keepIfNewer(source, key, { row: row.whole, sequence });
@@ -187,7 +192,7 @@ export class RowExpander {
     return gateway === undefined || gateway === self.store ? undefined : peers.ofStore(gateway);
   }
 
-  /** Whether the origin's stream to the neighbour may still bring it the row. */
+  /** Whether the origin's stream to the neighbour may still deliver the row there. */
   #mayGet(neighbour: Peer, { storeId, isBootstrap }: SourceStream, { upTo }: Row): boolean {
     const isTrusted = (this.#distrustedUntilMs.get(neighbour) ?? 0) <= this.#context.clock.monotonicMs();
     const isCutOff = neighbour.layout?.unreachable.includes(storeNameOf(storeId));
@@ -213,7 +218,7 @@ function isStrong(catalog: NodeContext['catalog'], key: RecordKey): boolean {
   return typeof namespace === 'object' && namespace.mode === 'strong';
 }
 
-/** Whether it is a changed record from an origin that keeps `StreamBases`. */
+/** Whether the row is a changed record from an origin that keeps `StreamBases`. */
 function isChange({ isAtNeighbour, sequence }: Row): boolean {
   return !isAtNeighbour && sequence > 0;
 }
@@ -243,12 +248,12 @@ function rowsIn(batch: ReplicationBatch, latest: Map<RecordKey, Row>): Row[] {
   });
 }
 
-/** Whether a neighbour's row is older than the one that was meant. If it is newer, waiting for it would be in vain. */
+/** Whether a neighbour's row is older than the row that the origin sent. If it is newer, waiting for the neighbour is pointless. */
 function isBefore(theirs: Uint8Array | undefined, origin: StoreId, { sequence }: Row): boolean {
   return theirs === undefined || (!isRegisterBytes(theirs) && lastWriteIn(theirs, origin) < sequence);
 }
 
-/** Each key once. */
+/** Splits the rows' distinct keys into groups, one per fetch call. */
 function chunksOf(rows: readonly Row[]): Generator<readonly RecordKey[]> {
   const deltas = new Map(rows.map(({ key, sent }) => [key, sent]));
   return groupsOf(deltas.keys(), FETCH_MAX.keys, FETCH_MAX.bytes, (key) => lengthAfter(deltas.get(key) as Uint8Array));

@@ -13,8 +13,8 @@ type Dependencies = Pick<NodeContext, 'calls' | 'hashes' | 'localStore' | 'peers
 const NO_ROW = new Uint8Array(0);
 
 /**
- * Fetches a peer's records as deltas on those of this store. Any of them may be missing from the result. `stream` is the number of the
- * peer's stream that waits for them. Without one, only those are fetched that differ little.
+ * Fetches a peer's records as deltas against this store's records. Any record may be missing from the result. `stream` is the
+ * number of the peer's stream that is waiting for the records. Without a stream, only records that differ slightly are fetched.
  * @throws CallFailed, MeridianError
  */
 export async function fetchDifferences(
@@ -39,7 +39,10 @@ export async function fetchDifferences(
   });
 }
 
-/** The answer to such a call, from the rows that this store has of its keys. @throws MalformedBytes */
+/**
+ * Builds the response to a `fetchDifferences` call, from this store's rows for the requested keys.
+ * @throws MalformedBytes
+ */
 export function differencesOf(
   { hashes }: Pick<NodeContext, 'hashes'>,
   keys: readonly RecordKey[],

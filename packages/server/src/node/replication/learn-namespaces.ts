@@ -10,8 +10,8 @@ import type { RowToMerge } from '../store/rows/merge-rows.ts';
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'localStore' | 'peers'>;
 
 /**
- * The longest timeout for fetching namespace definitions. The answer queues behind the peer's replication batches, so this is longer than a
- * full flow-control window of batches takes on the slowest usable link.
+ * The maximum timeout for fetching namespace definitions. The response queues behind the peer's replication batches, so
+ * this is longer than a full flow-control window of batches takes on the slowest usable link.
  */
 const FETCH_TIMEOUT_MS_MAX = 16_000;
 
@@ -39,8 +39,8 @@ export async function learnNamespaces(
 }
 
 /**
- * Fetches records from a node, and retries with a doubled timeout. The answer queues behind all batches that the node has already sent, so
- * it can be slow. Giving up early would force the node to resend the batches that are waiting here.
+ * Fetches records from a node, and retries with a doubled timeout. The response queues behind all batches that the node has
+ * already sent, so it can be slow. Giving up early would force the node to resend the batches that are waiting here.
  */
 async function fetchRecords(
   { calls, peers }: Dependencies,

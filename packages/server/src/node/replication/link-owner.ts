@@ -6,24 +6,26 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = Pick<NodeContext, 'clock' | 'bootstrap' | 'hashes' | 'peers' | 'self' | 'store'>;
 
 /**
- * How long replication from a peer may stall before all nodes that share this store step in. Normally only one of them replicates from that
- * peer. After this time, each that can reach the peer does.
+ * How long replication from a peer may stall before all nodes that share this store take over. Normally only one of
+ * them replicates from that peer. After this time, every node that can reach the peer does.
  */
 const STALL_MS = 5_000;
-/** The same while the peer's link to one of these nodes is full. A large row is probably crossing, and a second copy would slow it down. */
+/**
+ * The stall limit while the peer's link to one of these nodes is saturated. A large row is probably in
+ * transit, and a second copy would slow it down.
+ */
 const FULL_LINK_STALL_MS = 30_000;
-/** A peer reports for how long its link has been full in whole seconds, and only with its next ping. */
+/** A peer reports how long its link has been saturated in whole seconds, and only with its next ping. */
 const REPORT_LAG_MS = 2_000;
 
 /**
- * Divides work among the nodes that share one store: which node replicates from which other store (the origin), and which node runs a
- * background task for all of them.
- *
- * There is no election and no lease. Each node hashes the names of the live nodes, so all pick the same owner, and another node takes over
- * as soon as the owner counts as dead. If two nodes disagree about who is alive, both may replicate from the same origin. That wastes
- * messages but is safe, because stream positions are committed with the data, and batches after a gap are dropped.
- *
- * There are two exceptions: every node steps in when a stream stands still, and during a bootstrap one node reads all origins.
+ * Divides work among the nodes that share one store: which node replicates from which other store (the
+ * origin), and which node runs a background task for all of them.
+ * There is no election and no lease. Each node hashes the names of the live nodes, so all pick the same owner,
+ * and another node takes over as soon as the owner counts as dead. If two nodes disagree about which nodes are
+ * alive, both may replicate from the same origin. That wastes messages but is safe, because stream positions are
+ * committed with the data, and batches after a gap are dropped.
+ * There are two exceptions: every node replicates a stream that has stalled, and during a bootstrap one node reads all origins.
  */
 export class LinkOwner {
   readonly #context: Dependencies;
@@ -83,7 +85,10 @@ export class LinkOwner {
     return false;
   }
 
-  /** Only a link that has been full all the time explains a standstill. One that carries nothing fills up too, but is soon connected anew. */
+  /**
+   * Only a link that has been saturated the whole time explains a stall. A link that carries nothing
+   * also fills up, but is soon reconnected.
+   */
   #isTooLong(origin: StoreName, stillMs: number): boolean {
     if (stillMs <= STALL_MS) return false;
     const { peers } = this.#context;

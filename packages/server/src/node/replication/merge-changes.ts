@@ -30,7 +30,7 @@ interface Receiver {
   /** Whether this store's bootstrap is in its last step, which removes the records that the peers have garbage-collected. */
   readonly isBootstrapEnding: boolean;
   readonly isHeldHere: (key: RecordKey) => boolean;
-  /** Whether a change of the layout is still copying this key to this store. If so, this store's claims say nothing about the key. */
+  /** Whether a layout change is still copying this key to this store. If so, this store's claims do not cover the key. */
   readonly isArriving: (key: RecordKey) => boolean;
   /**
    * The writes that the sending store made under earlier store ids and that this store lacks: each such id with its last sequence. A normal
@@ -134,7 +134,7 @@ function positionsAfter(
   return positions;
 }
 
-/** The same view with only the records at these places. */
+/** The same view, restricted to the records at these indexes. */
 function viewOfRows(view: UpdateView, places: readonly number[]): MergeView {
   return {
     store: view.store,

@@ -11,14 +11,14 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'store'>;
 
 const PAGE_MAX = { rowsMax: 256, bytesMax: LARGE_BYTES };
-/** A round ends after the page with which it has read or found so much. There is at most one in each tick. */
+/** The limits of one round. A round ends after the page in which it reaches any of them. There is at most one round per tick. */
 const ROUND_MAX = { pages: 64, readBytes: 16 * 1024 * 1024, smallBytes: 4 * LARGE_BYTES };
 
 /**
- * Brings a follower the small writes that wait behind a large row of its stream. It reads the index of changes a second time, so unlike
- * `SendAhead` it misses none. Of a large record it sends only the key, and the follower fetches the change if that is small.
- *
- * The stream still brings all of them, so whatever fails here is not tried again.
+ * Avoids head-of-line blocking: sends a follower the small writes that are queued behind a large row of its
+ * stream. It reads the index of changes a second time, so unlike `SendAhead` it misses no write. For a large
+ * record it sends only the key, and the follower fetches the change if that is small.
+ * The stream still delivers all these writes, so failures here are not retried.
  */
 export class Overtaker {
   readonly #context: Dependencies;
@@ -38,7 +38,7 @@ export class Overtaker {
     if (this.#readTo === from) this.#readTo = upTo;
   }
 
-  /** `heldUpAt` is the follower's cursor while a large row is on its way. A row that crosses between two ticks is not overtaken. */
+  /** `heldUpAt` is the follower's cursor while a large row is in flight. A row that is delivered between two ticks is not overtaken. */
   onTick(heldUpAt: Sequence | undefined): void {
     const isStuck = heldUpAt !== undefined && heldUpAt === this.#heldUpAt;
     this.#heldUpAt = heldUpAt;

@@ -45,8 +45,8 @@ interface Origin {
   inboxBytes: number;
   isMerging: boolean;
   /**
-   * The claims that the sending store had when this node began to replicate from it. This store may adopt them once it has merged all of
-   * the sender's records, because it then has the writes that they cover.
+   * The claims that the sending store had when this node started to replicate from it. This store may adopt them once
+   * it has merged all of the sender's records, because it then has the writes that they cover.
    */
   readonly claims: VersionVector;
   /** The number of the last request for a stream. Batches of earlier requests are dropped. */
@@ -130,8 +130,8 @@ export class StreamReceiver {
   }
 
   /**
-   * Starts to replicate from a peer, after its handshake. Where several nodes share a store, only one node on each side handles the stream.
-   * So this does nothing unless both this node and `peer` are those nodes.
+   * Starts to replicate from a peer, after its hello message. Where several nodes share a store, only one node on each
+   * side handles the stream. So this does nothing unless both this node and `peer` are those nodes.
    */
   follow(peer: Peer): void {
     if (
@@ -156,8 +156,9 @@ export class StreamReceiver {
         inbox: [],
         inboxBytes: 0,
         isMerging: false,
-        // A bootstrap adopts the claims that a peer had before its records were read. If this node read the peer and then restarted in
-        // mid-bootstrap, those claims are forgotten. Adopt none then, because the peer's present claims may cover unread writes.
+        // A bootstrap adopts the claims that a peer had before its records were read. If this node read the peer and then
+        // restarted in mid-bootstrap, those claims are lost. Adopt none then, because the peer's current claims may cover unread
+        // writes.
         claims:
           this.#context.store.positions.get(peer.storeId)?.isFilled && !this.#context.bootstrap.isBootstrapped()
             ? EMPTY_VECTOR
@@ -180,8 +181,9 @@ export class StreamReceiver {
   }
 
   /**
-   * Starts and stops streams so that this node replicates from exactly the stores that it is responsible for. It runs on every tick,
-   * because responsibility changes when nodes that share this store start or stop, and because a peer's handshake may have been lost.
+   * Starts and stops streams so that this node replicates from exactly the stores that it is responsible
+   * for. It runs on every tick, because responsibility changes when nodes that share this store start or
+   * stop, and because a peer's hello may have been lost.
    */
   #updateOrigins(): void {
     // If the store's bootstrap was complete at the last tick and no longer is, another node that shares the store has begun a new
@@ -199,14 +201,14 @@ export class StreamReceiver {
 
   /** Requests all replication streams again. Call it after the replication positions were reset, or after this store got a new id. */
   followAllAgain(): void {
-    // Keep the next tick from noticing the same new bootstrap and restarting the streams a second time. That would lose the claims of the
-    // peers that have been read by then, which this store adopts at the end of the bootstrap.
+    // Prevent the next tick from detecting the same new bootstrap and restarting the streams a second time. That would lose the
+    // claims of the peers that have been read by then, which this store adopts at the end of the bootstrap.
     this.#wasBootstrapped = this.#context.bootstrap.isBootstrapped();
     this.#origins.clear();
     for (const peer of this.#context.peers.all()) if (peer.isUp) this.follow(peer);
   }
 
-  /** The claims about other stores that this store may take over from the origins that it has read completely. */
+  /** The claims about other stores that this store may adopt from the origins that it has read completely. */
   inheritedClaims(): VersionVector {
     const read = [...this.#origins.values()]
       .filter(({ storeId }) => this.#context.store.positions.get(storeId)?.isFilled)
@@ -241,7 +243,7 @@ export class StreamReceiver {
       send();
       return;
     }
-    // Send the request only once `noteSource` has recorded on disk whether the origin is itself fully bootstrapped. If that write fails,
+    // Send the request only once `recordSource` has recorded on disk whether the origin is itself fully bootstrapped. If that write fails,
     // `onTick` requests the stream again.
     const sent = recorded.then(() => this.#isFollowed(origin) && origin.stream === stream && send());
     inBackground(log, 'noting which store is read', sent);
@@ -287,11 +289,11 @@ export class StreamReceiver {
   }
 
   /**
-   * Recovers from a lost batch that no later batch reveals. If a peer has newer writes and has sent none for `STREAM_STALL_MS`, its stream
-   * is requested again.
-   *
-   * A batch that is merely slow must not count as lost, or it would be requested again and again, and dropped each time it arrives. So a
-   * stream moves as long as its sender says that batches are on their way. The silence is measured only up to its last answer to a ping.
+   * Recovers from a lost batch that no later batch reveals. If a peer has newer writes and has sent none
+   * for `STREAM_STALL_MS`, its stream is requested again.
+   * A batch that is merely slow must not count as lost, or it would be requested repeatedly, and dropped
+   * each time it arrives. So a stream counts as progressing while its sender reports batches in flight. The
+   * silence is measured only up to the sender's last response to a ping.
    */
   onTick(): void {
     this.#updateOrigins();
@@ -349,9 +351,9 @@ export class StreamReceiver {
         origin.isMerging = false;
         origin.inbox = [];
         origin.inboxBytes = 0;
-        // No retry is needed here: `onTick` requests the stream again, and by then the disk may have room or the peer may answer.
+        // No retry is needed here: `onTick` requests the stream again, and by then the disk may have room or the peer may respond.
         const { log, status } = this.#context;
-        // While the store refuses all writes, every batch fails. That failure has been logged once already, so do not repeat it.
+        // While the store rejects all writes, every batch fails. That failure has been logged once already, so do not repeat it.
         if (status.isStoreWritable)
           log.warn(
             { event: 'replication.merge_failed', peer: origin.node, reason: (error as Error).message },
@@ -399,10 +401,10 @@ export class StreamReceiver {
     }
   }
 
-  /** Expands all waiting batches at once, so that rows which have to be fetched share one round trip. */
+  /** Expands the deltas of all waiting batches together, so that rows which have to be fetched share one round trip. */
   async #expandInbox(origin: Origin): Promise<void> {
     const { node, storeId, stream } = origin;
-    // A stream that began as a bootstrap goes on as an ordinary one.
+    // A stream that started as a bootstrap continues as an ordinary stream.
     const isBootstrap = origin.isBootstrap && !this.#context.store.positions.get(storeId)?.isFilled;
     const isCurrent = (): boolean => this.#isFollowed(origin) && origin.stream === stream;
     const sent = [...origin.inbox];
@@ -417,12 +419,12 @@ export class StreamReceiver {
   }
 
   /**
-   * Whether to skip a streamed record because it could bring a deleted value back. That risk exists if a change of the layout is moving the
-   * key to this store, and the sender is still bootstrapping. Such a sender may hold values that the other stores have garbage-collected.
-   * This store cannot recognize them as old, because its claims do not cover a key that is new to it. `Arrivals` copies the key later.
-   *
-   * Nothing is skipped while this store is bootstrapping too. Two such stores may each finish without reading the other again, so a skipped
-   * record might never arrive.
+   * Whether to skip a streamed record because it could resurrect a deleted value. That risk exists if a layout
+   * change is moving the key to this store, and the sender is still bootstrapping. Such a sender may hold values
+   * that the other stores have garbage-collected. This store cannot recognize them as old, because its claims do
+   * not cover a key that is new to it. `Arrivals` copies the key later.
+   * Nothing is skipped while this store is bootstrapping too. Two such stores may each finish without
+   * reading the other again, so a skipped record might never arrive.
    */
   #isCopiedLater({ node }: Origin, key: RecordKey): boolean {
     const { catalog, peers, bootstrap } = this.#context;
@@ -453,9 +455,9 @@ export class StreamReceiver {
 }
 
 /**
- * Where to resume a stream of all records. A fully bootstrapped store needs such a stream to get the writes that the sender made under
- * earlier store ids. The cursor on disk is of no use here, because it tracks only the writes of the sender's current id. So the progress is
- * kept in memory, and the stream starts over after a restart.
+ * Where to resume a stream of all records. A fully bootstrapped store needs such a stream to get the writes that the sender
+ * made under earlier store ids. The cursor on disk cannot be used here, because it tracks only the writes of the sender's
+ * current id. So the progress is kept in memory, and the stream starts over after a restart.
  */
 function allReadTo({ isBootstrap, mergedTo }: Origin): Sequence {
   return isBootstrap ? mergedTo : NO_SEQUENCE;

@@ -16,7 +16,7 @@ import { StreamSender } from './sender.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  // The store, and what it may lack.
+  // The store, and the state that tracks which data it may be missing.
   | (
       | 'appliedSequences'
       | 'bootstrap'
@@ -28,7 +28,7 @@ type Dependencies = Pick<
       | 'store'
       | 'valueCompressor'
     )
-  // The other replicas, and the ways to them.
+  // The other replicas, and the connections to them.
   | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'links' | 'calls' | 'sharedCalls')
   // The process.
   | ('clock' | 'clusterClock' | 'cacheLimits' | 'hashes' | 'log' | 'metrics')
@@ -39,7 +39,7 @@ interface Collaborators {
   readonly limits: StreamLimits | undefined;
   readonly gate: WriteGate;
   readonly knownStores: Strong['knownStores'];
-  /** Called when a peer must be told this store's id again. */
+  /** Called when this store's id must be sent to a peer again. */
   readonly sendHello: (peer: Peer) => void;
 }
 
@@ -54,7 +54,7 @@ export interface Replication {
   >;
 }
 
-/** Builds the replication streams, and the check of this store's id, on which they depend. */
+/** Builds the replication streams, and the check of this store's id that they depend on. */
 export function buildReplication(context: Dependencies, collaborators: Collaborators): Replication {
   const { peers, store, status } = context;
   const { random, limits = STREAM_LIMITS, gate, knownStores, sendHello } = collaborators;

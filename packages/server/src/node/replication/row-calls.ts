@@ -18,7 +18,7 @@ type Dependencies = Pick<
   'appliedSequences' | 'calls' | 'catalog' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'store'
 >;
 
-/** Answers the calls by which peers give and take single rows outside the streams, and ask for the latest commit of a shared store. */
+/** Handles the calls by which peers push and fetch single rows outside the streams, and request the latest commit of a shared store. */
 export function rowCalls(
   context: Dependencies,
   sender: Pick<StreamSender, 'onFetched'>,
@@ -61,7 +61,7 @@ async function read(
   const found = await context.localStore.readAllBytes(keys);
   const rows = keys.flatMap((key, at) => {
     const bytes = found[at];
-    // Leave out a damaged record, because the caller would fail to decode it.
+    // Omit a corrupt record, because the caller would fail to decode it.
     return bytes && isReadable(bytes) ? [[key, bytes] as const] : [];
   });
   const held = extraOf(request, EXTRA.held, heldRows);

@@ -1,4 +1,4 @@
-// What both ends of a stream must agree on when a row is sent as a delta.
+// The rules that both ends of a replication stream must agree on when a row is sent as a delta.
 
 import { compareKeys, type RecordKey, type RegionName, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -10,8 +10,8 @@ import { bytesOf } from '../store/rows/recent-values.ts';
 type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'peers' | 'self'>;
 
 /**
- * The part of a row that a delta builds on. Of a register that is the accepted value, because the ballots around it differ between replicas.
- * It is `undefined` if the row has none, or is damaged.
+ * The part of a row that serves as a delta's base. For a register that is the accepted value, because the ballots
+ * around it differ between replicas. `undefined` if the row has no accepted value, or is corrupt.
  */
 export function baseIn(row: Uint8Array): Uint8Array | undefined {
   if (!isRegisterBytes(row)) return row;
@@ -29,8 +29,9 @@ export function lastWriteIn(row: Uint8Array, origin: StoreId): number {
 }
 
 /**
- * The replica of a region that gets a key's rows whole from other regions, and from which its neighbours fetch them. The order is the same
- * for all keys. Otherwise two neighbours could each wait for a row in a batch that the other has yet to merge.
+ * A region's gateway for a key: the replica that receives the key's rows whole from other regions, and from
+ * which its neighbours fetch them. The order of preference is the same for all keys. Otherwise two neighbours
+ * could each wait for a row in a batch that the other has yet to merge.
  */
 export function gatewayOf(context: Dependencies, key: RecordKey, region: RegionName): StoreName | undefined {
   const { catalog, peers, self, bootstrap } = context;
@@ -38,7 +39,7 @@ export function gatewayOf(context: Dependencies, key: RecordKey, region: RegionN
   if (replicas.length < 2 || catalog.layout.isChanging) return undefined;
   const isBootstrapped = (store: StoreName): boolean =>
     store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isBootstrapped === true;
-  // Only what a store says of itself is known at both ends.
+  // Use only the health grade that a store reports about itself, because only that is known at both ends.
   const gradeOf = (store: StoreName): number => {
     const { disk, links } = peers.ofStore(store)?.reportedGrades ?? ALL_WELL;
     return store === self.store ? peers.own.grade : Math.max(disk, links);

@@ -7,14 +7,18 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'links'>;
 
-/** What one namespace may send ahead to one follower in a tick. A namespace that writes more is the cause of the backlog, or part of it. */
+/**
+ * How much one namespace may send ahead to one follower per tick. A namespace that writes more is
+ * causing the backlog, or contributing to it.
+ */
 const NAMESPACE_BYTES_MAX = 8 * 1024;
-/** All namespaces together may send this share of what the link carries in a round trip. */
+/** All namespaces together may send this share of the link's bandwidth-delay product. */
 const WINDOW_SHARE_MAX = 0.5;
 
 /**
- * Sends fresh small writes past the backlog of a stream to another region, so that an import into one namespace does not hold back the others. The stream still
- * brings each of them later, and only it moves the follower's claim. Merging a record twice does no harm, and neither does losing it here.
+ * Sends recent small writes ahead of the backlog of a stream to another region, so that an import into one namespace
+ * does not delay the other namespaces. The stream still delivers each write later, and only the stream advances the
+ * follower's claim. Merging a record twice is harmless, and so is losing it here.
  */
 export class SendAhead {
   readonly #context: Dependencies;
@@ -25,12 +29,12 @@ export class SendAhead {
     this.#context = context;
   }
 
-  /** Takes the rows of one commit, and returns whether all were sent. Those of a namespace go together or not at all. */
+  /** Offers the rows of one commit, and returns whether all were sent. A namespace's rows are sent all together or not at all. */
   offer(node: NodeName, rows: readonly StoredRow[]): boolean {
     const { calls, links } = this.#context;
     const spent = this.#spent.get(node) ?? { bytes: 0, byNamespace: new Map<NamespaceId, number>() };
     this.#spent.set(node, spent);
-    // Consensus itself brings registers to their replicas.
+    // Skip registers, because consensus itself delivers them to their replicas.
     const records = rows.filter(({ record }) => !isRegisterBytes(record));
     let unsent = records.length;
     for (const [namespace, ofNamespace] of Map.groupBy(records, ({ key }) => namespaceIdOf(key))) {

@@ -37,21 +37,24 @@ type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'log' | 'placement' | 
   ShortenDependencies;
 
 /**
- * The longest silence towards a follower while this store scans its index of changes and finds nothing to send. After this time the
- * follower gets an empty batch that reports the progress. It is well below `STREAM_STALL_MS`, after which the follower would request the
- * stream again.
+ * The maximum time without a message to a follower while this store scans its index of changes and finds
+ * nothing to send. After this time the follower gets an empty batch that reports the progress. It is well
+ * below `STREAM_STALL_MS`, after which the follower would request the stream again.
  */
 const SILENCE_MS_MAX = 500;
 
-/** Under load, a follower that no write waits for gets one batch in this time, and so syncs its disk once for all of it. */
+/**
+ * The pacing interval. Under load, a follower that no write is waiting for gets one batch per
+ * interval, and so syncs its disk once per interval.
+ */
 const PACE_MS = 5;
 /**
- * The stores of a region divide a stream among them. So the pace to another region is multiplied by its number of stores, up to this time,
- * which keeps the batches as full as with one store.
+ * The stores of a region divide a stream among them. So the pacing interval to another region is multiplied by its
+ * number of stores, up to this limit, which keeps the batches as full as with one store.
  */
 const PACE_MS_MAX = 50;
 
-/** With more followers, the rows of a commit are sorted by their replicas first, so that each follower sees only its own. */
+/** With more followers than this, the rows of a commit are first grouped by replica, so that each follower sees only its own rows. */
 const FEW_FOLLOWERS = 2;
 
 /** A follower that lags by more than this has a backlog, even if it was sent everything. */
@@ -65,7 +68,7 @@ interface SentBatch {
   readonly transfer: Transfer;
 }
 
-/** What this node knows of a follower: a node that reads this store's changes for its own store. */
+/** This node's state for a follower: a node that reads this store's changes for its own store. */
 interface Follower {
   readonly node: NodeName;
   readonly storeName: StoreName;
@@ -87,8 +90,8 @@ interface Follower {
   /** The last sequence of the latest batch that reached the end of the index. Only such a batch advances the follower's claim. */
   wholeTo: Sequence;
   /**
-   * Tells whether the follower is lagging: it is while its claim is below this sequence. This is the end of the latest commit or page of
-   * the index that had a row for the follower.
+   * Determines whether the follower is lagging: it lags while its claim is below this sequence. This is
+   * the end of the latest commit or index page that had a row for the follower.
    */
   wantedTo: Sequence;
   /**
@@ -96,23 +99,23 @@ interface Follower {
    * count, because none of them has to be sent to the follower.
    */
   wantedFrom: Sequence;
-  /** A write from before the start of this node that the follower lacked, and its monotonic time. `CommitTimes` does not know these. */
+  /** A write from before this node started that the follower lacked, and its monotonic time. `CommitTimes` does not cover such writes. */
   oldWrite: { readonly upTo: Sequence; readonly atMs: number } | undefined;
   /** Batches that were sent and not acknowledged, in order. */
   readonly inFlight: SentBatch[];
   inFlightBytes: number;
   /** The end of the latest batch whose deltas stand for large rows. The follower may have to wait for their bases, or fetch the rows. */
   largeDeltasTo: Sequence;
-  /** The end of the latest batch with a large row, whole or not. */
+  /** The end of the latest batch with a large row, whether sent whole or as a delta. */
   largeRowsTo: Sequence;
   readonly overtaker: Overtaker;
   isReading: boolean;
   /** The monotonic time at which the last batch was sent to the follower. */
   sentAtMs: number;
-  /** The rows between `sentTo` and `readTo` that wait for the next batch. They are never more than one batch. */
+  /** The rows between `sentTo` and `readTo` that are buffered for the next batch. They never exceed one batch. */
   held: RowEntries[number][];
   heldBytes: number;
-  /** Whether a timer runs that will send the held rows. */
+  /** Whether a timer is running that will send the buffered rows. */
   isPaced: boolean;
 }
 
@@ -126,14 +129,14 @@ interface Collaborators {
 }
 
 /**
- * The sending side of replication: it streams this store's changes to its followers. A follower that keeps up gets each commit at once, or
- * under load within its pace. A follower that is behind gets batches from the store's index of changes, in the order of their sequences.
- *
+ * The sending side of replication: streams this store's changes to its followers. A follower that keeps
+ * up gets each commit immediately, or under load within its pacing interval. A follower that is behind
+ * gets batches from the store's index of changes, in sequence order.
  * Invariants:
  * - Only durable commits are sent.
- * - Each batch begins where the previous one ended, so the follower can detect a gap.
- * - No batch is sent while a full window of bytes is unacknowledged, or while a whole batch waits for the link.
- * - No changes are queued for a follower that is away, because the index has everything that it will need.
+ * - Each batch starts where the previous one ended, so the follower can detect a gap.
+ * - No batch is sent while a full window of bytes is unacknowledged, or while a whole batch is queued for the link.
+ * - No changes are queued for a disconnected follower, because the index has everything that it will need.
  */
 export class StreamSender {
   readonly #context: Dependencies;
@@ -196,7 +199,7 @@ export class StreamSender {
     return least as Sequence;
   }
 
-  /** Sends the rows that wait for this peer. */
+  /** Immediately sends the rows that are buffered for this peer. */
   hurry({ node }: Pick<Peer, 'node'>): void {
     const follower = this.#followers.get(node);
     if (follower?.held.length && this.#context.status.mayReplicate) this.#send(follower, follower.isWhole);
@@ -258,7 +261,7 @@ export class StreamSender {
     return Math.max(0, this.#context.clock.monotonicMs() - this.#times.after(claim));
   }
 
-  /** A follower asks for the changes after its cursor. */
+  /** Handles a follower's request for the changes after its cursor. */
   onFollow(
     node: NodeName,
     storeName: StoreName,
@@ -349,12 +352,15 @@ export class StreamSender {
     this.#followers.delete(node);
   }
 
-  /** Forgets a node that has left the layout. It will acknowledge nothing more, so its last batches would stay in flight for ever. */
+  /**
+   * Discards the state of a node that has left the layout. It will acknowledge nothing more, so its last
+   * batches would stay in flight forever.
+   */
   onLeft(node: NodeName): void {
     this.#followers.delete(node);
   }
 
-  /** The follower would drop the batches of a stream that has ended, and the next stream would wait behind them. */
+  /** Cancels the unsent batches of a stream that has ended. The follower would drop them, and the next stream would wait behind them. */
   #cancelBatches({ inFlight }: Follower): void {
     for (const { transfer } of inFlight) transfer.cancel();
   }
@@ -439,7 +445,7 @@ export class StreamSender {
     }
   }
 
-  /** The rows of a commit that may have a write of this store, by the stores that hold them. */
+  /** The rows of a commit that may contain a write of this store, grouped by the stores that hold them. */
   #ownRowsByStore({ rows }: StoreCommit): ReadonlyMap<StoreName, readonly StoredRow[]> {
     const { catalog, store } = this.#context;
     const byStore = new Map<StoreName, StoredRow[]>();
@@ -463,18 +469,18 @@ export class StreamSender {
 
   #maySendAhead({ isBootstrap }: Follower): boolean {
     const { catalog, status } = this.#context;
-    // While keys are being copied, only streams know which rows a store may take.
+    // While keys are being copied, only the streams can determine which rows a store may accept.
     return !isBootstrap && !catalog.layout.isChanging && status.mayVote;
   }
 
-  /** The cursor of a follower in another region, while a large row is on its way to it. */
+  /** The cursor of a follower in another region, while a large row is in flight to it. */
   #heldUpAt(follower: Follower): Sequence | undefined {
     const cursor = follower.inFlight[0]?.from;
     if (cursor === undefined || cursor >= follower.largeRowsTo) return undefined;
     return this.#context.links.measuredBytes(follower.node) > 0 && this.#maySendAhead(follower) ? cursor : undefined;
   }
 
-  /** Called when the link to this node has taken some of the stream. */
+  /** Called when the link to `node` has sent some of the stream's queued data. */
   onRoom(node: NodeName): void {
     const follower = this.#followers.get(node);
     if (follower) this.#pump(follower);
@@ -554,7 +560,7 @@ export class StreamSender {
     });
     follower.isReading = false;
     if (this.#isStopped || this.#followers.get(follower.node) !== follower) return;
-    // The transport has refused a batch meanwhile, so this page would leave a gap. The next tick reads again.
+    // The transport has rejected a batch meanwhile, so this page would leave a gap. The next tick reads again.
     if (follower.readTo !== before) return;
     this.#hold(follower, page.rows, page.upTo, page.isComplete);
     if (before < this.#startSequence) this.#recordOldWrite(follower);
@@ -563,12 +569,15 @@ export class StreamSender {
     const isSilent = this.#context.clock.monotonicMs() - follower.sentAtMs >= SILENCE_MS_MAX;
     if (isSilent && follower.sentTo < follower.readTo && this.#hasRoom(follower))
       this.#send(follower, follower.isWhole);
-    // Go on only if the stream has advanced. If the transport refused the batch, rereading the same page in a loop would starve client
-    // requests, so wait for the next tick.
+    // Continue only if the stream has advanced. If the transport rejected the batch, rereading the same
+    // page in a loop would starve client requests, so wait for the next tick.
     if (follower.readTo > before) this.#pump(follower);
   }
 
-  /** A new store lacks all records, so their age would say nothing about its lag. */
+  /**
+   * Records the age of a write from before startup that the follower lacks. Skips a new store: it lacks
+   * all records, so their age does not reflect its lag.
+   */
   #recordOldWrite(follower: Follower): void {
     const wallMs = follower.oldWrite || follower.isBootstrap ? undefined : firstWrittenAtMs(follower.held);
     if (wallMs === undefined) return;
@@ -576,7 +585,9 @@ export class StreamSender {
     follower.oldWrite = { upTo: follower.readTo, atMs: clock.monotonicMs() - (clusterClock.wallMs() - wallMs) };
   }
 
-  /** Adds the rows that the follower needs to its next batch. Without any, a later batch or tick tells it how far the index was read. */
+  /**
+   * Adds the rows that the follower needs to its next batch. If there are none, a later batch or tick reports how far the index was read.
+   */
   #hold(follower: Follower, rows: readonly StoredRow[], upTo: Sequence, isWhole: boolean): void {
     const wanted: RowEntries = rows
       .filter((row) => this.#isWantedBy(follower, row) && !this.#isEcho(follower, row))
@@ -585,7 +596,7 @@ export class StreamSender {
     if (wanted.length > 0) this.#recordWanted(follower, from, upTo);
     const isTooMuch = this.#isFull(follower.held.length + wanted.length, follower.heldBytes + bytes);
     if (isTooMuch && follower.held.length > 0) this.#send(follower, follower.isWhole);
-    // If the transport has refused that batch, these rows are read from the index later.
+    // If the transport has rejected that batch, these rows are read from the index later.
     if (follower.readTo !== from) return;
     follower.readTo = upTo;
     follower.isWhole = isWhole;
@@ -597,7 +608,7 @@ export class StreamSender {
     return rows >= this.#collaborators.limits.batchRowsMax || bytes >= this.#collaborators.limits.batchBytesMax;
   }
 
-  /** After a quiet time the rows leave at once. */
+  /** Sends the buffered rows, at most once per pacing interval. After an idle period they are sent immediately. */
   #sendPaced(follower: Follower): void {
     if (follower.held.length === 0) return;
     const { clock } = this.#context;
@@ -621,8 +632,8 @@ export class StreamSender {
   }
 
   /**
-   * Whether a record is new only by what this store has merged from others. By the time it arrived, an earlier batch would have raised the
-   * follower's claim above this store's writes in it. Small records are not worth the check.
+   * Whether a record is new only because of writes that this store has merged from other stores. By the time it arrived, an
+   * earlier batch would have raised the follower's claim above this store's writes in it. Small records are not worth the check.
    */
   #isEcho({ isBootstrap, wholeTo }: Follower, { record }: StoredRow): boolean {
     if (isBootstrap || record.length < this.#context.links.limits.deltasFromBytes || isRegisterBytes(record))
@@ -641,7 +652,7 @@ export class StreamSender {
     return committed !== undefined && proposerStoreOf(committed.proposer) === this.#context.store.id;
   }
 
-  /** Sends the held rows, which may be none, as the batch that ends where the index has been read to. */
+  /** Sends the buffered rows, which may be none, as the batch that ends at the read position in the index. */
   #send(follower: Follower, isWhole: boolean): void {
     const { held: rows, heldBytes: bytes, readTo: upTo } = follower;
     follower.held = [];
@@ -665,8 +676,8 @@ export class StreamSender {
       'replication',
     );
     if (!transfer) {
-      // The transport refused the batch, so rewind. Nothing is lost: pings tell the follower this store's sequence, and it requests the
-      // stream again from its cursor.
+      // The transport rejected the batch, so rewind. Nothing is lost: pings carry this store's sequence to
+      // the follower, which then requests the stream again from its cursor.
       follower.readTo = follower.sentTo;
       follower.isWhole = false;
       return;

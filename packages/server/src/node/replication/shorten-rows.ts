@@ -18,17 +18,17 @@ interface Stream extends StreamName {
 }
 
 /**
- * Replaces the large rows of a batch for another region by deltas, where the follower should have a base:
- * - A changed record builds on the last one of its key in this stream, or on the one that it has replaced.
- * - A register builds on its own value, which consensus has already brought to the follower.
- * - Any other row builds on itself if a neighbour of the follower gets it whole, or has it already. So it crosses to a region once.
- *
- * `expand-rows.ts` has the other end.
+ * Replaces the large rows of a batch for another region with deltas, where the follower should have a base:
+ * - A changed record is based on its key's last record in this stream, or on the record that it replaced.
+ * - A register is based on its own value, which consensus has already delivered to the follower.
+ * - Any other row is based on itself if a neighbour of the follower (another store in its region)
+ * receives it whole, or already has it. So the row is sent to each region only once.
+ * `expand-rows.ts` is the receiving end.
  */
 export class RowShortener {
   readonly #context: ShortenDependencies;
   readonly #sent: StreamBases;
-  /** The last delta of each row, because most go to several followers. */
+  /** Caches the last delta of each row, because most rows go to several followers. */
   #deltas = new WeakMap<Uint8Array, { readonly earlier: Uint8Array; readonly delta: Uint8Array | undefined }>();
 
   constructor(context: ShortenDependencies) {
@@ -59,13 +59,13 @@ export class RowShortener {
     return deltas.length > 0 ? { rows, deltas } : undefined;
   }
 
-  /** The follower had no base for these records, and has fetched them. The next deltas build on them. */
+  /** The follower had no base for these records, and has fetched them. The next deltas are based on them. */
   onFetched(stream: StreamName, rows: RowEntries): void {
     for (const [key, row] of rows)
       this.#sent.keep(stream, key, { row, sequence: lastWriteIn(row, this.#context.store.id) });
   }
 
-  /** A record that is kept as a base must not keep its own base in memory. */
+  /** Clears the delta cache, because a record that is kept as a base must not keep its own base in memory. */
   onTick(): void {
     this.#deltas = new WeakMap();
   }
@@ -82,7 +82,7 @@ export class RowShortener {
     }
     const delta = this.#deltaOn(sent.row, row);
     if (delta && delta.length < SMALL_BYTES) return delta;
-    // That delta repeats what other stores have written since, which the follower gets from them.
+    // That delta repeats what other stores have written since, which the follower receives from those stores anyway.
     const own = this.#deltaOn(replaced, row);
     return own && 2 * own.length < (delta ?? row).length ? own : (delta ?? own);
   }
@@ -97,7 +97,7 @@ export class RowShortener {
     if (known?.earlier === earlier) return known.delta;
     const base = baseIn(earlier);
     const delta = base && deltaOf(base, row, this.#context.hashes.bytes);
-    // Otherwise each version of a busy key would keep the one before it in memory until the next tick.
+    // Otherwise each version of a hot key would keep the previous version in memory until the next tick.
     this.#deltas.delete(earlier);
     this.#deltas.set(row, { earlier, delta });
     return delta;

@@ -3,10 +3,10 @@ import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { AgedMap } from '../runtime/aged-map.ts';
 import { CACHE_LIMITS } from '../runtime/limits.ts';
 
-/** About what a base takes in memory besides its row. */
+/** The approximate memory use of a base, in addition to its row. */
 const ENTRY_BYTES = 512;
 
-/** A stream, by the node at its other end and the number of its request. */
+/** Identifies a stream by the node at its other end and the number of its request. */
 export interface StreamName {
   readonly node: NodeName;
   readonly stream: number;
@@ -16,13 +16,13 @@ interface Base {
   readonly row: Uint8Array;
   /** The origin's sequence in the record. */
   readonly sequence: number;
-  /** Whether only the origin keeps it, because it has crossed whole. The follower has it in its store, until the key changes there. */
+  /** Whether only the origin caches this base, because it was sent whole. The follower has it in its store, until the key changes there. */
   readonly isOnlyAtOrigin?: boolean;
 }
 
 /**
- * The last record of each key that has crossed a stream, as the base of the next delta. Each end keeps its own. Their stores would not do:
- * while several regions write a key, no two stores hold the same record.
+ * Caches each key's last record that was sent over a stream, as the base of the next delta. Each end keeps its own cache. The
+ * stores cannot serve as bases: while several regions write a key, no two stores hold the same record.
  */
 export class StreamBases {
   readonly #byKey = new AgedMap<RecordKey, readonly (Base & StreamName)[]>();
@@ -37,7 +37,7 @@ export class StreamBases {
     return this.#byKey.get(key)?.find((base) => base.node === node && base.stream === stream);
   }
 
-  /** A fetched record overtakes the batches on their way. Those must not replace it, or the two ends would keep different ones. */
+  /** A fetched record overtakes the batches in flight. Those batches must not replace it, or the two ends would keep different bases. */
   keepIfNewer(name: StreamName, key: RecordKey, base: Base): void {
     if (base.sequence > (this.get(name, key)?.sequence ?? 0)) this.keep(name, key, base);
   }
@@ -45,7 +45,7 @@ export class StreamBases {
   keep({ node, stream }: StreamName, key: RecordKey, base: Base): void {
     const others = this.#byKey.get(key)?.filter((other) => other.node !== node) ?? [];
     const same = others.find(({ row }) => row === base.row || sameBytes(row, base.row));
-    // A view would keep all of its page or message in memory.
+    // Copy a view into a larger buffer, which would keep its whole page or message in memory.
     const row = same?.row ?? (base.row.buffer.byteLength > 2 * base.row.length ? new Uint8Array(base.row) : base.row);
     const bases = [...others, { ...base, row, node, stream }];
     this.forget(key);

@@ -1,3 +1,5 @@
+// Orders a key's replicas by health grade and distance, to choose where a request is sent.
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import { sortFew } from '@meridian/core/base/sort-few';
 import { preferenceList, type Replica } from '@meridian/core/cluster/placement/by-distance';
@@ -5,27 +7,28 @@ import { type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
-/** A replica, and the place of its region among those of the key, from the nearest. */
+/** A replica's health grade, and the rank of its region among the key's regions, nearest first. */
 interface Choice {
   readonly grade: Grade;
   readonly distance: number;
 }
 
-/** The nearest region keeps its place while its replica has no worse grade than `borne`. */
+/** The nearest region stays first as long as its replica's grade is no worse than `tolerated`. */
 export function compareRegions(one: Choice, other: Choice, tolerated: Grade): number {
   return Math.max(tolerated, one.grade) - Math.max(tolerated, other.grade) || one.distance - other.distance;
 }
 
 /**
- * The worst grade that a request bears before it goes to another region, which may lack the latest writes of an eventual key. That does not
- * matter to one that asks a majority. But a counter would give a number twice there, so what needs the decider stays while it can.
+ * The worst health grade that a request tolerates before it goes to another region, which may lack the latest writes of an
+ * eventual key. That does not matter to a request that asks a majority. But a counter would return the same number twice
+ * there, so a request that needs the key's decider stays in its region as long as possible.
  */
 export function gradeToleratedBy({ level, isOrderedWithUpdates, rejectsOverlap }: RequestOptions): Grade {
   if (isOrderedWithUpdates || rejectsOverlap) return VERY_SLOW;
   return level === 'quorum' || level === 'strong' ? WELL : SLOW;
 }
 
-/** The replicas of a key, the best first. A node whose own links are bad gains nothing by leaving its region. */
+/** The replicas of a key, best first. A node whose own links are bad gains nothing by leaving its region. */
 export function replicasByGrade(
   { catalog, peers, self }: Pick<NodeContext, 'catalog' | 'peers' | 'self'>,
   key: RecordKey,
@@ -33,7 +36,7 @@ export function replicasByGrade(
 ): readonly Replica[] {
   const replicas = preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region));
   const gradeOf = ({ store }: Replica): Grade => {
-    // The own store stands here for the other nodes that share it.
+    // For this node's own store, the grade is that of the other nodes that share the store.
     const peer = peers.ofStore(store);
     return peer ? peers.gradeOf(peer) : WELL;
   };

@@ -1,7 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { RequestOptions } from '../service/request.ts';
 
-/** Whether an answer that is at most `stalenessMs` old meets the request's bound. `null` means unknown, which meets no bound. */
+/** Whether a result that is at most `stalenessMs` old meets the request's staleness bound. `null` means unknown, which meets no bound. */
 export function isFreshEnough(stalenessMs: number | null, { maxStalenessMs }: RequestOptions): boolean {
   return maxStalenessMs === undefined || (stalenessMs !== null && stalenessMs <= maxStalenessMs);
 }
@@ -17,8 +17,8 @@ export function tooStale(stalenessMs: number | null, { maxStalenessMs }: Request
 }
 
 /**
- * Refuses a bound on staleness at the levels quorum and strong of an eventual namespace. A read from a majority cannot guarantee any bound,
- * because the majority may lack writes that were made at lower levels, however old those writes are.
+ * Rejects a staleness bound at the levels `quorum` and `strong` of an eventual namespace. A read from a majority cannot guarantee
+ * any bound, because the majority may lack writes that were made at lower levels, however old those writes are.
  * @throws INVALID_PARAMETER
  */
 export function rejectBoundOnMajority({ level, maxStalenessMs }: RequestOptions): void {

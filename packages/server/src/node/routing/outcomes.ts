@@ -17,16 +17,16 @@ export interface Served {
   /** How many sequential rounds of messages to other replicas the request took. */
   readonly rounds: number;
   readonly isByLease?: true | undefined;
-  /** See `RequestOptions.mayGuess`. */
+  /** Set if this was an optimistic read. See `RequestOptions.allowsOptimisticRead`. */
   readonly isGuess?: true | undefined;
 }
 
 export interface ReadOutcome extends Served {
   readonly record: VersionedRecord | undefined;
   /**
-   * Lets a store that is being bootstrapped find out which of its own values are deleted. It names the writes that the answering replica had
-   * merged before the read. If that replica has no record of the key, it must have deleted the values of those writes. Set only in that
-   * case, and only if the replica is itself bootstrapped.
+   * Lets a store that is being bootstrapped determine which of its own values are deleted. It names the writes that the
+   * responding replica had merged before the read. If that replica has no record of the key, it must have deleted the values
+   * of those writes. Set only in that case, and only if the replica is itself bootstrapped.
    */
   readonly mergedBefore?: VersionVector | undefined;
   readonly stalenessMs: number | null;
@@ -34,17 +34,17 @@ export interface ReadOutcome extends Served {
 
 export interface WriteOutcome {
   readonly served: Served;
-  /** The key's record afterwards, if this store has taken the write. */
+  /** The key's record after the write, if this store applied the write. */
   readonly record?: VersionedRecord | undefined;
-  /** The sequence of the write at the store that took it. 0 if nothing was written. */
+  /** The sequence of the write at the store that applied it. 0 if nothing was written. */
   readonly sequence: Sequence;
   /** The context to return to the client: the versions of the key that it has seen, including this write. */
   readonly context: Context;
   /** The counter's value after an increment, as a decimal string. */
   readonly counter?: string | undefined;
   /**
-   * The writes to add to the client's session token if nothing was written, as when a create found a value. They are those of the existing
-   * record. Empty if the write was made.
+   * The writes to add to the client's session token if nothing was written, as when a create found a
+   * value. These are the writes in the existing record. Empty if the write was made.
    */
   readonly seen: SessionToken;
   readonly timeMs: number;

@@ -1,3 +1,5 @@
+// Helpers for reading a key from other replicas: candidate order, the call itself, and hedge delays.
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import { sortFew } from '@meridian/core/base/sort-few';
 import { READ, type ReadResult, readResult } from '@meridian/core/protocol/calls';
@@ -14,7 +16,7 @@ import { replicasByGrade } from './by-grade.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'self' | 'sharedCalls'>;
 
-/** One node for each other live replica, the best first. Stores that are being bootstrapped come last, as they may lack the key. */
+/** One node per other live replica, best first. Stores that are being bootstrapped come last, as they may lack the key. */
 export function liveReplicas(context: Dependencies, key: RecordKey, tolerated: Grade = SLOW): Peer[] {
   const { peers, self } = context;
   const live = replicasByGrade(context, key, tolerated)
@@ -28,7 +30,7 @@ export function hopTo(context: Dependencies, peer: Peer, startedAtMs: number): H
   return { node: peer.node, region: peer.region, round: 1, atMs: 0, ms };
 }
 
-/** Asks another node what its store holds of a key. A read with a token may have to wait there, so it shares no call. */
+/** Reads a key from another node's store. A read with a session token may have to wait there, so it is not batched into a shared call. */
 export function readFromPeer(
   { calls, sharedCalls }: Dependencies,
   peer: Peer,
@@ -46,7 +48,7 @@ export function readFromPeer(
   );
 }
 
-/** How long a peer may take to answer before others are asked too. */
+/** How long a peer may take to respond before other peers are asked too. */
 export function hedgeDelayFor({ rttMs = HEDGE_MS }: Peer): number {
   return 1.5 * rttMs + HEDGE_MS;
 }

@@ -17,11 +17,11 @@ type Dependencies = ClusterView &
   Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'incompleteStores' | 'localStore' | 'lostKeys' | 'sharedCalls'>;
 
 /**
- * Reads of a key from one other replica, in namespaces of both modes. They are hedged: the nearest replica is asked first, and the next one
- * as well if the first fails or is late. The first answer counts.
+ * Reads of a key from one other replica, in namespaces of both modes. They are hedged: the nearest replica is asked
+ * first, and the next one as well if the first fails or is slow. The first response wins.
  */
 
-/** What to read. With a `token`, only a replica that has everything that this session has seen may answer. */
+/** What to read. With a `token`, only a replica that has everything that this session has seen may respond. */
 export interface ReplicaRead {
   readonly key: RecordKey;
   readonly token: SessionToken | null;
@@ -29,13 +29,13 @@ export interface ReplicaRead {
 }
 
 /**
- * How long a read waits for this node's own database before it asks other replicas too. Even a busy database in the same region answers in
- * less time.
+ * How long a read waits for this node's own database before it asks other replicas too. Even a busy
+ * database in the same region responds in less time.
  */
 const STORE_HEDGE_DELAY_MS = 250;
 
 /**
- * Reads a key of which this store is no replica, from the nearest one that is.
+ * Reads a key for which this store is not a replica, from the nearest replica.
  * @throws REPLICA_UNAVAILABLE
  */
 export function readNearest(context: Dependencies, read: ReplicaRead): Promise<ReadOutcome> {
@@ -45,12 +45,12 @@ export function readNearest(context: Dependencies, read: ReplicaRead): Promise<R
 }
 
 /**
- * Reads from the nearest replica that has finished its bootstrap. Returns `undefined` if none answers within half of the remaining time.
- * @throws REPLICA_UNAVAILABLE instead, if this store may have lost the key with a damaged file
+ * Reads from the nearest replica that has finished its bootstrap. Returns `undefined` if none responds within half of the remaining time.
+ * @throws REPLICA_UNAVAILABLE instead, if this store may have lost the key in a corrupt file
  */
 export async function readBootstrapped(context: Dependencies, read: ReplicaRead): Promise<ReadOutcome | undefined> {
-  // Check before the wait whether a damaged file may have held this key. The key may be recovered during the wait, but the caller's local
-  // read would still have missed it.
+  // Check before the wait whether a corrupt file may have held this key. The key may be recovered during
+  // the wait, but the caller's local read would still have missed it.
   const isLost = context.lostKeys.has(read.key);
   const none = () => (isLost ? Promise.reject(lostToCorruption()) : undefined);
   const bootstrapped = liveReplicas(context, read.key).filter(({ isBootstrapped }) => isBootstrapped);
@@ -59,7 +59,7 @@ export async function readBootstrapped(context: Dependencies, read: ReplicaRead)
   return hedged(context, attempts, read.request.deadline.share(1 / 2), noneInTime).catch(none);
 }
 
-/** Reads another replica if `error` says that this store's record of the key is damaged. Any other error is thrown again. */
+/** Reads from another replica if `error` indicates that this store's record of the key is corrupt. Any other error is rethrown. */
 export function readElsewhereIfCorrupt(context: Dependencies, read: ReplicaRead, error: unknown): Promise<ReadOutcome> {
   if (!(error instanceof MalformedBytes)) throw error;
   context.localStore.onCorrupt(read.key);
@@ -69,8 +69,8 @@ export function readElsewhereIfCorrupt(context: Dependencies, read: ReplicaRead,
 }
 
 /**
- * Waits for `here`, a read of this node's store. If that store is a shared database and is slow or down, other replicas are asked as well.
- * `toAnswer` converts a replica's reply to the type of `here`.
+ * Waits for `here`, a read of this node's store. If that store is a shared database and is slow or down, other
+ * replicas are asked as well. `toResult` converts a replica's response to the type of `here`.
  */
 export async function readLocalFirst<Result>(
   context: Dependencies,
@@ -93,7 +93,7 @@ export async function readLocalFirst<Result>(
 
 /**
  * Runs hedged attempts until the deadline, and resolves with the first success.
- * @throws the last refusal of a replica, the error from `late`, or REPLICA_UNAVAILABLE
+ * @throws the last rejection from a replica, the error from `late`, or REPLICA_UNAVAILABLE
  */
 export function hedged<Result>(
   { clock }: Dependencies,

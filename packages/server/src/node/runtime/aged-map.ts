@@ -51,7 +51,7 @@ export class AgedMap<Key, Value extends object> {
     if (entry?.value) entry.value = value;
   }
 
-  /** Removes the entry and gives its value. */
+  /** Removes the entry and returns its value. */
   take(key: Key): Value | undefined {
     const entry = this.#byKey.get(key);
     const value = entry?.value;

@@ -1,4 +1,4 @@
-/** The lifecycle hooks of a part (a component of the node) that works in the background. */
+/** The lifecycle hooks of a node component that works in the background. */
 export interface BackgroundTask {
   start?(): void;
   /** Called every `PING_MS`. */

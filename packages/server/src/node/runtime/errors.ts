@@ -3,7 +3,7 @@ import type { NodeStatus } from '@meridian/core/cluster/node-status';
 import { type Replica, regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import type { Quorum } from '@meridian/core/cluster/placement/quorum';
 
-/** Errors that several parts of a node throw. */
+/** Errors that several components of a node throw. */
 
 export const NOT_READY = 'This store is still checking with its peers whether its disk is out of date.';
 
@@ -22,8 +22,9 @@ export function quorumUnavailable(
 }
 
 /**
- * Builds the end of an error message about missing replicas. That is `outcome`, a sentence that says whether anything was done. If this
- * node's own store is unavailable, a sentence that says so comes first, so that operators do not look for a network fault.
+ * Builds the end of an error message about missing replicas. That is `outcome`, a sentence that says
+ * whether anything was done. If this node's own store is unavailable, a sentence that says so comes
+ * first, so that operators do not search for a network fault.
  */
 export function whyMissing(
   { bootstrap, status }: { readonly bootstrap: { isBootstrapped(): boolean }; readonly status: NodeStatus },
@@ -64,7 +65,7 @@ export function noSourceReached(replicas: readonly Replica[]): MeridianError {
   return new MeridianError('REPLICA_UNAVAILABLE', detail, { missingRegions: regionsOf(replicas) });
 }
 
-/** The error for a peer that asks for a key of which this store is no replica. */
+/** The error for a peer that requests a key for which this store is not a replica. */
 export function noReplicaHere(): MeridianError {
   return new MeridianError('REPLICA_UNAVAILABLE', 'This node holds no replica of the key. Ask another node.');
 }
@@ -100,7 +101,7 @@ export function storeUnreadable(): MeridianError {
   );
 }
 
-/** For work that only this node's store can do, while its database does not answer. */
+/** The error for work that only this node's store can do, while its database does not respond. */
 export function storeUnreachable(): MeridianError {
   return new MeridianError(
     'STORE_UNAVAILABLE',
@@ -108,7 +109,7 @@ export function storeUnreachable(): MeridianError {
   );
 }
 
-/** The refusal of a forwarded write whose `WritePermit` has ended. A sender that still waits asks the next replica. */
+/** The rejection of a forwarded write whose `WritePermit` has expired. A sender that is still waiting tries the next replica. */
 export function permitExpired(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',

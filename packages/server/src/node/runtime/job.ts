@@ -1,3 +1,5 @@
+// Runs a node's background jobs: scheduling, backoff after failures, and status reporting.
+
 import { backoffMs } from '@meridian/core/base/backoff';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
@@ -5,52 +7,57 @@ import type { Log } from '../../ports/log.ts';
 import type { JobStatus } from '../service/jobs.ts';
 import { publicReason } from './public-reason.ts';
 
-/** The usual backoff. It stays short, so that work goes on within seconds when a fault has ended. */
+/** The default backoff. It stays short, so that work resumes within seconds after a fault has ended. */
 const RETRY_MS = { min: 250, max: 4_000 };
-/** A job is behind once it has failed for this long. Unless it sets `behindAfterMs`, the same holds for work that does not end. */
+/**
+ * A job is behind once it has been failing for this long. Unless the job sets `behindAfterMs`, the same limit applies to unfinished work.
+ */
 const BEHIND_MS = 300_000;
-/** The `behindAfterMs` of a job that goes through a whole store in one pass. */
+/** The `behindAfterMs` of a job that processes a whole store in one pass. */
 export const WHOLE_STORE_MS = 6 * 3_600_000;
-/** The cluster refuses work whenever nodes come and go, so that is worth a warning only after so many times in a row. */
+/** The cluster rejects work whenever nodes join or leave, so rejections are logged as warnings only after this many in a row. */
 const REJECTIONS_TO_WARN = 4;
 
-/** What a pass may say about itself. Without any of it, the pass has done all that was due. */
+/** What a pass may report about its outcome. If no field is set, the pass has done all work that was due. */
 export interface PassEnd {
   /** Some work that is due has to wait for a later pass. */
   readonly isUnfinished?: boolean;
-  /** The pass has failed, and has logged that itself. The status shows this text. */
+  /** Set if the pass has failed and has already logged the failure. The status shows this text. */
   readonly problem?: string | undefined;
-  /** The pause before the next pass, in place of the usual one. */
+  /** The pause before the next pass, instead of the default pause. */
   readonly pauseMs?: number;
-  /** Lengthens the usual pause, so that this pass has taken only `share` of it. */
+  /** Lengthens the default pause, so that this pass's duration is only the fraction `share` of the pause. */
   readonly pace?: { readonly share: number; readonly pauseMsMax: number };
 }
 
 type PassPromise = Promise<PassEnd | undefined> | Promise<void>;
 
-/** What a part of the node tells the runner about its work. */
+/** The description of a component's background work, which `Job` runs. */
 export interface Work {
-  /** Operators see it in the status, the metrics and the log. */
+  /** The job's name, which operators see in the status, the metrics and the log. */
   readonly name: string;
-  /** The usual pause between two turns. Without it, the job has a turn at each tick of the node. */
+  /** The interval between two checks for work. If unset, the job checks on every tick of the node. */
   readonly everyMs?: () => number;
-  /** The pause before the first turn, if that is another. */
+  /** The delay before the first check, if it differs from `everyMs`. */
   readonly firstMs?: () => number;
-  /** Called at each turn, even during a pass or a backoff. It keeps the part's books, or begins items with `Job.track`. */
+  /**
+   * Called at each check for work, even during a pass or a backoff. It does the component's bookkeeping,
+   * or starts items with `Job.track`.
+   */
   readonly onCheck?: () => void;
-  /** Whether there is work. It must be cheap, and change nothing. Without it, there always is. */
+  /** Whether there is work. Must be cheap and free of side effects. If unset, work is always due. */
   readonly isDue?: () => boolean;
   /** Does the work that is due. A long pass ends early once `Job.isStopped` is set. */
   readonly pass?: () => PassPromise;
-  /** How many items wait. Without it, the backlog is 1 while work is unfinished. */
+  /** The number of waiting items. If unset, the backlog is 1 while work is unfinished. */
   readonly backlog?: () => number;
   /** The pause after a failure, which doubles from `min` to `max`. */
   readonly retryMs?: { readonly min: number; readonly max: number };
-  /** For how long work may be unfinished before the job is behind. */
+  /** How long work may stay unfinished before the job counts as behind. */
   readonly behindAfterMs?: number;
-  /** Lets the work say earlier that it is behind. */
+  /** Lets the component report earlier that the job is behind. */
   readonly isLate?: () => boolean;
-  /** Set if a healthy node may fail at it for ever. The job is then never behind. */
+  /** Set if the work may fail indefinitely on a healthy node. The job then never counts as behind. */
   readonly isOptional?: boolean;
 }
 
@@ -60,8 +67,8 @@ interface Dependencies {
 }
 
 /**
- * The runner of background work. It begins a pass when one is due, paces the passes, backs off after failures, stops, and knows how the
- * work is doing. `wiring/background-tasks.ts` lists the jobs of a node.
+ * Runs one kind of background work: starts a pass when work is due, paces the passes, backs off after failures,
+ * stops, and tracks the work's status. `wiring/background-tasks.ts` lists the jobs of a node.
  */
 export class Job {
   readonly #context: Dependencies;
@@ -71,7 +78,7 @@ export class Job {
   #cancelTimer: CancelTimer = () => {};
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #unfinishedSinceMs: number | undefined;
-  /** The present series of failures. */
+  /** The current run of consecutive failures. */
   #failing: { readonly sinceMs: number; readonly times: number } | undefined;
   #failures = 0;
   #succeededAtMs: number | undefined;
@@ -87,7 +94,7 @@ export class Job {
     if (delayMs !== undefined) this.checkAfter(delayMs);
   }
 
-  /** Begins nothing more. It does not wait for a running pass, which may hang on a disk or a peer. */
+  /** Starts no further work. Does not wait for a running pass, which may hang on a disk or a peer. */
   stop(): void {
     this.#isStopped = true;
     this.#cancelTimer();
@@ -97,12 +104,12 @@ export class Job {
     return this.#isStopped;
   }
 
-  /** How many passes or items are under way. */
+  /** How many passes or items are in progress. */
   get running(): number {
     return this.#running;
   }
 
-  /** Whether nothing is under way, and the pause or backoff is over. */
+  /** Whether nothing is in progress, and the pause or backoff is over. */
   get mayRun(): boolean {
     return !this.#isStopped && this.#running === 0 && this.#nowMs >= this.#pausedUntilMs;
   }
@@ -115,7 +122,7 @@ export class Job {
     if (!this.#work.everyMs && !this.#isStopped && this.#checkForWork() && this.mayRun) this.run();
   }
 
-  /** Moves the next turn of a job with `everyMs`. That turn does not wait for a pass that is still running. */
+  /** Reschedules the next check of a job with `everyMs`. That check does not wait for a pass that is still running. */
   checkAfter(delayMs: number): void {
     const { pass, everyMs } = this.#work;
     if (this.#isStopped || !everyMs) return;
@@ -130,12 +137,12 @@ export class Job {
   #checkForWork(): boolean {
     this.#work.onCheck?.();
     const isDue = this.#work.isDue?.() ?? true;
-    // The work may have become needless, or another node may have done it.
+    // The work may have become unnecessary, or another node may have done it.
     if (!isDue && this.#running === 0) this.#unfinishedSinceMs = this.#failing = undefined;
     return isDue;
   }
 
-  /** Begins a pass now, even during a pause, unless one is running. */
+  /** Starts a pass immediately, even during a pause, unless a pass is running. */
   run(pass = this.#work.pass): void {
     if (pass && this.#running === 0 && !this.#isStopped) this.#begin(pass);
   }
@@ -150,7 +157,10 @@ export class Job {
     });
   }
 
-  /** Runs one item of a job that has several under way at once, in place of passes. It leaves the turns as they are, and never rejects. */
+  /**
+   * Runs one item of a job that processes several items concurrently instead of in passes. Does not
+   * affect the schedule of checks, and never rejects.
+   */
   track(item: () => PassPromise): Promise<void> {
     return this.#watch(item, () => {
       this.#pausedUntilMs = this.#nowMs + (this.#backoffMs() ?? 0);
@@ -172,7 +182,10 @@ export class Job {
     onEnd(end);
   }
 
-  /** Of a series of failures it logs the 1st, 2nd, 4th and so on, because work may fail for hours. A stop makes work fail too. */
+  /**
+   * Logs only the 1st, 2nd, 4th and so on of consecutive failures, because work may fail for hours.
+   * Failures after a stop are not logged, because stopping makes work fail too.
+   */
   #log(error: unknown): void {
     const times = (this.#failing?.times ?? 0) + 1;
     if (this.#isStopped || !Number.isInteger(Math.log2(times))) return;
@@ -214,7 +227,8 @@ export class Job {
     const ageMs = (atMs = nowMs): number => Math.round(nowMs - atMs);
     const isUnfinished = this.#unfinishedSinceMs !== undefined;
     const lagMs = ageMs(this.#unfinishedSinceMs);
-    // A retry that has been running for long is probably getting on, so a series of failures counts only up to the last one.
+    // A retry that has been running for a long time is probably making progress, so consecutive failures
+    // count only up to the last failure.
     const failedForMs = this.#failing && this.#lastError ? this.#lastError.atMs - this.#failing.sinceMs : 0;
     return {
       name,

@@ -3,7 +3,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { KeyMap } from '@meridian/core/base/key-map';
 import type { Clock } from '../../ports/clock.ts';
 
-/** Clients choose the names of namespaces, so the empty tables are dropped once there are this many tables. */
+/** Empty lock tables are dropped once there are this many tables, because clients can send any number of namespace names. */
 const TABLES_KEPT = 64;
 
 interface Lock {
@@ -13,7 +13,7 @@ interface Lock {
   waiting: { readonly isExclusive: boolean; readonly enter: () => void }[] | undefined;
 }
 
-/** Which kind of lock a caller wants, and for how long it may wait. */
+/** The kind of lock that a caller requests, and how long the caller may wait. */
 export interface WantedLock {
   readonly namespace: string;
   readonly isExclusive: boolean;
@@ -21,12 +21,11 @@ export interface WantedLock {
 }
 
 /**
- * Readers-writer locks for the keys of this node. A read-modify-write holds its keys exclusively between its read and its write. Writes
- * that need no read share the lock, so that they can still be committed in one batch. Callers get a lock in the order in which they have
- * asked.
+ * Readers-writer locks for keys on this node. A read-modify-write holds its keys exclusively between its read and its write.
+ * Writes that need no read share the lock, so that they can still be committed in one batch. Locks are granted in FIFO order.
  */
 export class KeyLocks {
-  /** The locks by namespace, and then by key. An empty table stays, or each lone write would make one. */
+  /** The locks by namespace, and then by key. An empty table is kept, or each isolated write would allocate a new one. */
   readonly #locks = new Map<string, KeyMap<Lock>>();
   readonly #clock: Clock;
 
@@ -35,7 +34,7 @@ export class KeyLocks {
   }
 
   /**
-   * Runs `work` while holding the locks of different keys. `work` must not throw, but may reject.
+   * Runs `work` while holding the locks of `keys`, which must be distinct. `work` must not throw, but may reject.
    * @throws RATE_LIMITED if the wait for a lock took longer than `timeoutMs`, because the client may have given up by then
    */
   hold<Result>(wanted: WantedLock, keys: readonly string[], work: () => Promise<Result>): Promise<Result> {
@@ -51,7 +50,7 @@ export class KeyLocks {
     const leave = (): void => {
       for (const lock of held) release(locks, lock);
     };
-    // Whoever has to wait gives up what it holds, and takes its locks in the order of their keys. So no two can wait for each other.
+    // A caller that has to wait releases the locks that it holds, and acquires them again in key order. That prevents deadlocks.
     if (held.length < keys.length) for (const lock of held.splice(0)) release(locks, lock);
     const working = held.length < keys.length ? this.#inOrder(wanted, keys, locks, held).then(work) : work();
     working.then(leave, leave);
@@ -72,7 +71,7 @@ export class KeyLocks {
     for (const [namespace, { size }] of this.#locks) if (size === 0) this.#locks.delete(namespace);
   }
 
-  /** Adds each lock to `held` as it gets it, also if it then throws. */
+  /** Acquires the locks in key order. Adds each lock to `held` as it is acquired, even if this method then throws. */
   async #inOrder(wanted: WantedLock, keys: readonly string[], locks: KeyMap<Lock>, held: Lock[]): Promise<void> {
     const { isExclusive, timeoutMs } = wanted;
     for (const key of keys.toSorted()) {
@@ -98,7 +97,7 @@ export function tooManyWaiting(): MeridianError {
   );
 }
 
-/** A key that nobody holds gets a new lock, which the caller must take. */
+/** Returns the key's lock. A key without a holder gets a new lock, which the caller must acquire. */
 function lockOf(locks: KeyMap<Lock>, key: string, isExclusive: boolean): Lock {
   const known = locks.get(key);
   if (known) return known;

@@ -1,6 +1,6 @@
 /**
- * A line of waiters that each need some keys, first come, first served on each key. Waiters for other keys pass each other. All stand in
- * one line, so no two can wait for each other.
+ * A queue of waiters that each need some keys, FIFO per key. Waiters for different keys can overtake
+ * each other. All are in a single queue, so they cannot deadlock.
  */
 export class KeyQueue<Waiter extends { readonly keys: readonly string[] }> {
   #waiters: Waiter[] = [];
@@ -23,10 +23,13 @@ export class KeyQueue<Waiter extends { readonly keys: readonly string[] }> {
     this.#waiters = this.#waiters.filter(stays);
   }
 
-  /** Asks of each waiter in turn whether it `leaves`. It `isFirst` if nobody who stays in front of it needs one of its keys. */
+  /**
+   * Calls `leaves` for each waiter in order, and removes the waiter if it returns true. `isFirst` is
+   * true if no waiter that remains ahead needs any of this waiter's keys.
+   */
   advance(leaves: (waiter: Waiter, isFirst: boolean) => boolean): void {
     if (this.#waiters.length === 0) return;
-    // Mostly nobody stays, and then no set is needed.
+    // Usually no waiter remains, and then no set is needed.
     let awaited: Set<string> | undefined;
     this.keepOnly((waiter) => {
       if (leaves(waiter, !awaited || hasNone(awaited, waiter.keys))) return false;

@@ -2,33 +2,36 @@
 
 /** How often a node sends each peer a ping with its replication progress. It is short because a person notices a delay of two pings. */
 export const PING_MS = 500;
-/** A peer that was silent for this long counts as cut off: four pings, well above the longest round trip between regions. */
+/** A peer that was silent for this long counts as disconnected: four pings, well above the longest round trip between regions. */
 export const SUSPECT_MS = 2_000;
 /**
- * After a peer was silent for this long, this node assumes that it may have missed a change of a namespace's definition. A peer stops
- * sending such changes to a node that it has not heard for `SUSPECT_MS`.
- *
- * This limit is shorter than `SUSPECT_MS`, because the two ends of a broken link do not notice the silence at the same time. They may
- * differ by a ping interval and a long round trip.
+ * After a peer was silent for this long, this node assumes that it may have missed a change of a namespace's definition. A
+ * peer stops sending such changes to a node from which it has received nothing for `SUSPECT_MS`.
+ * This limit is shorter than `SUSPECT_MS`, because the two ends of a broken link do not detect the
+ * silence at the same time. They may differ by a ping interval and a long round trip.
  */
 export const SILENCE_MS = 1_000;
 /**
- * If a peer sends messages but answers none for this long plus a round trip, the link is treated as cut in one direction. The time spans
- * ten pings, so that a lossy link is rarely taken for a cut one: if a third of all messages is lost in each direction, ten pings in a row
- * stay unanswered only a few times in a thousand.
+ * If a peer sends messages but responds to none for this long plus a round trip, the link is treated as broken in one
+ * direction. The time spans ten pings, so that a lossy link is rarely mistaken for a broken one: if a third of all messages
+ * is lost in each direction, ten pings in a row get no response only a few times in a thousand.
  */
 export const UNANSWERED_MS = 5_000;
 /**
- * The longest time for which replication may not yet send a register's value that consensus has chosen. Replication sends the value only
- * after its row is flagged as chosen. The proposer writes that flag after five seconds. If the proposer dies, its proposal is completed in
- * less than eight.
+ * The longest delay between consensus choosing a register's value and replication sending it. Replication
+ * sends the value only after its row is flagged as chosen. The proposer writes that flag after five
+ * seconds. If the proposer dies, its proposal is completed in less than eight.
  */
 export const UNFLAGGED_MS = 8_000;
 /**
- * How long a restarted store delays its first write, to hear whether a peer has seen writes of this store that are missing from its disk.
+ * How long a restarted store delays its first write, to learn whether a peer has seen writes of this
+ * store that are missing from its disk.
  */
 export const FIRST_HELLO_MS = 1_000;
-/** How long a store whose disk may be an old copy waits to hear from all other stores. If one does not answer, the store takes a new id. */
+/**
+ * How long a store whose disk may be an old copy waits for hellos from all other stores. If any store
+ * does not respond, this store takes a new id.
+ */
 export const OLD_COPY_HELLOS_MS = 3_000;
 
 /** The batch and window sizes of a replication stream. The simulator uses small ones, so that a few keys fill many batches. */
@@ -37,8 +40,8 @@ export interface StreamLimits {
   readonly batchRowsMax: number;
   readonly batchBytesMax: number;
   /**
-   * How many bytes one receiver may have been sent and not have on its disk. On a link that carries more than half of this in a round trip,
-   * the window is twice what the link carries, up to `windowBytesMax`.
+   * How many bytes may have been sent to one receiver without being on its disk yet. On a link that carries more than
+   * half of this per round trip, the window is twice what the link carries, up to `windowBytesMax`.
    */
   readonly windowBytes: number;
   readonly windowBytesMax: number;
@@ -51,20 +54,23 @@ export const STREAM_LIMITS: StreamLimits = {
   windowBytesMax: 32 * 1024 * 1024,
 };
 
-/** Turns on busy keys of strong namespaces. */
+/** Limits for reservations on hot keys of strong namespaces. */
 export const RESERVATION_LIMITS = {
-  /** How long a caller has from its read to its write at first, and at most after it has needed longer. */
+  /** How long a reservation gives a caller between its read and its write: initially, and at most after the caller has needed longer. */
   firstMs: 1_000,
   msMax: 10_000,
-  /** The requests that wait for turns at one node, and the waiters of one lock. Further ones are served in no particular order. */
+  /**
+   * The maximum number of requests that wait for reservations on one node, and of waiters per lock.
+   * Further requests are served in no particular order.
+   */
   waitingMax: 2_000,
 };
 
 /** How messages between regions are sent. The simulator lowers the sizes, so that small values take the paths of large ones. */
 export interface LinkLimits {
-  /** Calls and answers up to this size are urgent. At 1 Mbit/s, one of them holds up the others for 30 ms. */
+  /** Calls and responses up to this size use the urgent lane. At 1 Mbit/s, one such message delays the others for 30 ms. */
   readonly urgentBytesMax: number;
-  /** From this size on, a row or value is left out or sent as a delta if the receiver should have one like it. */
+  /** From this size on, a row or value is omitted or sent as a delta if the receiver should have a similar one. */
   readonly deltasFromBytes: number;
   /** The cap on bulk traffic from this node to each node of another region, if the operator has set one. */
   readonly bulkBytesPerSecondMax?: number;
@@ -91,20 +97,22 @@ export const COMPARE_EVERY_MS = 3_600_000;
 /** The interval of the scrub, which reads every record to detect corruption on disk. */
 export const SCRUB_EVERY_MS = 7 * 24 * 3_600_000;
 
-/** The maximum number of unanswered calls to one peer. Further calls fail at once. */
+/** The maximum number of pending calls to one peer. Further calls fail immediately. */
 export const CALLS_PENDING_MAX = 10_000;
-/** The slack of a hedged read: if a replica's answer is this much later than expected, the next replica is asked too. */
+/** The slack of a hedged read: if a replica's response is this much later than expected, the next replica is asked too. */
 export const HEDGE_MS = 100;
 
 /** The maximum bytes of records on one page of a listing. */
 export const LIST_BYTES_MAX = 4 * 1024 * 1024;
-/** No index has the keys with a conflict. So a search for them answers with what it has after about this many rows, or bytes of them. */
+/** Keys with a conflict are not indexed. So a search for them returns its results so far after scanning about this many rows or bytes. */
 export const SEARCHED_ROWS_MAX = 10_000;
 export const SEARCHED_BYTES_MAX = 16 * 1024 * 1024;
 /** How long a quorum read waits for the remaining replicas before it starts read repair of the stale ones. */
 export const REPAIR_WAIT_MS = 1_000;
 
-/** The maximum number of writes that wait for this store's disk. Further writes are refused, so that a slow disk cannot fill the memory. */
+/**
+ * The maximum number of writes that wait for this store's disk. Further writes are rejected, so that a slow disk cannot fill the memory.
+ */
 export const WRITES_PENDING_MAX = 20_000;
 /**
  * The maximum bytes of writes that wait for the disk. Even a slow disk writes this much within a request's timeout, so a small write that
@@ -145,14 +153,15 @@ export const REMOVE_EVERY_MS = 10_000;
  */
 export const TOMBSTONES_KEPT_MS = 10_000;
 /**
- * How long an expired value stays on disk, because nodes with slower clocks may still show it. A node's clock may differ from the cluster's
- * by a second, and a node may misjudge its peers' clocks by another. The third second is a margin.
+ * How long an expired value stays on disk, because nodes with slower clocks may still return it. A node's clock may differ from
+ * the cluster's by a second, and a node may misjudge its peers' clocks by another. The third second is a margin.
  */
 export const EXPIRED_KEPT_MS = 3_000;
 /** How long readers of the change feed can learn that a key was removed. */
 export const REMOVED_LISTED_MS = 3_600_000;
 /**
- * The memory for the removed keys that the change feed lists. Beyond it, the oldest are forgotten before `REMOVED_LISTED_MS` has passed.
+ * The memory limit for the removed keys that the change feed lists. Beyond it, the oldest are evicted
+ * before `REMOVED_LISTED_MS` has passed.
  */
 export const REMOVED_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -160,16 +169,16 @@ export const REMOVED_BYTES_MAX = 32 * 1024 * 1024;
 export const REPORTED_NAMESPACES_MAX = 500;
 
 /**
- * The maximum number of present and former stores in a planned layout. It is limited because planning for this many stores already takes a
- * second of processor time.
+ * The maximum number of current and former stores in a planned layout. It is limited because planning
+ * for this many stores already takes a second of CPU time.
  */
 export const PLANNED_STORES_MAX = 1_000;
 
 /** How long the holder of a read lease relies on it, by its own clock, from when it sent the request. */
 export const LEASE_HELD_MS = 2_000;
 /**
- * How long the grantor honours a read lease, by its own clock, from when it answered. It exceeds `LEASE_HELD_MS` to allow for clock
- * drift.
+ * How long the grantor honours a read lease, by its own clock, from when it responded. It exceeds
+ * `LEASE_HELD_MS` to allow for clock drift.
  */
 export const LEASE_KEPT_MS = 2_500;
 
@@ -181,11 +190,11 @@ export interface CacheLimits {
   readonly statusesMax: number;
   /** The keys that a quorum read has confirmed, so that they can be read locally under a lease. Each takes about 200 bytes plus the key. */
   readonly confirmedKeysMax: number;
-  /** The records that each end of the streams keeps as bases of deltas. */
+  /** The bytes of records that each end of the replication streams caches as bases for deltas. */
   readonly streamBaseBytesMax: number;
-  /** The session tokens that need not be verified again. They are more than a node has busy clients. */
+  /** The verified session tokens that are cached. This exceeds the number of busy clients of a node. */
   readonly sessionsMax: number;
-  /** The keys for which the signed tokens of reads are kept. */
+  /** The keys for which the signed tokens of reads are cached. */
   readonly signedReadsMax: number;
 }
 
@@ -198,20 +207,20 @@ export const CACHE_LIMITS: CacheLimits = {
   signedReadsMax: 32_768,
 };
 
-/** The limits of watching. The simulator uses small ones, so that a few keys fill many pages. */
+/** The limits for watches. The simulator uses small limits, so that a few keys fill many pages. */
 export interface WatchLimits {
-  /** How many watchers and waiting reads a node has at most. Each takes about 25 KiB, mostly for its connection. */
+  /** The maximum number of watchers and long polls per node. Each takes about 25 KiB, mostly for its connection. */
   readonly watchersMax: number;
-  /** The most rows and uncompressed bytes that a store gives to watchers at once. */
+  /** The maximum rows and uncompressed bytes of one page that a store returns to watchers. */
   readonly pageRowsMax: number;
   readonly pageBytesMax: number;
-  /** Before each so many bytes of events, the node checks that the watcher's connection has room. */
+  /** Before each batch of this many bytes of events, the node checks the watcher's connection for backpressure. */
   readonly batchBytesMax: number;
-  /** How many watchers get a page before other work has its turn. That takes about 2 ms. */
+  /** How many watchers are sent a page before the node yields to other work. That takes about 2 ms. */
   readonly watchersInTurn: number;
-  /** How many watchers that are new or behind read pages of their own at the same time. */
+  /** How many new or lagging watchers may read their own pages concurrently. */
   readonly readersMax: number;
-  /** Of how many keys a source remembers when one of their concurrent values expires. Each takes about 200 bytes. */
+  /** For how many keys a watch source tracks when one of the key's concurrent values expires. Each takes about 200 bytes. */
   readonly partialExpiriesMax: number;
 }
 
@@ -226,20 +235,26 @@ export const WATCH_LIMITS: WatchLimits = {
 };
 
 export const CHANNEL_LIMITS = {
-  /** Of a channel or a pattern. A key may have as many. */
+  /** The maximum length of a channel name or pattern. Keys have the same limit. */
   nameBytesMax: 1024,
-  /** At one node. Each takes about half a KiB besides its name. */
+  /** The maximum number of subscriptions per node. Each takes about half a KiB in addition to its name. */
   subscriptionsMax: 200_000,
-  /** Of one connection, so that it cannot take all. */
+  /** The maximum number of subscriptions per connection, so that one connection cannot take them all. */
   ownSubscriptionsMax: 50_000,
-  /** The different patterns of one namespace at one node. Each message is compared with all of them. */
+  /** The maximum total size of one namespace's distinct patterns on one node. Each message is matched against all of them. */
   patternBytesMax: 256 * 1024,
-  /** The channels that one node counts or lists at once. They are sent in one message. */
+  /** The maximum number of channels that one node counts or lists per request. They are sent in one message. */
   countedMax: 10_000,
-  /** Messages are handed to a link only while less than this of them waits there, where they can no longer be dropped. */
+  /**
+   * Messages are passed to a link only while fewer than this many bytes of them are queued there,
+   * because they cannot be dropped from that queue.
+   */
   linkBytesMax: 1024 * 1024,
-  /** Messages that wait for a busy link, or for the check of a subscriber's token. Further ones are dropped. */
+  /** The maximum bytes of messages that wait for a busy link, or for the check of a subscriber's token. Further messages are dropped. */
   waitingBytesMax: 32 * 1024 * 1024,
-  /** How long a message waits for a busy link, and for the writes before it. Its subscribers would hardly want it later. */
+  /**
+   * How long a message waits for a busy link, and for the writes that preceded it. Any later, it would
+   * be of little use to its subscribers.
+   */
   waitingMsMax: 5_000,
 } as const;

@@ -1,15 +1,15 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { Clock } from '../../ports/clock.ts';
 
-/** The size of a window is counted in places. One place is about the work of a transaction of two keys. */
+/** A window's size is measured in places (units of work). One place is about the cost of a two-key transaction. */
 const SIZE = { min: 48, first: 256 };
-/** So many places are left to requests even while clean-ups fill the window. */
+/** This many places remain available to requests even while clean-ups fill the window. */
 const REQUESTS_MIN = 8;
 const CHECK_INTERVAL_MS = 20;
-/** A timer that is this late shows that the processor has more work than it can do. */
+/** A timer that fires this late indicates that the CPU is overloaded. */
 const LATE_MS = 40;
 const FACTOR = { late: 0.75, inTime: 1.03 };
-/** While a window is full, further requests are refused once `waiting` are queued and the oldest has waited for `ms`. */
+/** While a window is full, further requests are rejected once `waiting` requests are queued and the oldest has waited for `ms`. */
 const OVERLOAD = [
   { waiting: 128, ms: 1_000 },
   { waiting: 16, ms: 2_000 },
@@ -19,19 +19,20 @@ export function isOverloaded(waitingCount: number, longestMs: number): boolean {
   return OVERLOAD.some(({ waiting, ms }) => waitingCount >= waiting && longestMs >= ms);
 }
 
-/** Whether this node refuses requests when it has too many, and how many its queues have refused. */
+/** Whether this node sheds load by rejecting requests, and how many requests its queues have rejected. */
 export interface LoadShedding {
   readonly isOn: boolean;
   refused: number;
 }
 
 /**
- * Limits how much work of one kind a node runs at once. Beginning a transaction or a listing takes next to no time, and the rest takes a
- * hundred times as much later. So under overload a node would begin more and more of them, until none ended in time. The window shrinks while
- * timers are late, and grows otherwise. Waiting for far replicas or a slow disk therefore limits nothing.
+ * An adaptive concurrency limit for one kind of work. Starting a transaction or a listing takes almost no time, and
+ * the rest takes a hundred times as long later. Without a limit, an overloaded node would start more and more of
+ * them, until none finished in time. The window shrinks while timers fire late, and grows otherwise. Waiting for
+ * distant replicas or a slow disk therefore does not lower the limit.
  */
 export class LoadWindow {
-  /** Called when a full window has room again for another reason than the end of a request. */
+  /** Called when a full window has room again for a reason other than the end of a request. */
   onRoom: () => void = () => {};
   readonly #clock: Clock;
   readonly #shedding: LoadShedding;
@@ -45,13 +46,13 @@ export class LoadWindow {
     this.#shedding = shedding;
   }
 
-  /** Counts a request that has found no room in time, and returns its error. */
+  /** Counts a request that was not admitted in time, and returns its error. */
   rejection(detail: string): MeridianError {
     this.#shedding.refused += 1;
     return new MeridianError('RATE_LIMITED', detail, { limit: 'nodeLoad' });
   }
 
-  /** How many places are free. A request of any size may begin if there is one. */
+  /** The number of free places. A request of any size may start if at least one place is free. */
   get room(): number {
     if (!this.#shedding.isOn) return Number.POSITIVE_INFINITY;
     return Math.max(Math.floor(this.#size) - this.#running, REQUESTS_MIN - this.#requests);
@@ -70,7 +71,10 @@ export class LoadWindow {
     this.#requests -= places;
   }
 
-  /** The clean-up after a transaction takes room too, and never waits for it. If it fell behind, all replicas would join in, and triple the work. */
+  /**
+   * Counts the clean-up after a transaction against the window, without making it wait for room. If
+   * clean-ups fell behind, all replicas would run them too, which triples the work.
+   */
   async cleanUp<Result>(places: number, work: Promise<Result>): Promise<Result> {
     this.#cleanUps += places;
     this.#watch();

@@ -7,7 +7,7 @@ const REASONS: Readonly<Record<string, string>> = {
   StoreFullError: 'the disk is full',
 };
 
-/** Says why work has failed, for whoever may read the status. Other messages than Meridian's own may have paths or data in them. */
+/** Returns a failure reason that is safe to show in the status. Messages of errors other than `MeridianError` may contain paths or data. */
 export function publicReason(error: unknown): string {
   if (error instanceof MeridianError) return error.message;
   return (error instanceof Error && REASONS[error.name]) || "the node's log has the reason";

@@ -2,12 +2,12 @@ import { appended } from '@meridian/core/base/appended';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Deadline } from './deadline.ts';
 
-/** Work may fail early by this fraction of its timeout, so that it can share the timer of work that began just before. */
+/** Work may time out early by this fraction of its timeout, so that it can share the timer of work that started just before. */
 const EARLY_BY_MAX = 0.005;
 
 interface SharedTimer {
   readonly atMs: number;
-  /** What fails each piece of work. The entry is removed when the work ends. */
+  /** One callback per piece of work, which rejects it on timeout. An entry is cleared when its work ends. */
   failures: ((() => void) | undefined)[];
   readonly cancel: CancelTimer;
   running: number;

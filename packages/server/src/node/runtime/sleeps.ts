@@ -1,23 +1,26 @@
 import type { Clock } from '../../ports/clock.ts';
 
-/** A smaller step is not noticed. Even if the machine slept for this long between all ticks, a lease would end here before its grantor's. */
+/**
+ * A smaller clock jump is ignored. Even if the machine slept this long between every two ticks, a
+ * lease would expire at this node before it expires at its grantor.
+ */
 const JUMP_MS_MAX = 80;
-/** The oldest sleeps are counted as part of later ones, which can only make a moment seem older. */
+/** How many sleeps are kept. Older sleeps are merged into later ones, which can only overestimate an age. */
 const SLEEPS_KEPT = 16;
 
 interface Sleep {
-  /** When it was noticed, by the monotonic clock. */
+  /** When the sleep was detected, by the monotonic clock. */
   readonly atMs: number;
-  /** The length of all earlier sleeps together. */
+  /** The total duration of all earlier sleeps. */
   readonly earlierMs: number;
 }
 
 /**
- * The one place where a node notices that its machine has slept. The monotonic clock stands still meanwhile, so the wall clock jumps ahead
- * of it. Each question looks at the clocks first, because after a sleep requests come before any timer.
- *
- * The wall clock may only have been set, and the node cannot tell. So ask here how old something may be *at most*, such as a peer's report.
- * To wait for *at least* some time, as for a promise of this node to end, use the monotonic clock alone.
+ * The only place where a node detects that its machine has slept (was suspended). The monotonic clock stops during a sleep, so
+ * the wall clock jumps ahead of it. Every query compares the clocks first, because after a sleep requests run before any timer.
+ * The node cannot distinguish a sleep from a change of the wall clock. So use this class for an *upper
+ * bound* on an age, such as that of a peer's report.
+ * To wait for *at least* some time, for example until a promise made by this node expires, use only the monotonic clock.
  */
 export class Sleeps {
   readonly #clock: Clock;
@@ -32,14 +35,14 @@ export class Sleeps {
     this.#wallAheadMs = clock.wallMs() - clock.monotonicMs();
   }
 
-  /** Calls `onWake` with the length of each sleep, as soon as it is noticed. */
+  /** Calls `onWake` with the duration of each sleep, as soon as the sleep is detected. */
   listen(onWake: (ms: number) => void): void {
     this.#listeners.push(onWake);
   }
 
-  /** Notices a sleep that has just ended. `nowMs` is the monotonic time, here and below. */
+  /** Detects a sleep that has just ended. `nowMs` is the monotonic time, here and below. */
   detectSleep(nowMs = this.#clock.monotonicMs()): void {
-    // The process may have been held up since `nowMs`, so a second reading decides.
+    // The process may have stalled since `nowMs`, so `onTick` reads both clocks again to confirm the jump.
     if (Math.abs(this.#clock.wallMs() - nowMs - this.#wallAheadMs) > JUMP_MS_MAX) this.onTick();
   }
 
@@ -58,7 +61,7 @@ export class Sleeps {
     for (const onWake of this.#listeners) onWake(jumpMs);
   }
 
-  /** For how long the machine may have slept since a time of the monotonic clock. */
+  /** How long the machine may have slept since `sinceMs`, a monotonic time. */
   sleptSinceMs(sinceMs: number, nowMs: number): number {
     this.detectSleep(nowMs);
     let sleptMs = 0;
@@ -73,7 +76,7 @@ export class Sleeps {
     return nowMs + this.#sleptMs;
   }
 
-  /** When the wall clock last jumped, by the monotonic clock. A jump back counts too, because it can hide a sleep. */
+  /** When the wall clock last jumped, by the monotonic clock. A backward jump counts too, because it can hide a sleep. */
   jumpedAtMs(nowMs: number): number {
     this.detectSleep(nowMs);
     return this.#jumpedAtMs;

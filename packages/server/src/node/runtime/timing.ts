@@ -1,3 +1,5 @@
+// Helpers for asynchronous work: sleeps, timeouts, hedged attempts, time slicing, background work and bounded concurrency.
+
 import type { Coroutine } from '@meridian/core/base/coroutine';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -6,7 +8,7 @@ export function sleep(clock: Pick<Clock, 'timer'>, ms: number): Promise<void> {
   return new Promise((resolve) => void clock.timer(ms, resolve));
 }
 
-/** Resolves once the event loop has done its other work, such as answering requests. */
+/** Resolves once the event loop has done its other work, such as handling requests. */
 export function yieldToOthers(clock: Pick<Clock, 'soon'>): Promise<void> {
   return new Promise((resolve) => clock.soon(resolve));
 }
@@ -43,7 +45,7 @@ export async function isDoneWithin(clock: Clock, timeoutMs: number, isDone: () =
 }
 
 export interface HedgedAttempt<Result> {
-  /** If there is no answer after this time, the next attempt starts as well. */
+  /** If this attempt has no result after this time, the next attempt starts as well. */
   readonly hedgeDelayMs: number;
   readonly run: () => Promise<Result>;
 }
@@ -92,8 +94,8 @@ export function restAfter(clock: Clock, startedAtMs: number): Promise<void> {
 }
 
 /**
- * How long `inTimeSlices` runs before it yields to the event loop. It is short because a node begins to refuse requests once they have waited a
- * few times this long.
+ * How long `inTimeSlices` runs before it yields to the event loop. The slice is short because a node
+ * starts to reject requests once they have waited a few times this long.
  */
 const TIME_SLICE_MS = 10;
 
@@ -132,12 +134,15 @@ export function inBackground(log: Log, what: string, work: Promise<unknown>): vo
   );
 }
 
-/** Rounds milliseconds to two decimals, for answers and logs. */
+/** Rounds milliseconds to two decimals, for responses and logs. */
 export function roundMs(ms: number): number {
   return Math.round(ms * 100) / 100;
 }
 
-/** Works on up to `width` items at a time. After a failure it begins no further item, and throws once those under way have ended. */
+/**
+ * Processes up to `width` items concurrently. After a failure, starts no further item, and throws once
+ * the items in progress have finished.
+ */
 export async function inParallel<Item>(
   items: readonly Item[],
   width: number,

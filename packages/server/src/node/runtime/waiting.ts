@@ -1,15 +1,15 @@
 import type { Deadline } from './deadline.ts';
 
-/** A request in the queue of a key. */
+/** A request in a key's queue. */
 export interface QueuedRequest {
   readonly deadline: Deadline;
-  /** What was left of its time when it came. */
+  /** The time left until the request's deadline when it arrived. */
   readonly hadMs: number;
 }
 
 /**
- * Whether a request at the head of a queue should be refused in favour of `last`. After a hiccup, a queue would otherwise go on serving
- * only those whose time is nearly over. They fail, and meanwhile the next ones grow as old.
+ * Whether the request at the head of a queue should be rejected in favour of `last`. After a brief stall, a queue would otherwise
+ * keep serving only requests that are about to time out. Those requests fail, and meanwhile the next ones age just as much.
  */
 export function hasWaitedTooLong({ deadline: { leftMs }, hadMs }: QueuedRequest, last: QueuedRequest): boolean {
   return 3 * leftMs < hadMs && 2 * leftMs < last.deadline.leftMs;

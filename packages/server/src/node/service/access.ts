@@ -4,8 +4,8 @@ import { onAccess, type PermissionRules } from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
 
 /**
- * Manages API tokens and roles. Those in the cluster file can be changed only by editing that file; the others are managed through these
- * calls.
+ * Manages API tokens and roles. Tokens and roles from the cluster file can be changed only by editing
+ * that file; all others are managed through these calls.
  */
 export interface AccessService {
   /** Lists the permissions of the calling client. */
@@ -35,7 +35,7 @@ export interface AccessService {
    */
   deleteRole(name: string, options: RequestOptions): Promise<void>;
   /**
-   * Adds the roles and tokens of a backup in one step, and returns how many were new. A role that exists keeps its rights.
+   * Adds the roles and tokens of a backup in one step, and returns how many were new. An existing role keeps its permissions.
    * @throws INVALID_BODY if a token has an unknown role, ACCESS_CONFLICT
    */
   restore(

@@ -1,3 +1,5 @@
+// The service interfaces for backup and restore, and the permissions that their calls require.
+
 import type { NamespaceId, NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import type { BackedUpNamespace } from '@meridian/core/cluster/definitions/namespace-changes';
 import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
@@ -8,7 +10,10 @@ import { onCluster, type PermissionRules } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
 
 export interface BackupStart extends BackupPlace {
-  /** Says that this cluster replaces the one of the same name that has used the place. Its copies are then the latest there. */
+  /**
+   * Declares that this cluster replaces the cluster of the same name that has used this backup location.
+   * This cluster's backups then count as the latest there.
+   */
   readonly takeOver?: boolean | undefined;
 }
 
@@ -25,10 +30,9 @@ export interface BackupService {
 /** Writes the contents of a backup into the cluster. */
 export interface RestoreService {
   /**
-   * Creates a hidden namespace to restore a backup into, and returns its id for `write`. `DropService.replace` later swaps it with the live
-   * namespace of the same name.
-   *
-   * Its generation and the versions of its keys are above those of the namespace in the backup.
+   * Creates a hidden namespace to restore a backup into, and returns its id for `write`.
+   * `DropService.replace` later swaps it with the live namespace of the same name.
+   * The new namespace's generation and key versions are higher than those of the namespace in the backup.
    * @throws INVALID_NAMESPACE
    */
   prepare(
@@ -67,9 +71,9 @@ export interface RestoredRecord {
   readonly key: string;
   /** Concurrent values, the winner first. */
   readonly values: readonly RestoredValue[];
-  /** Of a strong key. A record with a past needs no value, and its key may be that of a receipt. */
+  /** The history of a strong key's register. A record with `past` needs no value, and its key may be that of a receipt. */
   readonly past?: RegisterPast | undefined;
-  /** Of an eventual key that was changed in place: the writes that its values include. */
+  /** For an eventual key with partial updates: the writes that its values include. */
   readonly includes?: VersionVector | undefined;
 }
 
@@ -107,9 +111,9 @@ export interface BackupStatus {
 
 export interface TargetBackup {
   readonly target: string;
-  /** The newest time up to which all namespaces can be restored. `null` if that is not known. */
+  /** The latest time to which all namespaces can be restored. `null` if unknown. */
   readonly restorableAtMs: number | null;
-  /** The namespaces for which too few stores are known to have a copy in the target. */
+  /** The namespaces for which too few stores are known to have a backup in the target. */
   readonly lacking: readonly string[];
 }
 
@@ -117,7 +121,7 @@ export interface StoreBackup {
   readonly store: StoreName;
   readonly region: RegionName;
   readonly node: NodeName;
-  /** `none` means that no backup has begun since the node started. */
+  /** `none` means that no backup has run since the node started. */
   readonly state: 'none' | 'running' | 'done' | 'failed';
   /** The address of the backup target, without credentials. `null` before the first backup. */
   readonly target: string | null;
@@ -130,8 +134,8 @@ export interface StoreBackup {
   /** The progress of the backup, from 0 to 1. */
   readonly share: number;
   /**
-   * Why the backup failed, as a message for the operator. A retry that is `running` keeps it until the target takes something. A copy that
-   * is `done` has one if it got no cut with enough stores.
+   * Why the backup failed, as a message for the operator. A retry in state `running` keeps the message until the target accepts a
+   * write. A backup in state `done` has a message if it obtained no cut (consistent restore point) with enough stores.
    */
   readonly problem: string | null;
 }

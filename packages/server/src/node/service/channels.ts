@@ -9,8 +9,9 @@ import type { Reidentify } from './watch.ts';
  */
 export interface ChannelService {
   /**
-   * Publishes a message, and returns how many subscriptions at this node get it. The result is a promise only if the node does not yet know
-   * the namespace, or the cluster has just started. Until that promise resolves, a later message can overtake this one.
+   * Publishes a message, and returns how many subscriptions at this node receive it. The result is a
+   * promise only if the node does not yet know the namespace, or the cluster has just started. Until
+   * that promise resolves, a later message can overtake this one.
    * @throws INVALID_KEY, NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
   publish(namespace: string, channel: Channel, body: Uint8Array, options: RequestOptions): number | Promise<number>;
@@ -30,7 +31,7 @@ export interface ChannelService {
     options: RequestOptions,
   ): Subscription | Promise<Subscription>;
   /**
-   * Asks all live nodes of the namespace's regions. Returns the number of subscriptions by name, without the names that have none.
+   * Queries all live nodes in the namespace's regions. Returns the number of subscriptions per name, and omits names that have none.
    * @throws the same as `publish`, and VALUE_TOO_LARGE for too many names
    */
   count(namespace: string, asked: CountRequest, options: RequestOptions): Promise<ReadonlyMap<string, number>>;
@@ -77,19 +78,21 @@ export interface ChannelSink {
   readonly reidentify: Reidentify;
   /** Returns `false` if the connection could not accept the messages, which are then dropped. */
   deliver(delivery: Delivery): boolean;
-  /** Tells the connection that all its subscriptions have ended because of this error. */
+  /** Notifies the connection that all its subscriptions have ended because of this error. */
   fail(error: unknown): void;
 }
 
 const BEYOND_ASCII = /[\u0080-\uffff]/;
 
-/** Converts a binary name to text for the check of rights. The name is cut off at its first byte that is not valid UTF-8. */
+/** Converts a binary name to text for the permission check. The name is truncated at its first byte that is not valid UTF-8. */
 function keyOf(name: string): string {
   if (!BEYOND_ASCII.test(name)) return name;
   return textOfUtf8(Uint8Array.from(name, (byte) => byte.charCodeAt(0))).split('\ufffd', 1)[0] as string;
 }
 
-/** The rights that a subscription needs for as long as it lasts. A pattern also needs `list`, because it reveals channel names. */
+/**
+ * The permissions that a subscription requires for as long as it lasts. A pattern also requires `list`, because it reveals channel names.
+ */
 export function permissionsToSubscribe(namespace: string, topic: Topic): readonly RequiredPermission[] {
   if (topic.kind !== 'pattern') return [{ verb: 'read', namespace, key: keyOf(topic.name) }];
   return (['list', 'read'] as const).map((verb) => ({ verb, namespace, prefix: keyOf(topic.start) }));

@@ -1,43 +1,45 @@
+// The service interface for erasure, which physically removes the data of deleted and expired keys from a node's store.
+
 import type { StoreName } from '@meridian/core/base/ids';
 import { type Guard, onCluster, type PermissionRules } from './permissions.ts';
 import type { Caller } from './request.ts';
 
 /**
- * `remove` waits until the rows of deleted and expired keys are gone from this node's store. Once every node has done that, all of them
- * have got all deletes. `erase` removes in the same way, blanks replaced fields, and then rewrites the store's files.
+ * `remove` waits until the rows of deleted and expired keys are gone from this node's store. Once every node has done that, every
+ * node has received all deletes. `erase` does the same removal, blanks replaced fields, and then rewrites the store's files.
  */
 export type ErasureStep = 'remove' | 'erase';
 
-/** What an erasure has had to leave in the store. */
+/** The data that an erasure could not remove from the store. */
 export interface Unerased {
-  /** How many keys may have values that no read returns, such as those of a ledger. */
+  /** How many keys may hold values that no read returns, such as ledger values. */
   readonly keyCount: number;
-  /** The first of them. */
+  /** The first few of these keys. */
   readonly keys: readonly { readonly namespace: string; readonly key: string }[];
-  /** The namespaces of which an unfinished restore has a copy. */
+  /** The namespaces of which an unfinished restore holds a copy. */
   readonly restores: readonly string[];
 }
 
 export interface ErasureStatus {
-  /** `none` until one is asked for, also after a restart. */
+  /** `none` until an erasure is requested, and again after a restart. */
   readonly phase: 'none' | 'removing' | 'rewriting' | 'ended';
-  /** The deleted and expired keys that the store still has. */
+  /** How many deleted and expired keys the store still holds. */
   readonly keysLeft: number;
-  /** The stores for which removal waits. */
+  /** The stores that the removal is waiting for. */
   readonly waitingFor: readonly StoreName[];
-  /** `false` for a database, which keeps removed rows in files that no node can rewrite. */
+  /** `false` for an external database, which keeps removed rows in files that no node can rewrite. */
   readonly hasOwnFiles: boolean;
-  /** Until when strong namespaces keep answers to requests with idempotency keys, which can have deleted values. */
+  /** Until when strong namespaces keep the results of requests with idempotency keys. These results can contain deleted values. */
   readonly answersUntilMs: number | null;
-  /** Set once the step `erase` has looked at all rows. */
+  /** Set once the `erase` step has scanned all rows. */
   readonly unerased?: Unerased | undefined;
-  /** Why it has failed. */
+  /** Why the erasure failed. */
   readonly problem: string | null;
 }
 
-/** Drops the bytes of deleted and expired keys at one node. */
+/** Physically removes the data of deleted and expired keys at one node. */
 export interface ErasureService {
-  /** Resolves at once. The work goes on in the background. */
+  /** Resolves immediately. The erasure continues in the background. */
   begin(step: ErasureStep, caller: Caller): Promise<ErasureStatus>;
   status(caller: Caller): ErasureStatus;
 }

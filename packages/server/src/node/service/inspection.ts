@@ -1,10 +1,12 @@
+// The service interface for key inspection, which shows each replica's copy of a key.
+
 import type { RegionName, StoreName } from '@meridian/core/base/ids';
 import type { ComparedCopy, ReplicaState } from '@meridian/core/base/replica-states';
 import type { NamespaceMode } from '@meridian/core/cluster/placement/namespace';
 import type { PermissionRules } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
 
-/** How much of each value an inspection returns. */
+/** The maximum number of bytes of each value that an inspection returns. */
 export const PREVIEW_BYTES_MAX = 1_024;
 
 export interface InspectionService {
@@ -33,7 +35,7 @@ export interface InspectedReplica {
   readonly store: StoreName;
   readonly region: RegionName;
   readonly state: ReplicaState;
-  /** Why it is unreachable. */
+  /** Why the replica is unreachable. */
   readonly problem: string | null;
   readonly copy: InspectedCopy | null;
 }
@@ -46,7 +48,7 @@ export interface InspectedCopy extends ComparedCopy {
 }
 
 export interface InspectedValue {
-  /** At most `PREVIEW_BYTES_MAX`. */
+  /** The first bytes of the value, at most `PREVIEW_BYTES_MAX`. */
   readonly start: Uint8Array;
   readonly bytes: number;
   readonly contentType: string;

@@ -1,17 +1,17 @@
-/** How one kind of background work is doing at this node, since its start. */
+/** The status of one background job at this node, since the node started. */
 export interface JobStatus {
   readonly name: string;
-  /** A job is `waiting` if its last pass could not do all that was due. */
+  /** A job is `waiting` if its last pass could not finish all the work that was due. */
   readonly state: 'idle' | 'running' | 'waiting' | 'failing';
-  /** How many items wait. Each job has its own kind of items. */
+  /** The number of pending items. What counts as an item depends on the job. */
   readonly backlog: number;
-  /** For how long it has had work that is due, without finishing it. */
+  /** How long the job has had unfinished work that is due. */
   readonly lagMs: number;
-  /** Whether it has failed or lagged for so long that an operator should look. */
+  /** Whether the job has been failing or lagging for so long that an operator should investigate. */
   readonly isBehind: boolean;
   readonly failures: number;
   readonly lastSuccessAgeMs: number | null;
-  /** It stays after a later success. */
+  /** Not cleared by a later success. */
   readonly lastError: string | null;
   readonly lastErrorAgeMs: number | null;
 }

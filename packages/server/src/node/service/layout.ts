@@ -1,3 +1,5 @@
+// The service interface for reading and changing the cluster's layout, and the permissions that its calls require.
+
 import type { NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { LayoutNode, PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
@@ -18,14 +20,14 @@ export interface LayoutService {
    */
   retire(store: string, options: RequestOptions): Promise<LayoutResult>;
   /**
-   * Accepts that acknowledged writes may be lost with a majority of their replicas. If this node knows of no such loss, all disks
-   * may have been put back, so it raises the versions of all strong namespaces.
+   * Accepts that acknowledged writes may have been lost together with a majority of their replicas. If this node knows of no such
+   * loss, all disks may have been rolled back to a snapshot, so it raises the versions of all strong namespaces.
    * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   acceptLoss(options: RequestOptions): Promise<AcceptedLoss>;
   /**
-   * Lets this node serve although it has met no peer: with an empty store, or after a rename of the cluster.
-   * @throws LAYOUT_CONFLICT if something else keeps it from serving, such as peers that reject it
+   * Lets this node serve although it has not reached any peer: with an empty store, or after the cluster was renamed.
+   * @throws LAYOUT_CONFLICT if something else keeps the node from serving, such as peers that reject it
    */
   startAlone(options: RequestOptions): Promise<LoneStart>;
   /**
@@ -57,7 +59,7 @@ export const LAYOUT_PERMISSIONS: PermissionRules<LayoutService> = {
   retire: onCluster('admin', { act: 'retire store', target: 0 }),
   acceptLoss: onCluster('admin', { act: 'accept loss' }),
   startAlone: onCluster('admin', { act: 'start alone' }),
-  // Planning changes nothing, but still needs `admin`: its answer names all namespaces, and computing it keeps the node busy.
+  // Planning changes nothing, but still requires `admin`: the result names all namespaces, and is expensive to compute.
   plan: onCluster('admin'),
   change: onCluster('admin', { act: 'change layout' }),
   steer: onCluster('admin', { act: (action: string) => `${action} change of layout` }),
@@ -73,7 +75,7 @@ export interface LoneStart {
 export interface AcceptedLoss {
   readonly stores: readonly StoreName[];
   readonly namespaces: readonly string[];
-  /** All strong namespaces, if their versions were raised because disks may have been put back. */
+  /** All strong namespaces, if their versions were raised because disks may have been rolled back to a snapshot. */
   readonly raised?: readonly string[];
 }
 
@@ -88,7 +90,7 @@ export interface LayoutResult {
     /** The new id with which the retired store rejoined, if it did. */
     readonly returnedAs?: StoreId;
   }[];
-  /** The nodes whose cluster files list other stores than the agreed layout. */
+  /** The nodes whose cluster files list different stores from the agreed layout. */
   readonly differingNodes: readonly NodeName[];
 }
 
@@ -100,7 +102,7 @@ export interface LayoutPlanResult extends LayoutPlan {
   readonly measuredAt: StoreName;
 }
 
-/** A region in a requested layout. Fields that are left out keep their current values. */
+/** A region in a requested layout. Omitted fields keep their current values. */
 export interface RequestedRegion extends PlacedRegion {
   readonly latitude?: number | undefined;
   readonly longitude?: number | undefined;
@@ -120,7 +122,7 @@ export interface LayoutChangeStatus {
   readonly isCancelled: boolean;
   /** Why the cluster itself cancelled the last change. */
   readonly reason?: string;
-  /** Which phase the layout change is in, out of `steps` phases in all. 0 if no change is under way. */
+  /** The number of the layout change's current phase, out of `steps` phases. 0 if no change is in progress. */
   readonly step: number;
   readonly steps: number;
   /** The keys and bytes that stores have received so far for their new key ranges. */

@@ -1,3 +1,5 @@
+// The service interfaces for creating, changing, dropping and restoring namespaces, and for reading a key's ledger.
+
 import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { NamespaceChange } from '@meridian/core/cluster/placement/namespace-settings';
@@ -15,8 +17,8 @@ export interface NamespaceService {
    */
   find(name: string, options: RequestOptions): Promise<Namespace>;
   /**
-   * Creates a namespace. Of several calls for one name, in any regions, only one succeeds. The name of a dropped namespace is free.
-   * @throws CONDITION_FAILED if the namespace exists, also if an earlier try of this call has created it
+   * Creates a namespace. Of several calls for one name, in any regions, only one succeeds. The name of a dropped namespace can be reused.
+   * @throws CONDITION_FAILED if the namespace exists, even if an earlier attempt of this call created it
    */
   create(name: string, settings: NamespaceChange, options: RequestOptions): Promise<Namespace>;
   /** Creates a namespace, or changes its settings. */
@@ -26,8 +28,8 @@ export interface NamespaceService {
     options: RequestOptions,
   ): Promise<{ namespace: Namespace; isNew: boolean }>;
   /**
-   * Must be asked before a command runs in parts because `obstacle` keeps it from being atomic. It counts the command.
-   * @throws `obstacle`, naming the setting, if the namespace is `atomicOnly`, and as `find`
+   * Must be called before a command runs non-atomically, in several steps, because of `obstacle`. Counts the command.
+   * @throws `obstacle`, naming the setting, if the namespace is `atomicOnly`; also the same as `find`
    */
   permitNonAtomic(
     name: string,
@@ -35,7 +37,7 @@ export interface NamespaceService {
     obstacle: unknown,
     options: RequestOptions,
   ): void | Promise<void>;
-  /** The commands that this node has let run in parts since it started. */
+  /** The commands that this node has allowed to run non-atomically since it started. */
   nonAtomic(caller: Caller): readonly NonAtomic[];
 }
 
@@ -56,9 +58,12 @@ export const NAMESPACE_PERMISSIONS: PermissionRules<NamespaceService> = {
 
 export interface DropService {
   restorable(): readonly DroppedNamespace[];
-  /** Drops a namespace. Returns the dropped namespace and until when it can be restored, or `undefined` if its data is deleted at once. */
+  /**
+   * Drops a namespace. Returns the dropped namespace and until when it can be restored, or `undefined`
+   * if its data is deleted immediately.
+   */
   drop(name: string, options: RequestOptions): Promise<DroppedNamespace | undefined>;
-  /** Deletes a namespace's data at once, so that it cannot be restored. */
+  /** Deletes a namespace's data immediately, so that it cannot be restored. */
   purge(name: string, options: RequestOptions): Promise<void>;
   /** Restores the dropped namespace with this `id`, or the one that was dropped last if no `id` is given. */
   restore(name: string, id: string | undefined, options: RequestOptions): Promise<Namespace>;
@@ -86,7 +91,7 @@ export interface LedgerService {
 
 export const LEDGER_PERMISSIONS: PermissionRules<LedgerService> = {
   list: onKey('read'),
-  // Needs `read` as well, because the answer says whether the ledger has the value.
+  // Also requires `read`, because the result reveals whether the ledger has the value.
   restore: onKey('read', 'write'),
 };
 

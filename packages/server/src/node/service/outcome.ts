@@ -1,4 +1,4 @@
-/** What became of one key in a run whose keys succeed or fail separately. */
+/** The result or error for one key of an operation whose keys succeed or fail independently. */
 export type Outcome<Result> = Result | Error;
 
 export function asFailure(thrown: unknown): Error {
@@ -11,7 +11,7 @@ export function resultOf<Result>(outcome: Outcome<Result> | undefined): Result {
   return outcome as Result;
 }
 
-/** Maps items to results, and waits for those that are promises. If none is, it returns or throws synchronously. */
+/** Maps items to results, and awaits the results that are promises. If there are no promises, returns or throws synchronously. */
 export function mapAll<Item, Result>(
   items: readonly Item[],
   resultFor: (item: Item, at: number) => Result | Promise<Result>,
@@ -23,13 +23,13 @@ export function mapAll<Item, Result>(
       results[at] = resultFor(items[at] as Item, at);
     } catch (thrown) {
       if (!isWaiting) throw thrown;
-      // The promises so far must not be left without a handler.
+      // The promises created so far must not be left without a rejection handler.
       return Promise.all([Promise.reject<Result>(thrown), ...results]);
     }
     isWaiting ||= results[at] instanceof Promise;
   }
   if (!isWaiting) return results as Result[];
-  // Most runs have one key, and `Promise.all` costs several times as much.
+  // Most calls have one key, for which `Promise.all` costs several times as much as `then`.
   return results.length === 1 ? (results[0] as Promise<Result>).then(listOf) : Promise.all(results);
 }
 

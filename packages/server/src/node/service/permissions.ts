@@ -2,7 +2,7 @@ import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
 import type { Grant, Verb } from '@meridian/core/cluster/access/grants';
 import type { Caller, RequestOptions } from './request.ts';
 
-/** The access rule of one call of the service: the permission that it needs, and what the audit log says about it. */
+/** The access rule of one service call: the permission that it requires, and how it appears in the audit log. */
 export interface PermissionRule {
   /**
    * Checks the client's permission before the call runs. `named` are the call's arguments.
@@ -10,18 +10,18 @@ export interface PermissionRule {
    */
   readonly check?: (guard: Guard, caller: Caller, ...named: never[]) => void;
   /**
-   * For a call whose rights can be checked only while it runs, such as `update`. Returns the call's arguments, with the checks added to its
-   * callbacks.
+   * For a call whose permissions can be checked only while it runs, such as `update`. Returns the call's
+   * arguments, with the checks added to its callbacks.
    */
   readonly guardArguments?: (guard: Guard, caller: Caller, ...named: never[]) => readonly unknown[];
   /**
-   * For a call that takes a namespace and a list, and returns an outcome for each item. Checks one item. The call gets only the items that
-   * pass, and the outcome of each other one is its refusal.
+   * For a call that takes a namespace and a list, and returns an outcome per item. Checks one item. The call
+   * receives only the items that pass, and the outcome of every other item is its rejection error.
    */
   readonly checkEach?: (guard: Guard, caller: Caller, namespace: never, item: never) => void;
-  /** Filters the call's answer, so that it holds only what the client may see. */
+  /** Filters the call's result, so that it contains only what the client may see. */
   readonly show?: (guard: Guard, result: never) => unknown;
-  /** The name of the administrative action, if the call is one. It is logged with its outcome. */
+  /** The name of the administrative action, if the call is such an action. It is logged with its outcome. */
   readonly act?: string | ((...named: never[]) => string | undefined);
   /** The index of the argument that names the action's target, for the log. Without one, the target is the whole cluster. */
   readonly target?: number;
@@ -31,7 +31,8 @@ export interface PermissionRule {
 export type PermissionRules<Calls> = { readonly [Call in keyof Calls]: PermissionRule };
 
 /**
- * The permission that a request needs, and the namespace or key for which it needs it. Without a namespace, it concerns the whole cluster.
+ * The permission that a request requires, and the namespace or key that it applies to. Without a
+ * namespace, it applies to the whole cluster.
  */
 export interface RequiredPermission {
   readonly verb: Verb;
@@ -41,7 +42,10 @@ export interface RequiredPermission {
   readonly prefix?: string;
 }
 
-/** A right on at least one key of a namespace, for a request whose keys are not known yet. Without a `verb`, any right is enough. */
+/**
+ * A permission on at least one key of a namespace, for a request whose keys are not known yet. Without
+ * a `verb`, any permission is enough.
+ */
 export interface RequiredOnAnyKey {
   readonly somewhereIn: string;
   readonly verb?: Verb;
@@ -54,7 +58,7 @@ export interface Guard {
   /** The client's permissions. */
   readonly grants: readonly Grant[];
   /**
-   * Throws unless the client has this permission. In access mode `log` it only logs the refusal, unless `strict` is set.
+   * Throws unless the client has this permission. In access mode `log`, only logs the rejection, unless `strict` is set.
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
   check(wanted: RequiredPermission, caller: Caller, strict?: boolean): void;
@@ -80,7 +84,10 @@ export const onKey = (...verbs: readonly Verb[]): PermissionRule => ({
   },
 });
 
-/** A turn makes writers wait, so it is ignored for a client that has no right to write or delete the key. */
+/**
+ * The rule for reading a key. A reservation blocks writers, so it is ignored for a client that has no
+ * permission to write or delete the key.
+ */
 export const toReadKey: PermissionRule = {
   ...onKey('read'),
   guardArguments: (guard, caller, ...given: unknown[]) =>

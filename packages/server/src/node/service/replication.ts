@@ -1,3 +1,5 @@
+// The service interfaces for importing records, running anti-entropy, refilling a store and reading the change feed.
+
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import { onCluster, type PermissionRules } from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
@@ -26,7 +28,8 @@ export const COMPARISON_PERMISSIONS: PermissionRules<ComparisonService> = {
 
 export interface RefillService {
   /**
-   * Makes a store that has lost rows copy its keys from the other replicas again. It keeps what it has. Resolves once the copy has begun.
+   * Makes a store that has lost rows copy its keys from the other replicas again. The store keeps its
+   * existing rows. Resolves once copying has started.
    * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if any store is down, or another is being bootstrapped
    */
   start(store: string, options: RequestOptions): Promise<StartedRefill>;
@@ -60,8 +63,8 @@ export interface PortableRecord {
     | readonly (PortableSibling & { readonly hiddenAtMs: number; readonly keepUntilMs: number })[]
     | undefined;
   /**
-   * Set if the key was changed in place: the whole record in an internal format, as base64. An import takes that, and ignores `siblings` and
-   * `ledger`. `siblings` has the values with the changes applied, for programs that read the feed.
+   * Set if the key has partial updates: the whole record in an internal format, as base64. An import uses this field, and ignores
+   * `siblings` and `ledger`. `siblings` has the values with the updates applied, for programs that read the feed.
    */
   readonly stored?: string | undefined;
 }
@@ -78,7 +81,7 @@ export interface PortableSibling {
   readonly expiresAtMs: number | null;
   /** The writer's session token: for each store, the highest sequence that the writer had seen. */
   readonly session?: Readonly<Record<string, number>> | undefined;
-  /** What the write has noted for later merges, in an internal format, as base64. */
+  /** Metadata that the write recorded for later merges, in an internal format, as base64. */
   readonly notes?: string | undefined;
 }
 

@@ -12,7 +12,7 @@ export interface RequestLimits {
   /** Charges requests to the IP address that they come from. */
   countAddress(address: string, count: number, counted?: number): LimitReached | undefined;
   countClient(client: ClientIdentity, count: number, counted?: number): LimitReached | undefined;
-  /** Logs the refusal, and returns the error for the client. */
+  /** Logs the rejection, and returns the error for the client. */
   reject(reached: LimitReached, caller: Caller): MeridianError;
 }
 

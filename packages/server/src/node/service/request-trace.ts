@@ -1,7 +1,7 @@
 import type { Clock } from '../../ports/clock.ts';
 import type { Span, SpanAttributes } from '../../ports/spans.ts';
 
-/** A request that tries again and again must not fill the memory, or push the spans of others out. */
+/** Limits the waits per trace, so that a request with many retries does not exhaust memory or evict the spans of other requests. */
 const WAITS_MAX = 64;
 
 interface CalledPeer {
@@ -18,8 +18,8 @@ interface Wait {
 }
 
 /**
- * Collects what a sampled request waits for, in times of the monotonic clock. Waits for the same thing that overlap become one, so a batch
- * has about as many as a single write.
+ * Records what a sampled request waits for, in monotonic time. Overlapping waits for the same target
+ * are merged, so a batch has about as many waits as a single write.
  */
 export class RequestTrace {
   /** Describes the operation that ended last. */
@@ -27,7 +27,7 @@ export class RequestTrace {
   readonly #waits: Wait[] = [];
   readonly #unfinished = new Set<Wait>();
 
-  /** Notes a wait for another node, or without one for this node's store. */
+  /** Records a wait for another node, or for this node's store if `peer` is `undefined`. */
   recordWait(peer: CalledPeer | undefined, startMs: number, endMs: number): void {
     const like = this.#waits.find((wait) => isSame(wait.peer, peer) && wait.startMs <= endMs && startMs <= wait.endMs);
     if (like) {
@@ -36,7 +36,7 @@ export class RequestTrace {
     } else if (this.#waits.length < WAITS_MAX) this.#waits.push({ peer, startMs, endMs });
   }
 
-  /** Notes a wait that lasts until `work` settles, or the request ends. */
+  /** Records a wait that lasts until `work` settles, or the request ends. */
   follow(peer: CalledPeer | undefined, work: Promise<unknown>, clock: Pick<Clock, 'monotonicMs'>): void {
     const wait = { peer, startMs: clock.monotonicMs(), endMs: Number.POSITIVE_INFINITY };
     this.#unfinished.add(wait);
@@ -47,13 +47,13 @@ export class RequestTrace {
     work.then(end, end);
   }
 
-  /** Adds the hops of a receipt that are not known yet. What was noted as it happened has the more exact times. */
+  /** Adds the hops of a receipt that are not recorded yet. Waits that were recorded as they happened have more accurate times. */
   addHops(hops: readonly (CalledPeer & { readonly atMs: number; readonly ms: number })[], startedAtMs: number): void {
     for (const hop of hops.filter((one) => !this.#waits.some(({ peer }) => isSame(peer, one))))
       this.recordWait(hop, startedAtMs + hop.atMs, startedAtMs + hop.atMs + hop.ms);
   }
 
-  /** The waits of a request that ends at `nowMs`. */
+  /** Returns the waits as spans, for a request that ends at `nowMs`. */
   end(nowMs: number): Span[] {
     for (const { peer, startMs, endMs } of this.#unfinished) this.recordWait(peer, startMs, endMs);
     return this.#waits.map(({ peer, startMs, endMs }) => ({

@@ -18,8 +18,8 @@ import type { TransactionService } from './transactions.ts';
 import type { WatchService } from './watch.ts';
 
 /**
- * Everything that a front end (HTTP or Redis) can ask of a node, grouped by the part of the node that answers. Calls fail with a
- * `MeridianError` from the table in core/base/errors.
+ * The node's API for front ends (HTTP or Redis), grouped by the subsystem that handles the calls.
+ * Calls fail with a `MeridianError` from the table in core/base/errors.
  */
 export interface Service {
   /** Reads and writes of single keys. They throw REPLICA_UNAVAILABLE while this node's store is not part of the cluster's layout. */
@@ -49,7 +49,7 @@ export interface Service {
   readonly access: AccessService;
   readonly node: NodeName;
   readonly region: RegionName;
-  /** The client that this service is for, or `undefined` if it has not proved who it is. */
+  /** The client that this service is for, or `undefined` if the client is not authenticated. */
   readonly client: ClientIdentity | undefined;
   /**
    * Checks a cluster-wide permission for work that a front end does on its own, such as serving metrics or emulating network links. If the
@@ -58,12 +58,12 @@ export interface Service {
    */
   permit(verb: 'monitor' | 'admin', caller: Caller, act?: string): void;
   /**
-   * Checks a permission early, so that a request can be refused before its body is read or before the first of several calls. It grants
-   * nothing, because each call is still checked.
+   * Checks a permission early, so that a request can be rejected before its body is read or before the
+   * first of several calls. It grants nothing, because each call is still checked.
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
   checkAhead(wanted: RequiredPermission | RequiredOnAnyKey, caller: Caller): void;
-  /** Whether the client may write or delete a key. Only then may a front end let others wait for it on that key. */
+  /** Whether the client may write or delete a key. Only then may a front end make other clients wait for this client on that key. */
   mayChange(namespace: string, key: string): boolean;
 }
 
@@ -78,7 +78,7 @@ export interface ClientIdentity {
 export interface Identity {
   /** The name by which the log refers to the client. */
   readonly name: string;
-  /** The service, restricted to the client's permissions. `undefined` if the request must be refused, whatever it asks for. */
+  /** The service, restricted to the client's permissions. `undefined` if the request must be rejected, whatever it asks for. */
   readonly service: Service | undefined;
   /** Set if the credentials could not be verified at the moment, although they may be valid. */
   readonly isUnchecked?: boolean;
@@ -89,14 +89,14 @@ export interface ServiceAccess {
   /** Whether access control is off. Every client may then do everything, so there is nothing to check or to log. */
   readonly isOpen: boolean;
   /**
-   * Authenticates a request by its `Authorization` header or, without one, by its client certificate. Returns a promise only for a token
-   * that is new to this node. It never rejects.
+   * Authenticates a request by its `Authorization` header or, without one, by its client certificate. Returns
+   * a promise only for a token that is new to this node. The promise never rejects.
    */
   identify(authorization: string | undefined, certificate?: ClientCertificate): Identity | Promise<Identity>;
-  /** The service for requests that need no credentials. It refuses every call that needs a permission. */
+  /** The service for requests that need no credentials. It rejects every call that requires a permission. */
   readonly publicService: Service;
-  /** Logs that a request was refused because of its credentials, and returns the error for its client. */
+  /** Logs that a request was rejected because of its credentials, and returns the error for the client. */
   refuse(identity: Identity, caller: Caller): MeridianError;
-  /** Logs the number of refused requests that were too many to be logged one by one. Call it when the node stops. */
+  /** Logs the number of rejected requests that were too many to log individually. Call this when the node stops. */
   stop(): void;
 }

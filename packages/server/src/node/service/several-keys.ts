@@ -12,24 +12,25 @@ import { type PermissionRules, withReadOnlyKeys } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
 
 /**
- * Reads and writes several distinct keys in one atomic step, in namespaces of both modes.
- *
- * In a strong namespace, a step is a transaction. In an eventual namespace, a step is atomic and isolated only in this node's store, which
- * must hold all of the keys. Other stores receive the writes key by key, and merge them as usual. A step with a single key works no matter
- * which store holds that key.
- *
+ * Reads and writes several distinct keys in one atomic operation (a *step*), in namespaces of both modes.
+ * In a strong namespace, a step is a transaction. In an eventual namespace, a step is atomic and isolated only in
+ * this node's store, which must hold all of the keys. Other stores receive the writes key by key, and merge them as
+ * usual. A step with a single key works no matter which store holds that key.
  * If a call cannot give these guarantees, it throws `NotAtomic` and changes nothing.
  */
 export interface SeveralKeysService {
-  /** Reads the keys as they were at one moment, and may name one twice. Like `KeyValueService.get`, it returns or throws synchronously if it need not wait. */
+  /**
+   * Reads a snapshot of the keys. A key may be listed twice. Like `KeyValueService.get`, it returns or
+   * throws synchronously if it does not have to wait.
+   */
   get(
     namespace: string,
     keys: readonly string[],
     options: RequestOptions,
   ): readonly KeyReadResult[] | Promise<readonly KeyReadResult[]>;
   /**
-   * Writes some keys and reads others, all at one moment. No write depends on a read, so there is no conflict to retry. The writes succeed
-   * or fail together. Only a read can fail by itself, if its value cannot be decoded.
+   * Writes some keys and reads others, atomically. No write depends on a read, so there is no conflict to retry. The
+   * writes succeed or fail together. Only a read can fail individually, if its value cannot be decoded.
    */
   commit(
     namespace: string,
@@ -51,9 +52,12 @@ export interface SeveralKeysService {
 
 /** Limits the keys of one step in an eventual namespace, because the store processes all of them without yielding to other work. */
 export const STEP_KEYS_MAX = 1_000;
-/** The same for a script that finds its keys as it runs, as one does that deletes the members of a tag. */
+/** The key limit for a script that discovers its keys as it runs, such as a script that deletes the members of a tag. */
 export const LARGE_STEP_KEYS_MAX = 5_000;
-/** Limits the bytes that one step reads, and those that it writes, in an eventual namespace, because they are all in memory at once. */
+/**
+ * Limits the bytes that one step reads, and the bytes that it writes, in an eventual namespace,
+ * because they are all in memory at the same time.
+ */
 export const STEP_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface StepOperation {
@@ -65,14 +69,15 @@ export interface UpdatedKeys {
   readonly read: readonly string[];
   /** Further keys, which the update may replace without reading them. */
   readonly replaced?: readonly string[] | undefined;
-  /** Those of `read` that other updates of this node need not wait for. The update still begins again if one of them changes. */
+  /** The keys of `read` that are not locked against other updates at this node. The update still restarts if one of these keys changes. */
   readonly unlocked?: readonly string[] | undefined;
 }
 
 export interface KeysUpdater<Result> {
   /**
-   * `found` has the results for the keys in `read`, in the same order. The function must have no side effects, as retries call it again.
-   * With `isGuess`, the results may be outdated, and it may throw `GuessDeclined`.
+   * `found` has the results for the keys in `read`, in the same order. The function must have no side
+   * effects, because retries call it again. With `isOptimistic`, the results come from an optimistic read
+   * and may be stale, and the function may throw `OptimisticReadDeclined`.
    */
   readonly decide: (
     found: readonly KeyReadResult[],
@@ -81,16 +86,19 @@ export interface KeysUpdater<Result> {
   ) => Promise<KeysUpdated<Result>>;
 }
 
-/** An updater will not decide by a guess. It is called again with the results of a linearizable read, even if they are the same. */
+/**
+ * Thrown by an updater that will not decide based on an optimistic read. The updater is called again
+ * with the results of a linearizable read, even if they are the same.
+ */
 export class OptimisticReadDeclined extends Error {}
 
 export interface KeysUpdated<Result> {
   readonly result: Result;
-  /** At most one for each key. */
+  /** At most one per key. */
   readonly writes: readonly KeyUpdated[];
 }
 
-/** What an update writes to one key: a change, edits, or both. */
+/** What an update writes to one key: a mutation, edits, or both. */
 export type KeyUpdated = { readonly key: string } & Omit<Updated<unknown>, 'result'>;
 
 /** Why keys cannot be used in one step: they are too many or too large, or this node's store lacks some of them. */
@@ -111,7 +119,7 @@ export function stepTooLarge(): NotAtomic {
   return new NotAtomic('size', `One atomic operation may read at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
 }
 
-/** @throws NotAtomic if a step has read more than it may */
+/** @throws NotAtomic if a step has read more than `STEP_BYTES_MAX` */
 export function ensureStepBytes(bytes: number): void {
   if (bytes > STEP_BYTES_MAX) throw stepTooLarge();
 }
@@ -134,7 +142,7 @@ export const SEVERAL_KEYS_PERMISSIONS: PermissionRules<SeveralKeysService> = {
       return [namespace, operations, withReadOnlyKeys(guard, caller, namespace, keys)];
     },
   },
-  // Which keys an update writes is known only once `decide` has returned, so those rights are checked then.
+  // Which keys an update writes is known only once `decide` has returned, so those permissions are checked then.
   update: {
     check: (guard, caller, namespace: string, { read, replaced = [] }: UpdatedKeys) => {
       guard.checkAnythingIn(namespace, caller);

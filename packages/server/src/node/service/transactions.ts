@@ -1,3 +1,5 @@
+// The service interface for transactions in strong namespaces, and the permissions that they require.
+
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
 import { type KeyOperation, type KeyOperationResult, verbsFor } from './key-values.ts';
 import { type PermissionRules, withReadOnlyKeys } from './permissions.ts';
@@ -20,11 +22,11 @@ export interface RequestedTransaction {
 
 export interface TransactionResult {
   readonly results: readonly KeyOperationResult[];
-  /** Whether the transaction had been applied before, under the same idempotency key. */
+  /** Whether the transaction had already been applied, under the same idempotency key. */
   readonly isRepeat: boolean;
-  /** Whether other transactions on these keys now wait briefly for the next transaction with the same idempotency key. */
+  /** Whether the keys are reserved: other transactions on them wait briefly for the next transaction with the same idempotency key. */
   readonly hasTurn: boolean;
-  /** Whether the value that was read may be outdated. See `RequestOptions.mayGuess`. */
+  /** Whether the read was optimistic, so that its value may be stale. See `RequestOptions.allowsOptimisticRead`. */
   readonly isGuess: boolean;
 }
 
@@ -34,7 +36,7 @@ export interface FailedOperation {
   readonly reason: string;
 }
 
-/** Thrown if one operation of a transaction was refused. Nothing was written. */
+/** Thrown if one operation of a transaction was rejected. Nothing was written. */
 export class TransactionFailed extends MeridianError {
   readonly failed: FailedOperation;
 
@@ -51,7 +53,8 @@ export const TRANSACTION_PERMISSIONS: PermissionRules<TransactionService> = {
       for (const operation of operations)
         for (const verb of verbsFor(operation)) guard.check({ verb, namespace, key: operation.key }, caller);
     },
-    // A read for update reserves ballots for its commit, so `forUpdate` is ignored for a client that has no right to write or delete.
+    // A read for update reserves ballots for its commit, so `forUpdate` is ignored for a client that has
+    // no permission to write or delete.
     guardArguments: (guard, caller, namespace: string, transaction: RequestedTransaction) => {
       const asked = guard.mayChangeIn(namespace) ? transaction : { ...transaction, forUpdate: false };
       const keys = transaction.operations.map(({ key }) => key);

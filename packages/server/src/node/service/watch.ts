@@ -1,3 +1,5 @@
+// The service interface for watches and long polls, with their events and required permissions.
+
 import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import type { KeyReadResult, SeenValue } from './key-values.ts';
@@ -6,21 +8,22 @@ import type { RequestOptions } from './request.ts';
 
 export interface WatchService {
   /**
-   * Sends the state of some keys to `sink`, and then their changes, until the watch is closed or fails. Events may come before this resolves.
+   * Sends the current state of some keys to `sink`, and then their changes, until the watch is closed or
+   * fails. Events may arrive before this resolves.
    * @throws INVALID_CURSOR, NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE, and RATE_LIMITED if the node has too many watchers
    */
   open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch>;
-  /** Reads a key again and again, until the answer is news to the client or its time is over. Returns the newest answer. */
+  /** A long poll: reads a key repeatedly, until the result is new to the client or the wait times out. Returns the latest result. */
   readWhenChanged(namespace: string, key: string, waiting: ReadWait, options: RequestOptions): Promise<LongPollResult>;
 }
 
 export interface WatchRequest {
   readonly scope: WatchScope;
-  /** Where to go on. `now` skips the state. */
+  /** The position to resume from. `now` skips the initial state. */
   readonly cursor?: string | undefined;
   readonly withValues: boolean;
   readonly progressMs: number;
-  /** The client looks for a better node than its present one. The watch is refused unless this node's `reach` is higher. */
+  /** Set by a client that is looking for a better node than its current one. The watch is rejected unless this node's `reach` is higher. */
   readonly reachAbove?: number | undefined;
 }
 
@@ -28,18 +31,19 @@ export interface Watch {
   close(): void;
 }
 
-/** What can check the rights of a client. */
+/** Checks a client's permissions. */
 export interface PermissionCheck {
   checkAhead(wanted: RequiredPermission, caller: RequestOptions): void;
 }
 
 /**
- * Identifies a client again, because connections outlive tokens. Returns the same object for as long as its rights are the same.
+ * Authenticates a client again, because connections outlive tokens. Returns the same object as long as
+ * the client's permissions are unchanged.
  * @throws UNAUTHENTICATED
  */
 export type Reidentify = () => PermissionCheck | Promise<PermissionCheck>;
 
-/** The connection of a watcher. The node never queues events for it: if it has no room, the node reads them again later. */
+/** A watcher's connection. The node never queues events for it: under backpressure, the node reads the events again later. */
 export interface WatchSink {
   readonly reidentify: Reidentify;
   hasRoom(): boolean;
@@ -47,17 +51,17 @@ export interface WatchSink {
   onRoom(then: () => void): void;
   /** `cursor` covers these events and all earlier ones. The same event objects go to all watchers, so their encoding can be shared. */
   send(events: readonly WatchEvent[], cursor: string | undefined): void;
-  /** The watch has ended. It can go on from its last cursor, if the error allows a retry. */
+  /** Called when the watch has ended. The client can resume from its last cursor, if the error allows a retry. */
   fail(error: unknown): void;
 }
 
 export interface ReadWait {
   readonly waitMs: number;
-  /** The tags of the versions that the client has. An older answer is never news. */
+  /** The ETags of the versions that the client has. An older result never counts as new. */
   readonly tags?: readonly string[] | undefined;
   readonly isNews: (result: KeyReadResult) => boolean;
   readonly reidentify: Reidentify;
-  /** Resolves if the wait must end early, because the client has left or the node stops. */
+  /** Resolves if the wait must end early, because the client has disconnected or the node is stopping. */
   readonly ended: Promise<void>;
 }
 
@@ -69,9 +73,9 @@ export interface LongPollResult extends KeyReadResult {
 export interface Freshness {
   /** The watcher has every write that any region had acknowledged this long ago. `null` if that is unknown. */
   readonly stalenessMs: number | null;
-  /** The time since the first event of this connection. It shows a client how long an event was on its way. */
+  /** The time since the first event of this connection. Lets a client calculate how long an event was in transit. */
   readonly elapsedMs: number;
-  /** The share of the namespace's replicas that the node reaches, if that is less than 1. */
+  /** The fraction of the namespace's replicas that the node can reach, if that is less than 1. */
   readonly reach?: number;
 }
 
@@ -80,7 +84,7 @@ interface KeyEventBase {
   readonly context: string;
   /** The context for a client that may only list the key. */
   readonly bareContext: string;
-  /** Only strong namespaces have one. */
+  /** Only strong namespaces have versions. */
   readonly version: number | undefined;
 }
 
@@ -90,15 +94,15 @@ export type KeyEvent =
 
 export type WatchEvent =
   | KeyEvent
-  /** The whole state follows. Keys that it does not name are gone. */
+  /** The full state follows. Keys that it does not include are gone. */
   | { readonly type: 'reset'; readonly reason: ResetReason }
   /** The watcher has caught up. */
   | (Freshness & { readonly type: 'ready' })
-  /** Other stores are read from now on, so changes may come again, and older ones too. */
+  /** The watch has switched to other source stores, so changes may be repeated, including older ones. */
   | { readonly type: 'moved' }
   | (Freshness & { readonly type: 'progress' });
 
-/** The rights that a watch needs, at its start and before each batch of events. */
+/** The permissions that a watch requires, at its start and before each batch of events. */
 export function permissionsToWatch(
   namespace: string,
   { scope, withValues }: Pick<WatchRequest, 'scope' | 'withValues'>,

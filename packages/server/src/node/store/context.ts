@@ -1,3 +1,5 @@
+// Defines `NodeContext`, the state and components that all subsystems of a node share.
+
 import type { NodeName, RegionName, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { NodeStatus } from '@meridian/core/cluster/node-status';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
@@ -44,15 +46,15 @@ export interface Self {
   whoAmI(): { readonly node: NodeName; readonly region: RegionName; readonly store: StoreId };
 }
 
-/** The stage of startup or shutdown that this node is in. `MeridianNode` sets it, and the other parts only read it. */
+/** The stage of startup or shutdown that this node is in. `MeridianNode` sets it, and the other components only read it. */
 export interface Lifecycle {
   /** Set once the node has loaded its state and listens for peers. */
   isStarted: boolean;
   /** The node is about to stop. It still serves, but reports that it is not ready. */
   isDraining: boolean;
-  /** When the node began to connect to the others, on the monotonic clock. */
+  /** When the node started to connect to its peers, on the monotonic clock. */
   startedAtMs?: number;
-  /** Set once shutdown has begun. The node then starts no new work. */
+  /** Set once shutdown has started. The node then starts no new work. */
   isStopping: boolean;
 }
 
@@ -80,8 +82,8 @@ export interface NodeMetrics {
 }
 
 /**
- * What the parts of a node share: its identity, store, peers, clocks and metrics. `buildContext` builds it once. Only the wiring takes it
- * whole. Every other part picks the members that it uses, as its `Dependencies`.
+ * What the components of a node share: its identity, store, peers, clocks and metrics. `buildContext` builds it once. Only the
+ * wiring uses the whole context. Every other component picks the members that it uses, as its `Dependencies`.
  */
 export interface NodeContext {
   readonly self: Self;
@@ -110,7 +112,7 @@ export interface NodeContext {
   readonly links: Links;
   readonly calls: Calls;
   readonly sharedCalls: ReturnType<typeof sharedCallsOf>;
-  /** Tracks a rolling upgrade, and says whether features that the previous release lacks may be used yet. */
+  /** Tracks a rolling upgrade, and whether features that the previous release lacks may be used yet. */
   readonly upgrade: Upgrade;
   /** The rate limits on clients. `undefined` if none are configured. */
   readonly requestLimits: RequestLimiter | undefined;
@@ -118,7 +120,7 @@ export interface NodeContext {
   readonly shedding: LoadShedding;
   readonly quotas: NamespaceQuotas;
   readonly clock: Clock;
-  /** For ages that must hold although the monotonic clock stands still while the machine sleeps. */
+  /** For age bounds that must hold even though the monotonic clock stops while the machine sleeps. */
   readonly sleeps: Sleeps;
   /** For times that several nodes must agree on: when a value was written, and when it expires. */
   readonly clusterClock: ClusterClock;
@@ -126,28 +128,28 @@ export interface NodeContext {
   readonly hashes: Hashes;
   readonly log: Log;
   readonly metrics: NodeMetrics;
-  /** Shares the state of alerts with peers. `undefined` if the cluster file names no receiver of alerts. */
+  /** Shares the state of alerts with peers. `undefined` if the cluster file configures no alert receiver. */
   readonly alertNews: AlertNews | undefined;
   /** Lists problems of the adapters for operators, such as a certificate that is about to expire. Each is a phrase, as in `problemsOf`. */
   readonly adapterProblems: () => readonly string[];
   readonly backupWarnings: () => readonly string[];
-  /** Why the store's cache is out of use, if it is. */
+  /** Why the store's cache is not in use, or `undefined` if there is no problem. */
   readonly cacheProblem: (() => string | undefined) | undefined;
   readonly processLoad: (() => ProcessLoad) | undefined;
   readonly unstreamed: () => Unstreamed;
-  /** What this node may do, and why not. It is always current, and asking it changes nothing. */
+  /** What this node may do, and the reasons for any restriction. Always current, and reading it has no side effects. */
   readonly status: NodeStatus;
   /**
-   * Announces a write, and returns a promise to wait for while the store is not verified. If no peer has answered since the start, the call
-   * makes the store take a new id. So whoever only wants to know asks `status`.
+   * Announces a write, and returns a promise to await while the store is not verified. If no peer has responded since the node
+   * started, the call makes the store take a new id. To check without that side effect, use `status`.
    */
   readonly askToWrite: () => Promise<void> | undefined;
 }
 
-/** What it takes to find the replicas of a key, and to tell this node's store from those of its peers. */
+/** The members needed to find the replicas of a key, and to distinguish this node's store from its peers' stores. */
 export type ClusterView = Pick<NodeContext, 'catalog' | 'peers' | 'self' | 'store'>;
 
-/** The node's own clock, for timers and durations, and the cluster's, for the times in records. */
+/** The node's own clock, for timers and durations, and the cluster clock, for the timestamps in records. */
 export type Clocks = Pick<NodeContext, 'clock' | 'clusterClock'>;
 
 export function newMetrics(): NodeMetrics {

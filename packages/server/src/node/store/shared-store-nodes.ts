@@ -1,3 +1,5 @@
+// Coordinates the nodes that share one store: they exchange commit notices, and compare their latest transactions to detect lost commits.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type NodeName } from '@meridian/core/base/ids';
 import { LATEST, type LatestResult, latestResult } from '@meridian/core/protocol/calls';
@@ -10,15 +12,16 @@ import { followTimelineIn, timelineFields } from './shared-timelines.ts';
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'calls' | 'clock' | 'links' | 'peers' | 'store'>;
 
 /**
- * The timeout and the number of attempts for asking another node of this shared store for the latest transaction that it knows. Both are
- * small, because writes wait for the answer.
+ * The timeout and the number of attempts for asking another node of this shared store for the latest
+ * transaction that it knows. Both are small, because writes wait for the response.
  */
 const ASK_MS = 100;
 const ASKS_MAX = 3;
 
 /**
- * Makes the nodes that share a store send each other their commits. Each node thus learns of a commit at once, and can replicate it to
- * other stores and serve the sessions that wait for it. If a message is lost, the node finds the commit in the database a moment later.
+ * Makes the nodes that share a store send each other their commits. Each node thus learns of a commit
+ * immediately, and can replicate it to other stores and serve the sessions that wait for it. If a
+ * message is lost, the node finds the commit in the database a moment later.
  */
 export function shareCommits(context: Dependencies): void {
   const { shared } = context.store;
@@ -27,8 +30,8 @@ export function shareCommits(context: Dependencies): void {
 }
 
 /**
- * Asks the other nodes of this store for the latest transaction that each knows. This reveals a database that has lost commits. Nodes that
- * were never connected are left out, so that a node can start alone.
+ * Asks the other nodes of this store for the latest transaction that each knows. This reveals a database that has
+ * lost commits. Nodes that were never connected are skipped, so that a node can start alone.
  */
 function askForLatest(context: Dependencies): Promise<readonly (TransactionRef | undefined)[]> {
   const known = context.peers.sharingStore().filter(({ upAtMs }) => Number.isFinite(upAtMs));
@@ -49,14 +52,14 @@ async function latestOf(context: Dependencies, { node, isUp }: Peer): Promise<Tr
       );
       return { id, version, transaction };
     } catch {
-      // Try again a few times, then go on without this node's answer, because a missing node must not keep the others from writing.
+      // Retry a few times, then continue without this node's response, because a missing node must not keep the others from writing.
     }
   }
   return undefined;
 }
 
 /**
- * Tells another node of this shared store the latest database transaction that this node knows.
+ * Responds to another node of this shared store with the latest database transaction that this node knows.
  * @throws REPLICA_UNAVAILABLE if this node shares its store with no other
  */
 export async function handleLatest(context: Dependencies, from: NodeName, request: Request): Promise<LatestResult> {
@@ -92,8 +95,8 @@ export function onCommitted(
 }
 
 /**
- * Lets the adapter of a shared store confirm that it has missed no commit, even while the database does not answer. For that, it is told
- * the highest sequence that the store's other nodes have reported, and the time of their oldest report.
+ * Lets the adapter of a shared store confirm that it has missed no commit, even while the database does not respond. Passes the
+ * adapter the highest sequence that the store's other nodes have reported, and the time of their oldest report.
  */
 export function reportOthersProgress({ peers, store, clock }: Dependencies): void {
   let reached = NO_SEQUENCE;

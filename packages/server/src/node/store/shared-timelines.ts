@@ -1,5 +1,3 @@
-// How the nodes of a shared store agree on the primary of their database.
-
 import type { NodeName } from '@meridian/core/base/ids';
 import {
   announcedTimeline,
@@ -15,8 +13,8 @@ import type { NodeContext } from './context.ts';
 type Dependencies = Pick<NodeContext, 'clock' | 'peers' | 'store'>;
 
 /**
- * A former primary may go on serving reads after a failover, and a node that only reads would not notice. So each node names its
- * timeline to the others before its first write on a connection, and in every ping.
+ * A former primary may continue to serve reads after a failover, and a node that only reads would not notice. So each
+ * node sends its timeline to the others before its first write on a connection, and in every ping.
  */
 export function timelineFields({ clock, store }: Dependencies): Extras {
   const { timeline, unusedTimeline: unused } = store.shared ?? {};
@@ -27,20 +25,20 @@ export function timelineFields({ clock, store }: Dependencies): Extras {
   return [...fields, [EXTRA.unusedTimeline, [unused.timeline.system, unused.timeline.number, ...agesMs]]];
 }
 
-/** `from` must be another node of this store. */
+/** Follows the timeline reported in a message. `from` must be another node of this store. */
 export function followTimelineIn(context: Dependencies, from: NodeName, message: Message): void {
   const peer = context.peers.get(from);
   if (peer) peer.unusedTimeline = unusedIn(message, context.clock.monotonicMs());
   const received = extraOf(message, EXTRA.timeline, announcedTimeline);
-  // A node that is about to return must not lead back one that already has.
+  // A node that is about to return to the previous primary must not pull a node that has already returned back to the newer one.
   if (!received || (peer && confirmationOf(context, peer))) return;
   const [system, number, seenAtMs] = received;
   context.store.shared?.followTimeline({ system, number, seenAtMs });
 }
 
 /**
- * Returns to the previous primary if every node of the store confirms that it has not used the newer one. A process that started after
- * the promotion cannot speak for its predecessor.
+ * Returns to the previous primary if every node of the store confirms that it has not used the newer one. A
+ * process that started after the promotion cannot confirm this for its predecessor.
  */
 export function abandonUnusedTimeline(context: Dependencies): void {
   const { peers, store } = context;

@@ -1,3 +1,5 @@
+// Maps failures of the local store to the errors that clients receive.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
 import { StoreFailedError, StoreFullError } from '../../ports/store.ts';
@@ -14,7 +16,7 @@ export function storeFull(): MeridianError {
   );
 }
 
-/** Throws a failure of the store as the error that clients get, and any other error as it is. */
+/** Rethrows a store failure as the error that clients receive, and any other error unchanged. */
 export function asMeridianError(error: unknown): never {
   if (error instanceof StoreFullError) throw storeFull();
   if (error instanceof StoreFailedError && error.isDoubtful)
@@ -28,7 +30,8 @@ export function asMeridianError(error: unknown): never {
 }
 
 /**
- * The error for a write of a key that a layout change has taken from this store. Nothing was written, so another node can take the write.
+ * The error for a write to a key that a layout change has moved away from this store. Nothing was
+ * written, so another node can accept the write.
  */
 export function otherLayout(): MeridianError {
   return new MeridianError(

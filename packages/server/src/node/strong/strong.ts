@@ -1,4 +1,5 @@
-// The entry of strong/: consensus for the keys of strong namespaces, and for the cluster's definitions. Other folders import only this file.
+// The entry file of strong/: consensus for the keys of strong namespaces, and for the cluster's
+// definitions. Other directories import only this file.
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -67,7 +68,7 @@ type Dependencies = Pick<
       | 'lostKeys'
       | 'status'
     )
-  // The other replicas, and the ways to them.
+  // The other replicas, and the connections to them.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'upgrade' | 'links' | 'calls' | 'sharedCalls')
   // The process.
   | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'cacheLimits' | 'shedding' | 'hashes' | 'log' | 'metrics')
@@ -75,25 +76,25 @@ type Dependencies = Pick<
 
 interface Collaborators {
   readonly random: Random;
-  /** Whether this store's acceptor may accept the value. A running change of the layout rules out some definitions. */
+  /** Whether this store's acceptor may accept the value. A layout change in progress rules out some definitions. */
   readonly mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean;
 }
 
 export interface Strong {
-  // The requests of clients. Each finds the node that should run it, which may be this one.
+  // Client requests. Each is routed to the node that should run it, which may be this node.
 
-  /** Linearizable reads of one key, and turns on a busy one. */
+  /** Linearizable reads of one key, and reservations of a hot key. */
   readonly requests: Pick<RegisterRequests, 'read' | 'waitToCreate'>;
   /** Changes of one key. */
   readonly changes: Pick<OverflowingChanges, 'change'>;
   readonly transactions: Pick<TransactionRouting, 'run'>;
-  /** Reads that ask no majority. */
+  /** Reads that do not contact a majority. */
   readonly relaxedReads: Pick<RelaxedReads, 'read' | 'readFresh'>;
-  /** Reads for an update, whose commit checks them. */
+  /** Optimistic reads for an update, which the update's commit validates. */
   readonly optimisticReads: Pick<OptimisticReads, 'ofAll'>;
-  /** The keys on which requests have conflicted lately. */
+  /** The keys on which requests have recently conflicted. */
   readonly hotKeys: Pick<HotKeys, 'isHot'>;
-  /** What a row of this store shows to listings and to eventual reads. */
+  /** The value of a row that listings and eventual reads see. */
   readonly view: Pick<VisibleRegister, 'ofBytes' | 'isDeleted'>;
 
   // For the other subsystems.
@@ -102,19 +103,19 @@ export interface Strong {
   readonly proposer: Pick<Proposer, 'read' | 'change' | 'spread' | 'onLayoutChange'>;
   /** Finds out which accepted values are chosen. */
   readonly learner: Pick<Learner, 'isOverdue' | 'saveNow'>;
-  /** The values that are known to be chosen, although their rows do not say so yet. */
+  /** The values that are known to be chosen, although their rows are not marked as chosen yet. */
   readonly chosenFlags: Pick<ChosenFlags, 'of' | 'withChosen' | 'onRow' | 'watchPresent' | 'hurry' | 'count'>;
-  /** Writes those flags at once in namespaces that have watchers. */
+  /** Writes the chosen flags immediately in namespaces that have watchers. */
   readonly promptFlags: Pick<PromptFlags, 'watch'>;
-  /** Tells the other replicas which values are chosen. */
+  /** Notifies the other replicas of chosen values. */
   readonly notices: Pick<ChosenNotices, 'onPeerReconnected'>;
   /** The values that this store has accepted, and that are not known to be chosen. */
   readonly unfinished: Pick<UnfinishedProposals, 'hasHandedOver' | 'count'>;
   /** The rows in which transactions have left markers. */
   readonly markerSweep: Pick<MarkerSweep, 'watchPresent' | 'count'>;
-  /** The keys whose rows may not show an acknowledged write yet. A key can come twice. */
+  /** The keys whose rows may not reflect an acknowledged write yet. A key can appear twice. */
   pendingKeys(): Iterable<RecordKey>;
-  /** Whether `pendingKeys` is complete. It is not until the store has been scanned. */
+  /** Whether `pendingKeys` is complete. False until the store has been scanned. */
   knowsAllPending(): boolean;
   /** The current id of each store, so that the votes of lost disks do not count. */
   readonly knownStores: Pick<KnownStores, 'idOf' | 'learn'>;
@@ -124,9 +125,9 @@ export interface Strong {
   readonly heldLeases: Pick<HeldLeases, 'in'>;
   leaseHolders(): readonly LeaseHolders[];
 
-  // What the node passes in.
+  // Entry points that the node calls.
 
-  /** Takes each commit of the store, and returns it without the rows that replication need not send. */
+  /** Receives each commit of the store, and returns it without the rows that replication need not send. */
   onCommit(commit: StoreCommit): StoreCommit;
   readonly calls: CallHandlers<
     | (typeof REGISTER | typeof CHANGE | typeof CONSULT)
@@ -134,7 +135,7 @@ export interface Strong {
     | (typeof TRANSACT | typeof INSPECT | typeof RESOLVE)
   >;
   readonly messages: MessageHandlers<typeof CHOSEN | typeof DECIDED>;
-  /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
+  /** `wiring/background-tasks.ts` describes each task, and sets their order. */
   readonly tasks: Readonly<
     Record<
       | 'chosenFlags'
@@ -154,8 +155,8 @@ export interface Strong {
 export function buildStrong(context: Dependencies, { random, mayAccept }: Collaborators): Strong {
   const { catalog, clock, localStore } = context;
 
-  // The three roles of Paxos. They form a ring: the acceptor stores what the learner knows, the learner has the proposer finish what others
-  // have left undone, and the proposer asks the acceptor and tells the learner.
+  // The three Paxos roles. Their dependencies form a cycle: the acceptor stores what the learner knows, the learner has the
+  // proposer finish other proposers' unfinished proposals, and the proposer calls the acceptor and notifies the learner.
   const { knownStores, grants, leaseLists, heldLeases, confirmed, leaseEnds } = buildLeases(context, random);
   const acceptor = new DurableAcceptor(
     context,
@@ -181,13 +182,13 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
     onConflict: (key, rival) => hotKeys.onLost(key, rival, true),
   });
 
-  // Reads, which may meet the intents of transactions.
+  // Reads, which may encounter the intents of transactions.
   const { intentProposer, decisions, statusCache } = proposer;
   const reads = new LeasedReads(context, { proposer, acceptor, held: heldLeases, confirmed });
   const intentReads = new IntentReads(context, { reads, acceptor, intentProposer, decisions, statusCache });
   const intents = { intentProposer, decisions, statusCache, intentReads, acceptor };
 
-  // Busy keys, and transactions.
+  // Hot keys, and transactions.
   const statusNotices = new StatusNotices(context, intents);
   const reservations = new Reservations(clock);
   const hotKeys = new HotKeys(context, statusNotices, reservations);

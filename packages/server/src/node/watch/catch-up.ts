@@ -20,10 +20,10 @@ import { Review } from './review.ts';
 import type { NamespaceView, Views } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
-/** The pause after a source has failed or has asked for a reset, and while its clock is behind the watcher's offset. */
+/** The retry delay after a source has failed or requested a reset, and while its clock is behind the watcher's offset. */
 const RETRY_MS = 100;
 
-/** What a watcher does after its turn: read on, read on after a pause, wait for its client, or join the feed. */
+/** What a watcher does after one step: keep reading, keep reading after a pause, wait for its client, or join the feed. */
 type Next = 'again' | 'later' | 'blocked' | 'caught up';
 
 interface CatchUpDependencies {
@@ -36,10 +36,13 @@ interface CatchUpDependencies {
   readonly onCaughtUp: (watcher: Watcher, view: NamespaceView, progress: WatchProgress) => void;
 }
 
-/** Brings watchers up to date that are new, have moved, or were too slow for their feed. They read pages of their own, a few at a time. */
+/**
+ * Catches up watchers that are new, have moved to other sources, or were too slow for their feed. Each
+ * reads its own pages, and only a few read concurrently.
+ */
 export class WatcherCatchUp {
   readonly #dependencies: CatchUpDependencies;
-  /** In the order of their turns. */
+  /** In the order in which they will be served. */
   readonly #waiting = new Set<Watcher>();
   #readers = 0;
 
@@ -62,7 +65,7 @@ export class WatcherCatchUp {
     this.#readers += 1;
     for (const watcher of this.#waiting) {
       this.#waiting.delete(watcher);
-      // A store may answer without a turn of the event loop, and requests must get theirs.
+      // A store may respond without yielding to the event loop, which would starve requests.
       await yieldToOthers(clock);
       const next = await this.#step(watcher).catch((error: unknown) => watcher.fail(error));
       if (next === 'again') this.#waiting.add(watcher);
@@ -115,7 +118,10 @@ export class WatcherCatchUp {
     return 'caught up';
   }
 
-  /** The watcher's offsets stand still meanwhile, so it gets the expiries of that time afterwards. */
+  /**
+   * Runs one step of the watcher's `Review`. The watcher's offsets do not advance meanwhile, so it
+   * receives the expiries from that period afterwards.
+   */
   async #review(watcher: Watcher, view: NamespaceView, keys: WantedKeys, progress: WatchProgress): Promise<Next> {
     const review = watcher.review?.view === view ? watcher.review : new Review(view);
     watcher.review = review;
@@ -127,7 +133,7 @@ export class WatcherCatchUp {
     return 'again';
   }
 
-  /** Finds the watcher's offsets in the sources of this view. Returns `undefined` if one of them has not answered. */
+  /** Finds the watcher's offsets in the sources of this view. Returns `undefined` if a source has not responded. */
   async #begin(
     watcher: Watcher,
     view: NamespaceView,
@@ -144,7 +150,9 @@ export class WatcherCatchUp {
     return watcher.own;
   }
 
-  /** The offsets are taken before the first key is read, so that no change during the walk is missed. */
+  /**
+   * Starts the watcher from scratch. The offsets are taken before the first key is read, so that no change during the key scan is missed.
+   */
   async #beginAnew(
     watcher: Watcher,
     view: NamespaceView,
@@ -167,14 +175,15 @@ export class WatcherCatchUp {
     return progress;
   }
 
-  /** Returns whether the client has taken the whole page. */
+  /** Returns whether the client accepted the whole page. */
   async #deliver(watcher: Watcher, view: NamespaceView, page: FetchedPage, keys: WantedKeys): Promise<boolean> {
     const entries = await this.#dependencies.pages.entriesOf(view, page, keys, watcher.asked.withValues);
     const before = withPartsUntil(watcher.own as WatchProgress, partsUntilMsOf(entries));
     const after = afterPage(before, page, view.epoch);
     const upTo = (entry: PageEntry): WatchProgress =>
       withOffset(before, page.source, offsetBefore(entry, offsetIn(before, page.source), page.to));
-    // A client that takes only a few events on each connection must get ahead too. The whole state is taken in one go.
+    // A client that accepts only a few events per connection must still make progress. The full state,
+    // however, must be received in one go.
     const isStepwise = !watcher.isReady && !isWalking(before.checkpoint);
     const left = watcher.deliver(entries, after.checkpoint, isStepwise ? (entry) => upTo(entry).checkpoint : undefined);
     watcher.own = left ? upTo(left) : after;

@@ -8,14 +8,15 @@ import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Seal } from '../../ports/seal.ts';
 
-/** It names the format too, so a cursor of another format causes a reset. */
+/** The signing purpose. It includes the format version, so a cursor in another format causes a reset. */
 const PURPOSE = 'watch 1';
 const CURSOR = /^([\w-]+)\.([0-9a-z]{1,7})$/;
 const writer = new ByteWriter();
 
 /**
- * A cursor is a signed checkpoint, a dot, and a hash of the watched keys. All watchers of a feed share the first part, so it is made once for
- * them. The signature finds a damaged cursor, which could otherwise skip changes.
+ * Encodes and verifies watch cursors. A cursor is a signed checkpoint, a dot, and a hash of the
+ * watched keys. All watchers of a feed share the signed checkpoint, so it is encoded once. The
+ * signature detects a corrupt cursor, which could otherwise skip changes.
  */
 export class Cursors {
   readonly #seal: Seal;
@@ -38,8 +39,8 @@ export class Cursors {
   }
 
   /**
-   * Returns `undefined` for a cursor that is damaged, or signed with another secret.
-   * @throws INVALID_CURSOR if the text is no cursor at all, or one for other keys
+   * Returns `undefined` for a cursor that is corrupt, or signed with another secret.
+   * @throws INVALID_CURSOR if the text is not a cursor, or is a cursor for other keys
    */
   open(text: string, tag: string): Checkpoint | undefined {
     const [, signed, itsTag] = CURSOR.exec(text) ?? [];
@@ -54,7 +55,7 @@ function invalid(detail: string): MeridianError {
   return new MeridianError('INVALID_CURSOR', `${detail} Leave it out to get the whole state.`);
 }
 
-/** Numbers that may be missing are written plus one, so that 0 stands for none. */
+/** Optional numbers are written plus one, so that 0 means absent. */
 function encoded({
   namespace,
   isLww,
@@ -84,7 +85,7 @@ function encoded({
       writer.varint(number);
     if (offset.walkFrom !== null) writer.blob(utf8BytesOf(offset.walkFrom));
   }
-  // Release 0.4.0 reads no further than this, so both accept each other's cursors.
+  // Release 0.4.0 stops reading before this field, so that release and this one accept each other's cursors.
   if (partsUntilMs !== undefined) writer.varint(Math.ceil(partsUntilMs));
   return writer.take();
 }

@@ -15,10 +15,10 @@ import { afterPage, offsetIn, progressAt, type WatchProgress, withOffset, withPa
 import type { NamespaceView } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
-/** How long a source waits for a change. After that it says what has expired, and how stale it is. */
+/** How long a source waits for a change. After that it reports expired keys and its own staleness. */
 const WAIT_MS = PING_MS / 2;
 const RETRY_MS = 100;
-/** Of how many keys a feed remembers the last version. */
+/** The number of keys whose last version a feed remembers. */
 const VERSIONS_MAX = 4_096;
 
 export interface FeedDependencies {
@@ -27,49 +27,49 @@ export interface FeedDependencies {
   readonly pages: Pages;
   readonly catchUp: WatcherCatchUp;
   readonly watchersInTurn: number;
-  /** Whether the node still reads the namespace in this way. */
+  /** Whether the node still uses this view of the namespace. */
   readonly isCurrent: (view: NamespaceView) => boolean;
   readonly onEnd: (feed: Feed) => void;
 }
 
 interface Member {
   readonly watcher: Watcher;
-  /** How many watchers have joined before it. */
+  /** The number of watchers that joined before this member. */
   readonly number: number;
-  /** Its own progress, until it is at the feed's offsets in all sources. */
+  /** The member's own progress, until it reaches the feed's offsets in all sources. */
   own: WatchProgress | undefined;
-  /** The sources from which it has not had a complete page of the feed. */
+  /** The sources from which the member has not yet received a complete page of the feed. */
   unserved: Set<StoreId> | undefined;
 }
 
 /**
- * Reads the end of each source once for all watchers of a namespace that have caught up, and shares the events and the cursor among them.
- *
- * A watcher joins at its own offsets, which are a moment behind the feed's or ahead of them. The feed then reads its next page from the
- * earlier offset, and gives each watcher the rows beyond its own. A watcher whose connection is full leaves, and catches up alone later.
+ * Tails each source once for all caught-up watchers of a namespace, and shares the events and the cursor among them.
+ * A watcher joins at its own offsets, which are slightly behind the feed's or ahead of them. The feed then reads
+ * its next page from the earlier offset, and gives each watcher the rows beyond that watcher's offset. A watcher
+ * whose connection buffer is full leaves, and catches up separately later.
  */
 export class Feed {
   readonly view: NamespaceView;
   readonly #dependencies: FeedDependencies;
   readonly #members = new Set<Member>();
   readonly #byScope = new ScopeIndex<Member>();
-  /** The members that have progress of their own. */
+  /** The members that still track their own progress. */
   readonly #joining = new Set<Member>();
-  /** What the sources are asked for. It may have keys of members that have left. */
+  /** The scopes requested from the sources. They may include keys of members that have left. */
   #scopes: readonly WatchScope[] | undefined;
   #progress: WatchProgress;
-  /** The last event of each register, whose row is written several times for one value. */
+  /** The last event per register, for deduplication: a register's row is written several times for one value. */
   #lastEvents = new Map<RecordKey, Pick<KeyEvent, 'type' | 'version'> & { readonly joins: number }>();
   #joins = 0;
-  /** Pages are delivered one at a time, so that the cursor of one never covers another that is half delivered. */
+  /** Pages are delivered one at a time, so that a page's cursor never covers another page that is half delivered. */
   #delivered: Promise<unknown> = Promise.resolve();
-  /** For each source that waits for a change, what gives up that wait. */
+  /** Per source that is waiting for a change, the function that interrupts the wait. */
   readonly #interrupts = new Map<StoreId, () => void>();
   #isOver = false;
 
   constructor(view: NamespaceView, progress: WatchProgress, dependencies: FeedDependencies) {
     this.view = view;
-    // The first watcher's watermark may have left out stores that hold the keys of those who join later.
+    // The first watcher's watermark may omit stores that hold the keys of watchers that join later.
     this.#progress = view.unrelated ? progressAt({ ...progress.checkpoint, watermark: undefined }) : progress;
     this.#dependencies = dependencies;
   }
@@ -108,7 +108,7 @@ export class Feed {
     else if (this.#members.size < (this.#scopes?.length ?? 0)) this.#scopes = undefined;
   }
 
-  /** Each watcher goes on alone. It finds out by itself whether it has to move, or needs a reset. */
+  /** Ends the feed. Each watcher continues alone, and determines whether it must move or needs a reset. */
   end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -122,7 +122,7 @@ export class Feed {
   async #follow(source: StoreId): Promise<void> {
     const { pages, clock, isCurrent } = this.#dependencies;
     while (!this.#isOver && isCurrent(this.view)) {
-      // Only those who are here now get this page. It may begin too late for others, or lack their keys.
+      // Only the current members get this page. For later members it may start too late, or lack their keys.
       const joining = new Set(this.#joining);
       let [from, waitMs] = [offsetIn(this.#progress, source), WAIT_MS];
       for (const { own, unserved } of joining) {
@@ -201,8 +201,9 @@ export class Feed {
   }
 
   /**
-   * The number of the first member that may lack this event. A tombstone can be removed and written again, and who has joined in between
-   * has never seen it. An expiry has the version of its value. If the row is written just then, no other list tells of it.
+   * The number of the first member that may lack this event. A tombstone can be removed and written again,
+   * and a member that joined in between has never seen it. An expiry has the same version as its value. If
+   * the row is written at that moment, no other list reports the expiry.
    */
   #firstWithout({ list, key, event: { type, version } }: PageEntry): number {
     if (version === undefined || list !== WRITTEN) return 0;
@@ -241,7 +242,7 @@ function covers(asked: WatchScope, scope: WatchScope): boolean {
   return isInScope(scope.text, asked) && (asked.isPrefix || !scope.isPrefix);
 }
 
-/** Whether the page may show values that have expired for a reader, because the source's clock has gone back. */
+/** Whether the page may show values that have already expired for a reader, because the source's clock has moved backward. */
 function isBehind({ source, shownAtMs }: FetchedPage, progress: WatchProgress): boolean {
   return shownAtMs < offsetIn(progress, source).timeMs - 1;
 }

@@ -22,13 +22,14 @@ interface Checked {
 }
 
 /**
- * Keeps a watched strong namespace fresh while one of its stores is away or cannot write. It would be wrong just to leave that store out of the staleness:
- * only its own stream carries what it has proposed. But every majority has each acknowledged value, so this store compares itself with one.
+ * Keeps a watched strong namespace fresh while one of its stores is down or cannot write. Simply excluding that store
+ * from the staleness would be wrong: only its own stream carries the values that it proposed. But every majority has
+ * each acknowledged value, so the local store compares itself with a majority.
  */
 export class MajorityChecks {
   readonly #context: MajorityContext;
   readonly #comparison: Repair['comparison'];
-  /** What was found holds only for one id of this store, and one layout. */
+  /** The check results are valid only for one store id and one layout epoch. */
   #basis = '';
   readonly #checked = new Map<NamespaceId, Checked>();
   #running = 0;
@@ -38,7 +39,10 @@ export class MajorityChecks {
     this.#comparison = comparison;
   }
 
-  /** This store has accepted every value that was acknowledged by this time of `Sleeps.uptimeMs`, or a later one. Begins the next check if it is due. */
+  /**
+   * Returns a time (by `Sleeps.uptimeMs`) such that this store has accepted every value acknowledged by
+   * then, or a later value. Starts the next check if it is due.
+   */
   freshAtMs(id: NamespaceId): number {
     const { catalog, clock, log, store } = this.#context;
     const basis = `${store.id} ${catalog.layout.epoch}`;
@@ -72,7 +76,7 @@ export class MajorityChecks {
   }
 
   async #compare(namespace: Namespace, beganAtMs: number): Promise<boolean> {
-    // A store that has just started may yet find that its disk is an old copy.
+    // A store that has just started may still discover that its disk was rolled back to an old snapshot.
     const counts = (peer: Peer): boolean => this.#isServing(peer) && peer.upAtMs < beganAtMs - OLD_COPY_HELLOS_MS;
     const asked = this.#holders(namespace).filter(counts);
     if (!this.#isMajority(namespace, asked)) return false;
@@ -90,7 +94,7 @@ export class MajorityChecks {
     return quorumProblem(this.#context, { namespace }, stores) === undefined;
   }
 
-  /** A store whose disk fails still serves reads, but its stream no longer brings what it has proposed. */
+  /** A store with a failing disk still serves reads, but its stream no longer delivers the values that it proposed. */
   readonly #isStreamComplete = (peer: Peer): boolean =>
     this.#isServing(peer) && !(peer.mayLackNotices && peer.unstreamed.registers);
 

@@ -5,7 +5,7 @@ import { keysIn } from './page.ts';
 import type { Pages } from './pages.ts';
 import type { Detours, NamespaceView, ScopedView, Views } from './views.ts';
 
-/** No key is empty, so a page for these has a watermark and no rows. */
+/** Matches no key, because keys are never empty. A page for this scope has a watermark and no rows. */
 const NO_KEYS = keysIn([{ text: '', isPrefix: false }]);
 
 interface Probe {
@@ -14,13 +14,14 @@ interface Probe {
 }
 
 /**
- * Decides when and where a watcher moves. A move uses up its watermark, and a store that has just restarted cannot give it a new one. In a
- * rolling restart, a watcher that always read the nearest stores would thus be reset when the next node stops.
+ * Decides when a watcher moves to other source stores, and to which. A move consumes the watcher's watermark,
+ * and a store that has just restarted cannot provide a new one. In a rolling restart, a watcher that always
+ * read the nearest stores would therefore be reset when the next node stops.
  */
 export class Moves {
   readonly #views: Views;
   readonly #pages: Pages;
-  /** Watchers share the probes, which are forgotten together with the detours that were chosen by them. */
+  /** Watchers share the probes, which are discarded together with the detours chosen from their results. */
   readonly #probes = new WeakMap<Detours, Map<StoreId, Probe>>();
 
   constructor(views: Views, pages: Pages) {
@@ -29,7 +30,8 @@ export class Moves {
   }
 
   /**
-   * The view that a watcher reads next, after `former` on this node. A promise means that stores are being probed: ask again after it.
+   * The view that a watcher reads next, after `former` on this node. A promise means that stores are
+   * being probed: call again once it settles.
    * @throws NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
   next(name: string, scope: WatchScope, checkpoint: Checkpoint, former?: NamespaceView): ScopedView | Promise<unknown> {
@@ -39,8 +41,8 @@ export class Moves {
     const detours = step === 'stays' ? undefined : this.#views.detoursIn(name);
     if (!detours) return nearest;
     const allBut = (ids: readonly StoreId[]) => detours.usable.filter((id) => !ids.includes(id));
-    // A watcher from another node goes on at the sources in its cursor, if this node gives them the same partitions. Not so in an eventual
-    // namespace: a store there gets a watermark within seconds, unless it lags.
+    // A watcher from another node resumes at the sources in its cursor, if this node assigns them the same partitions. This does
+    // not apply to an eventual namespace, where a store gets a watermark within seconds unless it lags.
     const resumes = !former && step === 'reset' && nearest.view.of.mode === 'strong';
     const kept = resumes
       ? this.#views.avoiding(name, scope, allBut([...checkpoint.offsets.keys()]))
@@ -68,7 +70,7 @@ export class Moves {
     return stepTo(target) === 'reset' ? nearest : target;
   }
 
-  /** Finds out whether a store's watermark lets a watcher move on to any of the usable stores. */
+  /** Checks whether a store's watermark would let a watcher move on to any of the usable stores. */
   #probe(view: NamespaceView, source: StoreId, usable: readonly StoreId[]): Probe {
     const ask = async (): Promise<void> => {
       const present = await this.#pages.fetch(view, source, NO_KEYS, null);

@@ -1,3 +1,5 @@
+// The request and result types for a page of changes from a watched store, and their wire encoding.
+
 import type { NamespaceId, StoreId, StoreName } from '@meridian/core/base/ids';
 import { WATCH, type WatchCall, type WatchOffset, type WatchResult } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras, extraOf, unrelatedStores } from '@meridian/core/protocol/extra-fields';
@@ -18,7 +20,7 @@ export interface PageRequest {
   readonly namespace: NamespaceId;
   readonly store: StoreId;
   readonly keys: WantedKeys;
-  /** `null` asks for the store's present offset, and for no rows. */
+  /** `null` requests only the store's current offset, without rows. */
   readonly from: SourceOffset | null;
   /** How long to wait if there is nothing new. */
   readonly waitMs: number;
@@ -30,15 +32,15 @@ export interface PageRow extends RowOffset {
   readonly record: Uint8Array;
 }
 
-/** What a store has for watchers after some offset. */
+/** A store's changes after a given offset, for watchers. */
 export interface WatchPage {
-  /** Set if the store cannot tell all that has happened since that offset. The page has no rows then. */
+  /** Set if the store cannot report every change since that offset. The page then has no rows. */
   readonly reset: ResetReason | null;
   readonly rows: readonly PageRow[];
   readonly to: SourceOffset;
-  /** Whether a watcher at `to` has all that the store shows. */
+  /** Whether a watcher at `to` has everything that is visible in the store. */
   readonly isComplete: boolean;
-  /** The store's clock. It may be behind `to`, if that comes from another store. */
+  /** The store's clock. It may be behind `to`, if that offset comes from another store. */
   readonly clockMs: number;
   /** The store's watermark and epoch before it read the page. */
   readonly watermark: VersionVector;

@@ -22,27 +22,27 @@ import type { NamespaceView, Views } from './views.ts';
 
 type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'clock' | 'log' | 'peers' | 'self' | 'sleeps'>;
 
-/** How long a store may take for a page, besides the time that it waits for a change. */
+/** The timeout for fetching a page, excluding the time that the store waits for a change. */
 const PAGE_MS = 2_000;
-/** An event takes about this many bytes besides its key and its values. */
+/** The approximate size of an event, excluding its key and values. */
 const EVENT_BYTES = 200;
 
-/** A page as it has come from one source. */
+/** A page as received from one source. */
 export interface FetchedPage extends WatchPage {
   readonly source: StoreId;
-  /** The offset after which it was read. `null` if only the present offset was asked for. */
+  /** The offset after which the page was read. `null` if only the current offset was requested. */
   readonly from: SourceOffset | null;
-  /** The time by which its values are shown. */
+  /** The time at which the expiry of the page's values is evaluated. */
   readonly shownAtMs: number;
-  /** By this node's `Sleeps.uptimeMs`, the time as of which the source had all writes. */
+  /** The time as of which the source had all writes, by this node's `Sleeps.uptimeMs`. */
   readonly freshAtMs: number | null;
 }
 
-/** A row of a page, as watchers get it. */
+/** A row of a page, as delivered to watchers. */
 export interface PageEntry extends RowOffset {
   readonly event: KeyEvent;
   readonly bytes: number;
-  /** When the last part of its row expires that the rest outlasts, or 0. */
+  /** The time of the row's last partial expiry (one part expires while the rest remains), or 0. */
   readonly partsUntilMs: number;
 }
 
@@ -50,7 +50,7 @@ export function partsUntilMsOf(entries: readonly PageEntry[]): number {
   return entries.reduce((lastMs, { partsUntilMs }) => Math.max(lastMs, partsUntilMs), 0);
 }
 
-/** Fetches pages from this node's store or from a peer, and makes events of their rows. */
+/** Fetches pages from this node's store or from a peer, and converts their rows to events. */
 export class Pages {
   readonly #context: Dependencies;
   readonly #source: WatchSource;
@@ -64,7 +64,7 @@ export class Pages {
     this.#tokens = tokens;
   }
 
-  /** Returns `undefined` if the source has not answered. Ask for the view again before the next try, because it may be another. */
+  /** Returns `undefined` if the source has not responded. Get the view again before retrying, because it may have changed. */
   async fetch(
     view: NamespaceView,
     source: StoreId,
@@ -83,14 +83,14 @@ export class Pages {
         );
       },
     );
-    // A store that is two phases further may have deleted keys that it has handed over.
+    // A store that is two layout phases ahead may have deleted keys that it has handed over.
     if (!page || Math.abs(page.epoch - view.epoch) > 1) {
       this.#views.onFailure(source);
       return undefined;
     }
     this.#views.onPage(source);
     const freshAtMs = page.stalenessMs === null ? null : askedAtMs + page.waitedMs - page.stalenessMs;
-    // What has expired for this watcher must not come back because the source's clock is behind.
+    // A value that has expired for this watcher must not reappear because the source's clock is behind.
     return { ...page, source, from, shownAtMs: Math.max(page.clockMs, (from?.timeMs ?? 0) - 1), freshAtMs };
   }
 
@@ -104,7 +104,7 @@ export class Pages {
     return pageIn(await calls.call(peer.node, 'watch', timeout, callOf(request), watchResult, extrasOf(request)));
   }
 
-  /** Shows the rows as a read would. Those of other keys are left out, and so are those of which another store is the source. */
+  /** Renders the rows as a read would. Omits rows of unwatched keys, and rows whose source is another store. */
   async entriesOf(
     view: NamespaceView,
     page: FetchedPage,

@@ -7,7 +7,10 @@ import { deadFromMs } from '@meridian/core/replication/stored-record';
 import { EXPIRED, type RowOffset } from '@meridian/core/replication/watch/offset';
 import type { StoredRow } from '../../ports/store.ts';
 
-/** The times at which a part of a record expires while the rest stays: one of several concurrent values, or a value beside a ledger. */
+/**
+ * The times of a record's partial expiries, at which one part expires while the rest remains: one of
+ * several concurrent values, or a value that has a ledger.
+ */
 export function partialEndsOf(record: VersionedRecord, bytes: Uint8Array): readonly number[] {
   if (record.siblings.length + record.ledger.length < 2 && !record.changes) return [];
   const deadMs = deadFromMs(bytes) ?? Number.POSITIVE_INFINITY;
@@ -15,13 +18,13 @@ export function partialEndsOf(record: VersionedRecord, bytes: Uint8Array): reado
 }
 
 /**
- * Remembers the partial expiries of the rows that this process has given to watchers. The store's index has only the time at which all of
- * a row is dead.
+ * Remembers the partial expiries of the rows that this process has served to watchers. The store's
+ * index has only the time at which a whole row is dead.
  */
 export class PartialExpiries {
   readonly #keysMax: number;
   readonly #byKey = new Map<RecordKey, { readonly sequence: Sequence; readonly endsMs: readonly number[] }>();
-  /** The times at which watchers must be reset, because expiries were forgotten that they have yet to learn of. */
+  /** The times at which watchers must be reset, because expiries that they have not yet received were evicted. */
   readonly #resetsAtMs = new Map<NamespaceId, readonly number[]>();
 
   constructor(keysMax: number) {
@@ -30,7 +33,7 @@ export class PartialExpiries {
 
   onServed({ key, sequence, record: bytes }: StoredRow, nowMs: number): void {
     if (isRegisterBytes(bytes)) return;
-    // Pages are read side by side, so an older version of the row can come last.
+    // Pages are read concurrently, so an older version of the row can arrive last.
     if ((this.#byKey.get(key)?.sequence ?? 0) > sequence) return;
     this.#byKey.delete(key);
     const endsMs = partialEndsOf(decodeRecord(bytes), bytes);
@@ -38,19 +41,19 @@ export class PartialExpiries {
     if (this.#byKey.size > this.#keysMax) this.#forgetHalf(nowMs);
   }
 
-  /** The expiries from one time to another, both included. Their rows may have changed since. */
+  /** The expiries from `fromMs` to `toMs`, inclusive. Their rows may have changed since. */
   *between(fromMs: number, toMs: number): Generator<RowOffset> {
     for (const [key, { sequence, endsMs }] of this.#byKey)
       for (const timeMs of endsMs)
         if (timeMs >= fromMs && timeMs <= toMs) yield { list: EXPIRED, key, sequence, timeMs };
   }
 
-  /** Whether a watcher that goes from one time to the other could miss an expiry. */
+  /** Whether a watcher that advances from `fromMs` to `toMs` could miss an expiry. */
   hasForgotten(namespace: NamespaceId, fromMs: number, toMs: number): boolean {
     return this.#resetsAtMs.get(namespace)?.some((atMs) => atMs >= fromMs && atMs < toMs) ?? false;
   }
 
-  /** Keeps the keys whose next expiry comes first. */
+  /** Evicts half of the keys, keeping those whose next expiry is soonest. */
   #forgetHalf(nowMs: number): void {
     const byNextEnd = [...this.#byKey]
       .map(([key, { endsMs }]) => {
@@ -64,7 +67,10 @@ export class PartialExpiries {
     }
   }
 
-  /** Two times are enough: the last that is over, for watchers that are behind, and the first to come. A reset brings the later ones. */
+  /**
+   * Two times suffice: the latest past time, for watchers that are behind, and the earliest future time.
+   * A reset recovers the later expiries.
+   */
   #resetAt(namespace: NamespaceId, endMs: number, nowMs: number): void {
     const times = [...(this.#resetsAtMs.get(namespace) ?? []), endMs];
     const lastMs = Math.max(...times.filter((atMs) => atMs <= nowMs));

@@ -9,13 +9,13 @@ import {
 import { isAtOrBefore, laterOf, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import type { FetchedPage } from './pages.ts';
 
-/** What a source has vouched for with its last complete page. */
+/** What a source guaranteed with its last complete page. */
 interface SourceGuarantee {
   readonly watermark: Watermark;
   readonly freshAtMs: number | null;
 }
 
-/** How far a watcher has got, or all watchers of a feed: the checkpoint for its cursor, and what its sources have vouched for. Immutable. */
+/** The position of a watcher, or of all watchers of a feed: the checkpoint for its cursor, and its sources' guarantees. Immutable. */
 export interface WatchProgress {
   readonly checkpoint: Checkpoint;
   readonly vouched: ReadonlyMap<StoreId, SourceGuarantee>;
@@ -37,7 +37,7 @@ export function withOffset(
   return { checkpoint: { ...checkpoint, offsets: new Map(checkpoint.offsets).set(source, offset) }, vouched };
 }
 
-/** Call it before the watcher gets rows of which parts expire up to this time. */
+/** Call this before the watcher receives rows that have partial expiries up to this time. */
 export function withPartsUntil(progress: WatchProgress, partsUntilMs: number): WatchProgress {
   const { checkpoint } = progress;
   return partsUntilMs > (checkpoint.partsUntilMs ?? 0)
@@ -45,12 +45,12 @@ export function withPartsUntil(progress: WatchProgress, partsUntilMs: number): W
     : progress;
 }
 
-/** After all events of a page. `epoch` is the one in which this node has asked for it. */
+/** The progress after all events of a page. `epoch` is the layout epoch in which this node requested the page. */
 export function afterPage(before: WatchProgress, page: FetchedPage, epoch: number): WatchProgress {
   const { source, to, freshAtMs } = page;
   assertContinues(before, page);
   const progress = withOffset(before, source, laterOf(offsetIn(before, source), to));
-  // Rows move in the index, so only its end proves that the watcher has all that the source had.
+  // Rows move within the index, so only reaching its end proves that the watcher has everything that the source had.
   if (!page.isComplete) return progress;
   const watermark = { sequences: new Map(page.watermark).set(source, to.sequence), epoch: Math.min(epoch, page.epoch) };
   const vouched = new Map(before.vouched).set(source, { watermark, freshAtMs });
@@ -76,8 +76,8 @@ function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, s
 }
 
 /**
- * A node that has just started has no watermark yet, or only a part of it. The watcher's own still holds then, because it has only gone on
- * from there.
+ * A node that has just started has no watermark yet, or only a partial one. The watcher's previous
+ * watermark is then still valid, because the watcher has only advanced since.
  */
 function newerOf(before: Watermark | undefined, now: Watermark): Watermark {
   if (before?.epoch === now.epoch) return { ...now, sequences: new Map([...before.sequences, ...now.sequences]) };

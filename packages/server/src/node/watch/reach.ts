@@ -5,8 +5,8 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'placement' | 'self' | 'status'>;
 
 /**
- * The share of a namespace's replicas that this node reaches, from 0 to 1, with three decimals. A region counts by its replicas of each
- * key, not by its number of stores, so the side of a split that has the majority has more than half.
+ * The fraction of a namespace's replicas that this node can reach, from 0 to 1, with three decimals. A region is weighted by its
+ * replicas per key, not by its number of stores, so the majority side of a network partition has more than half.
  */
 export function reachOf({ placement, catalog, peers, self, status }: Dependencies, namespace: Namespace): number {
   const counted = placement.allStores().filter(({ name }) => !catalog.layout.isRetiredAndAway(name));

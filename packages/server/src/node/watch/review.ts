@@ -5,14 +5,14 @@ import { type Pages, partsUntilMsOf } from './pages.ts';
 import type { NamespaceView } from './views.ts';
 
 /**
- * A walk through the keys of a watcher, of which the watcher gets nothing. It makes the sources remember when parts of these rows expire
- * (`PartialExpiries`), which they would not know of rows that the watcher has from elsewhere.
+ * A scan of a watcher's keys that sends the watcher no events. It makes the sources record the partial expiries of these rows
+ * (`PartialExpiries`), which they would not know for rows that the watcher received from elsewhere.
  */
 export class Review {
   readonly view: NamespaceView;
   /** The last partial expiry among the rows so far. */
   partsUntilMs = 0;
-  /** The offset in each source that is not finished. `null` before its first page. */
+  /** The offset per unfinished source. `null` before the source's first page. */
   readonly #offsets: Map<StoreId, SourceOffset | null>;
 
   constructor(view: NamespaceView) {
@@ -24,7 +24,7 @@ export class Review {
     return this.#offsets.size === 0;
   }
 
-  /** Reads one page from each source. Returns whether all have given one. */
+  /** Reads one page from each source. Returns whether every source returned a page. */
   async readNextPages(pages: Pages, keys: WantedKeys): Promise<boolean> {
     const steps = [...this.#offsets].map(async ([source, from]) => {
       const page = await pages.fetch(this.view, source, keys, from);

@@ -20,14 +20,14 @@ import { above } from '../store/rows/pages.ts';
 import type { PageRequest, PageRow } from './page.ts';
 import type { PartialExpiries } from './partial-expiries.ts';
 
-/** One page for watchers passes over at most this many pages of the index, if they have few rows that are wanted. */
+/** The most index pages scanned for one watch page, when few of their rows are wanted. */
 const INDEX_PAGES_MAX = 16;
-/** While pages follow each other quickly, the expired rows are read only this often. */
+/** While pages are requested in quick succession, expired rows are read at most once per this interval. */
 const EXPIRED_EVERY_MS = 100;
-/** A watcher that is further behind in time tries to catch up by key. */
+/** A watcher that is further behind than this tries to catch up by reading its keys directly. */
 const BEHIND_MS = 1_000;
 
-/** Some rows of one list, the part of an offset that follows them, and whether that is the end of the list. */
+/** A batch of rows from one list, the offset fields that follow the batch, and whether the list is exhausted. */
 interface ListBatch<Fields extends keyof SourceOffset> {
   readonly rows: readonly PageRow[];
   readonly to: Pick<SourceOffset, Fields>;
@@ -37,7 +37,7 @@ interface ListBatch<Fields extends keyof SourceOffset> {
 type Written = ListBatch<'sequence'>;
 type Expired = ListBatch<'timeMs' | 'expiredUpTo'>;
 
-/** The key range of a scope, from the key `fromKey` on. */
+/** The key range of a scope, starting at `fromKey`. */
 export function rangeOf(
   { namespace }: PageRequest,
   { text, isPrefix }: WatchScope,
@@ -53,7 +53,7 @@ export function isWanted({ namespace, keys }: PageRequest, key: RecordKey): bool
   return namespaceIdOf(key) === namespace && keys.has(plainKeyOf(key)) && !isIdempotencyRecordKey(key);
 }
 
-/** Reads the three lists of a page from the store. */
+/** Reads the three lists of a page from the store: written, expired and existing rows. */
 export class SourceRows {
   readonly #store: Store;
   readonly #limits: PageLimits;
@@ -72,7 +72,7 @@ export class SourceRows {
     ];
     const expired = await this.#withPartial(request, from, whole);
     const isAtEnd = written.isComplete && expired.isComplete;
-    // The walk goes on only at the end of the index, or the removal of deleted rows could overtake a long walk.
+    // The key scan continues only once the index is exhausted. Otherwise garbage collection of tombstones could overtake a long scan.
     const existing = isAtEnd && from.walkFrom !== null ? await this.#existing(request, from.walkFrom) : undefined;
     const to = { ...from, ...written.to, ...expired.to, ...existing?.to };
     return {
@@ -82,7 +82,7 @@ export class SourceRows {
     };
   }
 
-  /** A watcher of few keys that is far behind reads these keys, and not all that the store has written meanwhile. */
+  /** A watcher of few keys that is far behind reads those keys directly, instead of everything that the store has written meanwhile. */
   async #byKey(
     request: PageRequest,
     from: SourceOffset,
@@ -140,7 +140,7 @@ export class SourceRows {
     return { rows, to: { timeMs: next.deadFromMs, expiredUpTo: next.sequence }, isComplete: false };
   }
 
-  /** Adds the rows of which a part has expired in the same time, and sorts all. */
+  /** Adds the rows that had a partial expiry in the same interval, and sorts all rows. */
   async #withPartial(request: PageRequest, from: SourceOffset, expired: Expired): Promise<Expired> {
     const to = { ...from, ...expired.to };
     if (to.timeMs === from.timeMs && to.expiredUpTo === from.expiredUpTo) return expired;
@@ -155,7 +155,7 @@ export class SourceRows {
     return { ...expired, rows: rows.sort((one, other) => one.timeMs - other.timeMs || one.sequence - other.sequence) };
   }
 
-  /** Deleted rows are included. A watcher needs their versions, to know an older value that another store sends later. */
+  /** Deleted rows are included. A watcher needs their versions to recognize an older value that another store sends later. */
   async #existing(request: PageRequest, walkFrom: string): Promise<ListBatch<'walkFrom'>> {
     const range = rangeOf(request, request.keys.scopes[0] as WatchScope, walkFrom);
     const { rows, isComplete } = await this.#store.scan(...range, this.#limits);
@@ -177,7 +177,7 @@ function listed(list: PageRow['list'], { key, sequence, record }: StoredRow, tim
   return { list, key, sequence, timeMs, record };
 }
 
-/** Those that had a value. The tombstone of a register is listed at the time when it forgets its idempotency keys. */
+/** Lists only the rows that had a value. The index also lists a register's tombstone, at the time when its idempotency keys expire. */
 function expiredOf(rows: readonly StoredRow[]): readonly PageRow[] {
   return rows.flatMap((row) => (unseenFromMs(row.record) ? listed(EXPIRED, row, deadFromMs(row.record)) : []));
 }

@@ -25,7 +25,7 @@ import type { Watermarks } from './watermarks.ts';
 type Dependencies = Clocks &
   Pick<NodeContext, 'bootstrap' | 'catalog' | 'localStore' | 'lostKeys' | 'peers' | 'sleeps' | 'status' | 'store'>;
 
-/** The clocks of two nodes differ by less than this. An offset that is further ahead comes from a clock that was wrong. */
+/** The maximum clock skew between two nodes. An offset that is further ahead comes from a faulty clock. */
 const CLOCK_SKEW_MS_MAX = 5_000;
 
 interface Waiter {
@@ -35,7 +35,7 @@ interface Waiter {
   readonly wake: () => void;
 }
 
-/** This node's store as a source of watchers, those of this node and of others. It keeps nothing for a watcher between two pages. */
+/** Serves pages of this node's store to watchers, on this node and on others. It keeps no per-watcher state between pages. */
 export class WatchSource {
   readonly #context: Dependencies;
   readonly #watermarks: Watermarks;
@@ -86,7 +86,7 @@ export class WatchSource {
     }
   }
 
-  /** A commit only wakes those who wait. They read its rows from the store, which may have later ones by then. */
+  /** A commit only wakes the waiters. They read its rows from the store, which may have newer rows by then. */
   onCommit({ from, upTo, rows, isWhole }: StoreCommit): void {
     for (const waiter of this.#waiters) {
       if (upTo <= waiter.sequence) continue;
@@ -149,7 +149,7 @@ export class WatchSource {
   async #read(request: PageRequest, from: SourceOffset, beganAtMs: number): Promise<WatchPage> {
     const { store, catalog, clock, clusterClock } = this.#context;
     const namespace = this.#ensureServing(request);
-    // What the page vouches for must be found before it is read.
+    // The page's guarantees must be determined before its rows are read.
     const before = {
       clockMs: clusterClock.wallMs(),
       watermark: this.#watermarks.of(namespace, request.unrelated),
@@ -159,7 +159,7 @@ export class WatchSource {
         namespace.mode === 'strong' ? this.#unshown.stalenessMs(request) : this.#stalenessMs(namespace, request),
     };
     const found = await this.#rows.after(request, from, before.clockMs);
-    // And what was removed must be looked at afterwards.
+    // Removals, in contrast, must be checked afterwards.
     await store.shared?.refreshMetadata(0);
     this.#ensureServing(request);
     if (catalog.layout.epoch > before.epoch + 1) throw notReady();
@@ -207,7 +207,10 @@ export class WatchSource {
     return isUntraced ? 'removed' : null;
   }
 
-  /** The last times at which values went in a way that no offset can be compared with. A time from a wrong clock is one of them. */
+  /**
+   * The latest times at which values were removed in a way that cannot be compared with an offset. A
+   * removal time from a faulty clock is one such case.
+   */
   #untracedTimes({ namespace }: PageRequest, clockMs: number): readonly number[] {
     const { unshownAtMs = 0, expiredUpToMs = 0 } = this.#context.localStore.removedFrom(namespace) ?? {};
     return [
@@ -217,7 +220,7 @@ export class WatchSource {
     ];
   }
 
-  /** Values count with their uncompressed size, because the watcher's node will decompress them. */
+  /** Returns the rows that fit in a page. Values count with their uncompressed size, because the watcher's node will decompress them. */
   #fitting(rows: readonly PageRow[]): readonly PageRow[] {
     let bytes = 0;
     const end = rows.findIndex(({ record }) => {
@@ -228,7 +231,7 @@ export class WatchSource {
     return end < 0 ? rows : rows.slice(0, end);
   }
 
-  /** A damaged row is left out. It is replaced from the other replicas, and then comes as a change. */
+  /** A corrupt row is omitted. It is repaired from the other replicas, and then arrives as a change. */
   #isServed(row: PageRow, clockMs: number): boolean {
     invariant(!isIdempotencyRecordKey(row.key), 'rule 9 of transactions: watchers get no idempotency records');
     const isWhole = isReadable(row.record);

@@ -10,9 +10,12 @@ import { MajorityChecks, type MajorityContext } from './majority-checks.ts';
 import type { PageRequest } from './page.ts';
 import { isWanted } from './source-rows.ts';
 
-/** A little less than a feed waits for a page, so that an idle one gets a new look each time. */
+/**
+ * The interval between scans of the pending keys. It is slightly shorter than a feed's wait for a
+ * page, so that an idle feed gets a fresh scan each time.
+ */
 const SCAN_MS = 200;
-/** A look is forgotten once nobody has asked about its namespace for this long. */
+/** A scan is discarded once its namespace has not been queried for this long. */
 const KEPT_MS = 10_000;
 const READS_MAX = 256;
 const UNKNOWN = Number.NEGATIVE_INFINITY;
@@ -24,7 +27,7 @@ export interface UnshownDependencies {
 
 /** A key whose row may lag behind an acknowledged write. */
 interface PendingKey {
-  /** Its row shows all writes that were acknowledged by this time. */
+  /** The key's row reflects all writes acknowledged by this time. */
   freshAtMs: number;
   /** Once the row shows this version, it is as fresh as the store was when the version was found. */
   awaited?: { readonly version: number; readonly freshAtMs: number } | undefined;
@@ -32,14 +35,15 @@ interface PendingKey {
 
 interface PendingScan {
   readonly atMs: number;
-  /** Holds for the keys that are not in doubt. */
+  /** Applies to the keys that are not in `doubted`. */
   readonly freshAtMs: number;
   readonly doubted: ReadonlyMap<RecordKey, PendingKey>;
 }
 
 /**
- * Says how stale the rows of a strong namespace are for watchers. A store can have all writes and not show them yet: a value is accepted
- * but not flagged as chosen, or stands in the intent of a transaction. Such a key stays as fresh as it was at the last look before.
+ * Computes how stale the rows of a strong namespace are for watchers. A store can have all writes without
+ * showing them yet: a value is accepted but not flagged as chosen, or is still in a transaction's intent. Such a
+ * key keeps the freshness that it had at the last scan before it became pending.
  */
 export class UnshownValues {
   readonly #context: MajorityContext;
@@ -54,7 +58,7 @@ export class UnshownValues {
     this.#majority = new MajorityChecks(context, dependencies.storeComparison);
   }
 
-  /** The rows of these keys show every write that was acknowledged this long ago. `null` if that is unknown. */
+  /** The rows of the requested keys reflect every write that was acknowledged this long ago. `null` if unknown. */
   stalenessMs(request: PageRequest): number | null {
     const nowMs = this.#context.sleeps.uptimeMs();
     const last = this.#scans.get(request.namespace);
@@ -75,7 +79,7 @@ export class UnshownValues {
       if (namespaceIdOf(key) !== id || doubted.has(key)) continue;
       const before = last?.doubted.get(key);
       doubted.set(key, before ?? { freshAtMs: last?.freshAtMs ?? UNKNOWN });
-      // Most doubts are over by the next look. A busy key is always in doubt, and only its row shows that it gets on.
+      // Most keys are no longer pending by the next scan. A hot key is always pending, and only its row shows that it makes progress.
       if (before && this.#reads < READS_MAX)
         inBackground(this.#context.log, 'reading a row for watchers', this.#update(key, before, freshAtMs));
     }
@@ -107,7 +111,7 @@ export class UnshownValues {
     if (version > shown && !isMissing) doubted.awaited ??= { version, freshAtMs };
   }
 
-  /** `undefined` if the row is missing or cannot be read. The key stays in doubt then. */
+  /** `undefined` if the row is missing or unreadable. The key then stays in doubt. */
   async #stateOf(key: RecordKey): Promise<RegisterState | undefined> {
     try {
       const row = await this.#context.store.getRow(key);

@@ -20,30 +20,33 @@ export type ViewDependencies = Pick<
   'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'peers' | 'placement' | 'self' | 'status' | 'store' | 'upgrade'
 >;
 
-/** A store that has given no page for this long is passed over for a while, although its node seems to be well. */
+/** A store that has returned no page for this long is avoided for a while, even if its node seems healthy. */
 const FAILING_MS = 1_000;
 const SHUNNED_MS = 3_000;
-/** A node that has just started may count on its own store in a moment. Two moves in that time, away and back, would cause a reset. */
+/** A node that has just started may be able to use its own store shortly. Two moves in that time, away and back, would cause a reset. */
 const STARTING_MS = 3_000;
-/** A peer that has been connected for this long has said in a ping whether it is still verifying its disk. */
+/** A peer that has been connected for this long has reported in a ping whether it is still verifying its disk. */
 const RETURNING_MS = 2 * PING_MS;
-/** After a restart, a store normally needs less than this to get what it has missed, and to learn which of its values are chosen. */
+/** After a restart, a store normally needs less than this to catch up, and to learn which of its values are chosen. */
 const RESTARTING_MS = 5_000;
-/** The phases `switched`, `cleaning` and `stable` of one change come before the first of the next. */
+/** The number of phases of one layout change (`switched`, `cleaning` and `stable`) that precede the first phase of the next. */
 const LAST_PHASES = 3;
 /** When no store has come or gone for this long, a rolling restart is probably over. Watchers on a detour then try to move back this often. */
 const CALM_MS = 15_000;
-/** After this much calm, all watchers read the nearest sources, even at the cost of a reset. A source without a watermark may be lagging. */
+/**
+ * After this long without stores coming or going, all watchers read the nearest sources, even at the
+ * cost of a reset. A source without a watermark may be lagging.
+ */
 const DETOURS_MS_MAX = 120_000;
 
 export interface NamespaceView extends View {
   readonly of: Namespace;
-  /** The source of each partition, or the only one in a view of single partitions. */
+  /** The source of each partition, or the only source in a single-partition view. */
   readonly assigned: readonly StoreId[];
   readonly sourceOf: (key: RecordKey) => StoreId;
-  /** Names the sources and the processes that answer for them. It changes when one of these may have restarted. */
+  /** Identifies the sources and the processes that serve them. It changes when any of these may have restarted. */
   readonly servers: string;
-  /** Only in a view for watchers of one partition each: the absent stores that hold none of their keys, and so must not hold them up. */
+  /** Set only in a view for single-partition watchers: the unavailable stores that hold none of their keys, and so must not delay them. */
   readonly unrelated?: readonly StoreName[];
 }
 
@@ -52,39 +55,39 @@ export interface ScopedView {
   readonly focus?: Focus;
 }
 
-/** A *detour* is a view with other sources than the nearest. Detours last until the nearest sources are chosen anew, or for `CALM_MS`. */
+/** A *detour* is a view whose sources are not the nearest. Detours last until the nearest sources are chosen again, or for `CALM_MS`. */
 export interface Detours {
   readonly usable: readonly StoreId[];
   /** Whether no store has come or gone for `CALM_MS`. */
   readonly isCalm: boolean;
   readonly endMs: number;
-  /** By what was asked for. `undefined` if there is no such detour. */
+  /** A cache of detours, by request. `undefined` if there is no such detour. */
   readonly found: Map<string, ScopedView | undefined>;
-  /** By their sources, so that watchers share a feed however they got there. */
+  /** The views by their sources, so that watchers share a feed however they reached a view. */
   readonly views: Map<string, NamespaceView>;
 }
 
-/** The sources of one namespace at the moment. */
+/** The current sources of one namespace. */
 interface Sourcing {
   readonly namespace: Namespace;
-  /** All that this was made from. */
+  /** A cache key: all inputs from which this object was computed. */
   readonly state: string;
   readonly ids: readonly StoreId[];
   /** The source of each partition that has one. */
   readonly assigned: readonly (StoreId | undefined)[];
   readonly absent: readonly StoreName[];
-  /** The view of all partitions, unless one has no source. */
+  /** The view of all partitions, unless a partition has no source. */
   readonly whole: NamespaceView | undefined;
-  /** The views of single partitions. Partitions share one if they have the same source and the same absent replicas. */
+  /** The single-partition views. Partitions share a view if they have the same source and the same unavailable replicas. */
   readonly focused: Map<string, NamespaceView>;
   readonly usable: readonly StoreId[];
-  /** Names the processes of the usable stores, which have been the same since `serversSinceMs`. */
+  /** Identifies the processes of the usable stores, which have been the same since `serversSinceMs`. */
   readonly servers: string;
   readonly serversSinceMs: number;
   detours?: Detours;
 }
 
-/** Chooses the stores that the watchers of a namespace read: for each partition, its nearest fit replica. */
+/** Chooses the stores that the watchers of a namespace read (a *view*): for each partition, its nearest healthy replica. */
 export class Views {
   readonly #context: ViewDependencies;
   readonly #startedAtMs: number;
@@ -104,7 +107,8 @@ export class Views {
   }
 
   /**
-   * How a watcher of these keys reads the namespace. The view is the same object for as long as nothing changes for its watchers.
+   * The view through which a watcher of these keys reads the namespace. It stays the same object as long
+   * as nothing changes for its watchers.
    * @throws NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
   of(name: string, scope: WatchScope): ScopedView {
@@ -133,7 +137,7 @@ export class Views {
     return catalog.change || isOver ? undefined : this.#detoursOf(sourcing);
   }
 
-  /** The detour with the sources of an earlier view, unless one of them is no longer a fit replica. */
+  /** The detour that keeps the sources of an earlier view, unless one of them is no longer a healthy replica. */
   keeping(former: NamespaceView, scope: WatchScope): ScopedView | undefined {
     return this.#detour(former.of.name, scope, `keeping ${former.assignment}`, ({ namespace }, fit) => (partition) => {
       const id = former.assigned[former.sources.length === 1 ? 0 : partition] as StoreId;
@@ -142,7 +146,7 @@ export class Views {
     });
   }
 
-  /** The detour that reads these stores only for partitions that have no other fit replica. */
+  /** The detour that reads the `avoided` stores only for partitions that have no other healthy replica. */
   avoiding(name: string, scope: WatchScope, avoided: readonly StoreId[]): ScopedView {
     return this.#detour(name, scope, `avoiding ${avoided.join()}`, (sourcing, fit) => {
       const others = this.#assign(
@@ -174,7 +178,7 @@ export class Views {
     const made = { ...this.#viewOf(namespace, ids, assigned), ...(focus && { unrelated: nearest.unrelated }) };
     const view = views.get(detourCacheKeyOf(made)) ?? made;
     views.set(detourCacheKeyOf(view), view);
-    // A cursor of all partitions has the offset of this partition in its nearest source, not in this one.
+    // An all-partitions cursor holds this partition's offset in its nearest source, not in the detour's source.
     found.set(cacheKey, { view, ...(focus && { focus: { ...focus, wholeAssignment: undefined } }) });
     return found.get(cacheKey);
   }
@@ -199,7 +203,7 @@ export class Views {
     return isFocused ? catalog.partitionIn(namespace, recordKey(namespace.id, scope.text)) : undefined;
   }
 
-  /** Whether watchers still read their namespace in this way. */
+  /** Whether watchers still use this view of their namespace. */
   isCurrent(view: NamespaceView): boolean {
     try {
       const sourcing = this.#sourcingOf(view.of.name);
@@ -271,12 +275,12 @@ export class Views {
     return named.join();
   }
 
-  /** A move has its cost, so a missed ping is no reason for one. Nor does a node leave its own store for being slow. */
+  /** A move is costly, so a missed ping does not cause one. A node also never leaves its own store for being slow. */
   #gradeOf(id: StoreId, before: Sourcing | undefined): Grade {
     const { self, peers, clock } = this.#context;
     const peer = storeNameOf(id) === self.store ? undefined : peers.ofStore(storeNameOf(id));
     if (!peer) return WELL;
-    // A store that is just back gives no pages yet. Watchers that moved to it would soon move again, and that causes a reset.
+    // A store that has just returned serves no pages yet. Watchers that moved to it would soon move again, which causes a reset.
     const isReturning = peer.state === 'verifying' || clock.monotonicMs() - peer.upAtMs < RETURNING_MS;
     return isReturning && before && !before.assigned.includes(id) ? VERY_SLOW : peers.pastGradeOf(peer);
   }
@@ -288,7 +292,7 @@ export class Views {
     return status.mayVote && status.isStoreReachable;
   }
 
-  /** Finds the source of each partition. Among other regions than its own, a node stays with the one that it has, to avoid moves. */
+  /** Finds the source of each partition. Among remote regions, a node prefers the one that it already reads, to avoid moves. */
   #assign(namespace: Namespace, usable: readonly StoreId[], before?: Sourcing): readonly (StoreId | undefined)[] {
     const { placement, peers, self, catalog } = this.#context;
     const idOf = new Map(usable.map((id) => [storeNameOf(id), id]));
@@ -308,7 +312,7 @@ export class Views {
     });
   }
 
-  /** Watchers stay with the old layout for as long as it decides anything. */
+  /** Watchers stay on the old layout for as long as it takes part in decisions. */
   #servingSide(): 'before' | 'after' {
     return PHASE_RULES[this.#context.catalog.change?.phase ?? 'stable'].deciding === 'after' ? 'after' : 'before';
   }

@@ -1,3 +1,5 @@
+// Long polls: reads that wait until a key changes.
+
 import { backoffMs } from '@meridian/core/base/backoff';
 import { MeridianError } from '@meridian/core/base/errors';
 import { lacksWriteOf, showsExpiredOf } from '@meridian/core/replication/watch/tag-order';
@@ -8,23 +10,26 @@ import type { Level } from '../service/request.ts';
 import type { LongPollResult, PermissionCheck, ReadWait, Watch, WatchSink } from '../service/watch.ts';
 
 /**
- * After an event, the key is read again after pauses that double from the first time to the second. The read may go to another replica than
- * the event came from, or to a cache, and so miss the change.
+ * After an event, the key is reread with exponential backoff between these bounds. The read may go to a
+ * different replica than the event came from, or to a cache, and so miss the change.
  */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [25, 10_000];
 /**
- * A new watch has no event for a change that its replica already had, but the replica that is read may get that change later. So the key is
- * also read again after the watch is ready, with pauses that begin at 800 ms.
+ * A new watch emits no event for a change that its replica already had, but the replica being read may receive that change
+ * later. So the key is also reread after the watch is ready, with a backoff that starts at 800 ms.
  */
 const PAUSES_SKIPPED = 5;
-/** How often the key is read while its replica is behind the client, or while it cannot be watched because a store is down. */
+/** The polling interval while the key's replica is behind the client, or while the key cannot be watched because a store is down. */
 const POLL_MS = 250;
 
 interface WaitedKey {
-  /** Checks the client's right first, if it is given. */
+  /** Checks the client's permission first, if `client` is given. */
   readonly read: (client?: PermissionCheck, level?: Level) => KeyReadResult | Promise<KeyReadResult>;
   readonly watch: (sink: WatchSink) => Promise<Watch>;
-  /** Counts the read as a watcher, although it has none. @throws RATE_LIMITED */
+  /**
+   * Counts the read against the watcher limit, although it has no watcher.
+   * @throws RATE_LIMITED
+   */
   readonly poll: () => Watch;
 }
 
@@ -53,7 +58,7 @@ export async function readWhenChanged(clock: Clock, waiting: ReadWait, key: Wait
   }
 }
 
-/** Reads a key, and holds back answers that are older than what the client has, or than an earlier answer. */
+/** Monotonic reads of a key: holds back results that are older than what the client has, or than an earlier result. */
 class MonotonicReads {
   /** Whether the last read was held back. */
   isBehind = false;
@@ -61,7 +66,7 @@ class MonotonicReads {
   readonly #key: WaitedKey;
   #newest: KeyReadResult | undefined;
   #tags: readonly string[];
-  /** The writes in the tags were made before this time. */
+  /** The writes in `#tags` (ETags) were made before this time. */
   #tagsAtMs: number;
 
   constructor(clock: Clock, key: WaitedKey, tags: readonly string[]) {
@@ -89,12 +94,15 @@ class MonotonicReads {
     return this.#tags.some((tag) => lacksWriteOf(head.etag, tag));
   }
 
-  /** A replica that has all writes of that time, and still lacks those of the tags, has removed them. Or they were lost with a disk. */
+  /**
+   * If a replica has all writes up to that time and still lacks the writes in the ETags, it has removed
+   * them, or they were lost with a disk.
+   */
   async #areWritesGone(result: KeyReadResult, askedAtMs: number): Promise<boolean> {
     const { version, receipt } = result.head;
-    // The versions of a register rise over its removal, and a strong read is never behind.
+    // A register's versions keep increasing across its removal, and a strong read is never behind.
     if (version !== undefined && version > 0) return receipt.level === 'strong';
-    // A majority may lack a write of level `eventual`, however old that is.
+    // A majority may lack a write made at level `eventual`, however old the write is.
     const isOfMajority = version === undefined && (receipt.level === 'quorum' || receipt.level === 'strong');
     const ofOne = isOfMajority ? await this.#key.read(undefined, 'eventual') : result;
     const { stalenessMs } = ofOne.head.receipt;
@@ -102,7 +110,7 @@ class MonotonicReads {
   }
 }
 
-/** Says when to read again. */
+/** Signals when to reread the key. */
 class Alarm implements WatchSink {
   readonly reidentify: ReadWait['reidentify'];
   hasFailed = false;

@@ -4,11 +4,11 @@ import type { Watcher } from './watcher.ts';
 
 interface Share {
   readonly watchers: Set<Watcher>;
-  /** The watchers, and the reads that wait without one because none could be opened. */
+  /** The slots in use: watchers, plus waiting reads that poll because no watcher could be opened. */
   taken: number;
 }
 
-/** Limits the watchers of a node. One namespace may take all slots, but has to give them up to others that have fewer. */
+/** Limits the number of watchers per node. One namespace may take all slots, but must yield them to namespaces that have fewer. */
 export class WatcherLimit {
   taken = 0;
   readonly #max: number;
@@ -60,7 +60,7 @@ export class WatcherLimit {
       { watchersMax },
     );
     const largest = [...this.#shares.values()].reduce((one, other) => (other.taken > one.taken ? other : one), own);
-    // With a lead of one, two namespaces would take the same slot from each other for ever.
+    // If a lead of one sufficed, two namespaces would take the same slot from each other forever.
     const latest = largest.taken > own.taken + 1 ? [...largest.watchers].at(-1) : undefined;
     if (!latest) throw full;
     latest.fail(full);

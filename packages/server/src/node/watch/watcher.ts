@@ -26,39 +26,46 @@ export interface WatcherDependencies {
   readonly onEnd: (watcher: Watcher) => void;
 }
 
-/** The feed that a watcher is in, as the watcher sees it. */
+/** A watcher's handle on the feed that it has joined. */
 export interface Membership {
   readonly progress: () => WatchProgress;
   readonly leave: () => void;
 }
 
 /**
- * One client's watch. It writes to the client's connection, and checks its rights and its room before each batch. It either reads pages of
- * its own (`CatchUp`), or is in a `Feed`, or waits until its client takes events again. It never holds events.
+ * One client's watch. It writes to the client's connection, and checks permissions and backpressure
+ * before each batch. It either reads its own pages (`WatcherCatchUp`), is in a `Feed`, or waits until
+ * its client accepts events again. It never buffers events.
  */
 export class Watcher {
   readonly namespace: string;
   readonly asked: WatchRequest;
-  /** How far it is while it is in no feed. Before it has offsets: why it needs the whole state, or that it wants none. */
+  /**
+   * The watcher's progress while it is not in a feed. Before it has offsets: the reason that it needs
+   * the full state, or `now` if it wants none.
+   */
   own: WatchProgress | ResetReason | 'now';
   membership: Membership | undefined;
-  /** Whether it has got `ready` since it began or was reset. */
+  /** Whether the client has been sent `ready` since the watch started or was reset. */
   isReady = false;
-  /** Whether it gets the whole state, and so takes a key for absent if that does not come before `ready`. */
+  /** Whether the client receives the full state, and so treats a key as absent if the key does not arrive before `ready`. */
   getsAllKeys = false;
   isOver = false;
-  /** The view that it has read last. */
+  /** The view that the watcher read last. */
   view: NamespaceView | undefined;
-  /** A long poll takes no detours: its events trigger reads of the nearest replica, which may get a write later than another one. */
+  /**
+   * A long poll takes no detours (views of other than the nearest sources): its events trigger reads of
+   * the nearest replica, which may receive a write later than another replica.
+   */
   takesDetours = true;
-  /** The `servers` of the view whose sources know when parts of its keys expire. */
+  /** The `servers` of the view whose sources know the partial expiries of this watcher's keys. */
   knownTo: string | undefined;
   review: Review | undefined;
   readonly #sink: WatchSink;
   readonly #options: RequestOptions;
   readonly #dependencies: WatcherDependencies;
   readonly #tag: string;
-  /** The client as it was when its rights were checked last. */
+  /** The client's identity at the last permission check. */
   #checked: PermissionCheck | undefined;
   #checking: Promise<void> | undefined;
   #progressDueAtMs: number;
@@ -82,12 +89,12 @@ export class Watcher {
     this.#progressDueAtMs = dependencies.clock.monotonicMs() + asked.progressMs;
   }
 
-  /** Whether the client may get events now. If it has lost its rights, the watch ends. */
+  /** Whether the client can receive events now. If it has lost its permissions, the watch ends. */
   takesEvents(): boolean {
     return !this.isOver && this.#sink.hasRoom() && this.#isAllowed();
   }
 
-  /** Calls `then` once the client may take events again, unless the watch ends. */
+  /** Calls `then` once the client can receive events again, unless the watch ends. */
   whenItTakesEvents(then: () => void): void {
     const resume = (): void => void (this.isOver || then());
     if (this.#checking) void this.#checking.then(resume);
@@ -119,8 +126,8 @@ export class Watcher {
   }
 
   /**
-   * Sends the events of a page, and after the last one the cursor of `end`. With `before`, each event gets a cursor of its own. Returns the
-   * first entry that the client has not taken.
+   * Sends the events of a page, followed by the cursor of `end`. With `before`, each event gets its own
+   * cursor. Returns the first entry that the client did not accept.
    */
   deliver(
     entries: readonly PageEntry[],
@@ -146,7 +153,7 @@ export class Watcher {
     return undefined;
   }
 
-  /** Sends an event that is about the stream, and not about a key. It is small, so it needs no room. */
+  /** Sends a control event, which is about the stream and not about a key. It is small, so it ignores backpressure. */
   sendControl(event: WatchEvent, checkpoint: Checkpoint | undefined): void {
     if (!this.isOver) this.#send([event], checkpoint);
   }
@@ -159,7 +166,7 @@ export class Watcher {
 
   sendProgressIfDue(nowMs: number): void {
     if (nowMs < this.#progressDueAtMs || !this.takesEvents()) return;
-    // Count from when it was due, or each interval would be rounded up to the node's ticks.
+    // Count from the due time, or each interval would be rounded up to the node's ticks.
     this.#progressDueAtMs = Math.max(this.#progressDueAtMs + this.asked.progressMs, nowMs);
     const progress = this.membership?.progress() ?? (typeof this.own === 'string' ? undefined : this.own);
     this.sendControl({ type: 'progress', ...this.#freshnessOf(progress) }, progress?.checkpoint);

@@ -1,4 +1,4 @@
-// The entry of watch/: watchers, and reads that wait. Other folders import only this file.
+// The entry file of watch/: watchers and long polls. Other directories import only this file.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
@@ -57,8 +57,9 @@ interface WatchCollaborators extends UnshownDependencies {
 }
 
 /**
- * The watchers of this node. A new one reads pages of its own until it has caught up (`WatcherCatchUp`), and then joins the `Feed` of its
- * namespace. The pages come from `WatchSource`, at this node or at another. docs/internals/watch.md has the rules.
+ * The watchers of this node. A new watcher reads its own pages until it has caught up (`WatcherCatchUp`), and then joins the
+ * `Feed` of its namespace. The pages come from a `WatchSource`, on this node or another. See docs/internals/watch.md for the
+ * rules.
  */
 export class Watches implements WatchService {
   readonly calls: CallHandlers<typeof WATCH> = {
@@ -186,7 +187,7 @@ export class Watches implements WatchService {
     this.#ensureRunning();
     const slot = this.#watcherLimit.addPolling(namespace);
     const hasWaited = await Promise.race([inLine(waiting.waitMs), waiting.ended]).finally(() => slot.close());
-    // The client has gone, and must not hold up those behind it.
+    // The client has disconnected, and must not block the clients queued behind it.
     if (hasWaited === undefined) await inLine(0);
     (await waiting.reidentify()).checkAhead({ verb: 'read', namespace, key }, options);
     return this.#readWhenChanged(

@@ -17,36 +17,37 @@ type Dependencies = Pick<
 /** A report can wait for twice `UNFLAGGED_MS` if the store lags. This keeps more reports than are taken in that time. */
 const REPORTS_MAX = (3 * UNFLAGGED_MS) / PING_MS;
 
-/** The sequences that the other stores had reported by some moment. */
+/** The sequence numbers that the other stores had reported by a given time. */
 interface Report {
   readonly atMs: number;
   readonly sequences: ReadonlyMap<StoreName, readonly [StoreId, Sequence]>;
 }
 
-/** Stands for a store with which this one has never been caught up. */
+/** The placeholder for a store with which the local store has never been caught up. */
 const NO_REPORT: Report = { atMs: Number.NEGATIVE_INFINITY, sequences: new Map() };
 
-/** Serves all namespaces of one mode. */
+/** Tracking state, shared by all namespaces of one mode. */
 interface Tracked {
-  /** The recent ones, the oldest first. */
+  /** The recent reports, oldest first. */
   readonly reports: readonly Report[];
-  /** For each store, the last report by whose time this store has all writes of that store. */
+  /** Per store, the latest report such that the local store has all writes which that store had made by the report's time. */
   readonly counted: ReadonlyMap<StoreName, Report>;
 }
 
 const UNTRACKED: Tracked = { reports: [], counted: new Map() };
 
 /**
- * Finds the *watermark* of this store: for each other store, a sequence up to which this one has all that the other has of their common
- * keys. A watcher that has read this store to its end can go on at any other store from there.
- *
- * The sequences come from pings. They count once this store has merged all writes of those keys that any store had made by a later time.
- * Claims would not do, because a store's index also has the writes of others, and ones that its claims do not cover yet.
+ * Computes the *watermark* of the local store: for each other store, a sequence number up to which the
+ * local store has everything that the other store has of their shared keys. A watcher that has read the
+ * local store to its end can resume from there at any other store.
+ * The sequence numbers come from pings. They take effect once the local store has merged all writes to
+ * those keys that any store had made by a later time.
+ * Claims would not suffice, because a store's index also contains other stores' writes, and writes that its claims do not cover yet.
  */
 export class Watermarks {
   readonly #context: Dependencies;
   #byMode: Record<Namespace['mode'], Tracked> = { eventual: UNTRACKED, strong: UNTRACKED };
-  /** The results of `of` since the last tick. */
+  /** Caches the results of `of` until the next tick. */
   readonly #found = new Map<string, VersionVector>();
   #storeId: StoreId | undefined;
 
@@ -54,7 +55,7 @@ export class Watermarks {
     this.#context = context;
   }
 
-  /** With `unrelated`, the watermark holds only for keys that none of these stores holds. */
+  /** With `unrelated`, the watermark is valid only for keys that none of those stores holds. */
   of(namespace: Namespace, unrelated: readonly StoreName[] = []): VersionVector {
     const { catalog, store } = this.#context;
     if (this.#storeId !== store.id) return EMPTY_VECTOR;
@@ -100,7 +101,8 @@ export class Watermarks {
     const isOfDoubt = (peer: Peer): boolean => peer.isUp && isInDoubt(peer.unstreamed);
     if (isInDoubt(own) || [...peers.all()].some(isOfDoubt)) return { reports: [], counted };
     const nowMs = latest.atMs;
-    // A stream carries a chosen value only once it is flagged. A node that takes longer than this for it says so in its pings.
+    // A stream carries a chosen value only once it is flagged. A node that takes longer than this to flag
+    // values reports that in its pings.
     const marginMs = isStrong ? UNFLAGGED_MS : 0;
     const countedFor = (name: StoreName): Report => {
       const behindMs = stalenessMsIn(this.#context, { mode, placement: 'all' }, [name]);

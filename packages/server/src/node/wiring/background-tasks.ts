@@ -13,34 +13,30 @@ import type { NodeComponents } from './connect-components.ts';
 const FLUSH_MS = 1_000;
 
 /**
- * All that a node does in the background, in the order in which it starts and ticks. It stops in the opposite order.
- *
- * Work that takes time and can fail is a `Job`, which operators see by its name. Most other entries only look at the clock, send
- * messages, or have something to set up or close. Four kinds of work do more, and still are not jobs:
- *
- * - Replication streams (`sender`, `receiver`) move with each commit and acknowledgement, and never finish. Each peer has its own window
- *   and lag, so one backoff for all would let a broken link delay the others.
- * - `identity` follows the handshakes of peers and its own timeouts, while writes wait for it. It must start before the links open, and
- *   stop before all tasks, so `MeridianNode` does both.
- * - `upgrade` must have loaded the store's version before the links open. Then it follows the versions that peers report. It waits for the
- *   operator, so it has no backlog to alert on.
- * - Read leases (`heldLeases`, `grants`) last only a few ticks, so a backoff would let them expire. A failed renewal leaves no work
- *   undone, because reads then ask a majority.
- *
- * Work that a single request, message or start leaves behind has no entry. Examples are read repair, the notices of a transaction, the
- * tuning of concurrency under load, and the writes of store metadata that go through `inBackground`.
- *
- * The rest of the process has its own timers, because the node sees it only through ports, or not at all. `serve/assemble-node.ts` builds it:
- *
- * - `adapters/leveldb/` flushes memtables, compacts, builds its filter of keys, verifies its files, and watches its directory.
- * - `adapters/shared-store/` polls for the commits of other nodes, and `adapters/postgres/` completes its table of dead rows, inspects
- *   the server's setup and closes idle sessions.
+ * All of a node's background tasks, in start and tick order. They stop in reverse order.
+ * Work that takes time and can fail is a `Job`, which operators see by name. Most other entries only check the clock,
+ * send messages, or have something to set up or close. Four kinds of work do more, yet are not jobs:
+ * - Replication streams (`sender`, `receiver`) advance with each commit and acknowledgement, and never finish. Each
+ * peer has its own window and lag, so a shared backoff would let one broken link delay the others.
+ * - `identity` is driven by peer handshakes and its own timeouts, while writes wait for it. It must start
+ * before the links open, and stop before all tasks, so `MeridianNode` starts and stops it.
+ * - `upgrade` must load the store's version before the links open. It then tracks the versions that
+ * peers report. It waits for the operator, so it has no backlog to alert on.
+ * - Read leases (`heldLeases`, `grants`) last only a few ticks, so a backoff would let them expire. A
+ * failed renewal leaves no work undone, because reads then query a majority.
+ * Follow-up work of a single request, message or startup has no entry. Examples are read repair, transaction notices,
+ * concurrency tuning under load, and the store metadata writes that go through `inBackground`.
+ * The rest of the process has its own timers, because the node sees it only through ports, or not at
+ * all. `serve/assemble-node.ts` builds it:
+ * - `adapters/leveldb/` flushes memtables, compacts, builds its key filter, verifies its files, and watches its directory.
+ * - `adapters/shared-store/` polls for other nodes' commits, and `adapters/postgres/` completes its
+ * table of dead rows, inspects the server's configuration and closes idle sessions.
  * - `adapters/redis/` and `adapters/cache/` reconnect to the cache, probe it, and update its entries.
- * - `adapters/tcp/` dials peers, notices stalled connections, and tries relays.
- * - `adapters/tls/` rereads certificates, and `adapters/jwt/` fetches the keys of issuers.
- * - `adapters/otlp/` sends spans, and `adapters/lua/` ends idle threads.
- * - `observability/` keeps the last hour's history, checks and sends alerts, and retries writes of the log.
- * - `admission/` notices pauses of the process, and `http/` and `redis/` watch their connections.
+ * - `adapters/tcp/` dials peers, detects stalled connections, and tries relays.
+ * - `adapters/tls/` reloads certificates, and `adapters/jwt/` fetches issuer keys.
+ * - `adapters/otlp/` exports spans, and `adapters/lua/` ends idle threads.
+ * - `observability/` keeps the last hour's history, evaluates and sends alerts, and retries log writes.
+ * - `admission/` detects process pauses, and `http/` and `redis/` monitor their connections.
  */
 export function backgroundTasks(components: NodeComponents): readonly BackgroundTask[] {
   const { context, strong, replication, layout, repair, gc, purge, backups } = components;
@@ -50,86 +46,89 @@ export function backgroundTasks(components: NodeComponents): readonly Background
   };
   return [
     // The disk.
-    { start: purgeDropped }, // Resumes the purges that a stop has interrupted.
+    { start: purgeDropped }, // Resumes purges that a shutdown interrupted.
     purge.job, // Deletes the rows of dropped namespaces.
     layout.tasks.leftoverBytes, // Erases data that has left the region from the files.
 
     // The health of this node and its peers.
-    context.sleeps, // Notices that the machine has slept.
-    { start: () => context.sleeps.listen((ms) => onWake(components, ms)) }, // Tells the parts that must act on it.
-    context.peers, // Notices pauses of this process, so that it does not blame its peers for them.
+    context.sleeps, // Detects that the machine was suspended.
+    { start: () => context.sleeps.listen((ms) => onWake(components, ms)) }, // Notifies the components that must react to that.
+    context.peers, // Detects pauses of this process, so that they are not blamed on peers.
     context.links, // Keeps the bulk lanes moving.
-    context.catchUp, // Notices that this node is cut off, or has caught up.
-    new PauseMonitor(context.clock, context.peers.own.processor), // Notices a starved processor.
+    context.catchUp, // Detects that this node is cut off, or has caught up.
+    new PauseMonitor(context.clock, context.peers.own.processor), // Detects CPU starvation.
     { onTick: () => gradeComponents(context) }, // Grades the disk and the links.
     components.catalogMonitor, // Rereads the namespaces after the process was suspended.
-    components.writeProbe.job, // Makes test writes to a store that fails or is slow.
-    repair.tasks.corruptFiles, // Recovers from damaged files.
-    warningLog(context), // Reports a risky setup of the database.
-    context.splitStore, // Notices that the nodes of this store use different databases.
-    components.clockMonitor, // Reports a wrong clock.
-    { onTick: () => upgrade.onTick() }, // Follows a rolling upgrade.
-    ...(requestLimits ? [requestLimits] : []), // Keeps the books of the rate limits.
+    components.writeProbe.job, // Sends test writes to a failing or slow store.
+    repair.tasks.corruptFiles, // Recovers from corrupt files.
+    warningLog(context), // Reports a risky database configuration.
+    context.splitStore, // Detects that this store's nodes use different databases.
+    components.clockMonitor, // Reports clock skew.
+    { onTick: () => upgrade.onTick() }, // Tracks a rolling upgrade.
+    ...(requestLimits ? [requestLimits] : []), // Does the accounting for rate limits.
 
-    // What the nodes agree on.
+    // State that the nodes agree on.
     components.service.drops.job, // Ends the retention of dropped namespaces.
     components.defaultNamespace, // Withholds the namespace `default` until its placement is decided.
     components.defaultNamespace.job, // Defines the namespace `default` of a new cluster.
     layout.tasks.agreement, // Proposes the layout of the cluster file.
-    layout.tasks.clusterId, // Gives the cluster its id.
+    layout.tasks.clusterId, // Assigns the cluster id.
     layout.tasks.storeReturn, // Brings this store back after it was retired.
     layout.tasks.news, // Sends the layout to nodes that are behind.
     layout.tasks.connections, // Disconnects from nodes that have left.
-    layout.tasks.rebalancing, // Rebalances: does this store's share of a layout change.
-    layout.tasks.phases, // Begins the next phase of a layout change.
+    layout.tasks.rebalancing, // Does this store's share of rebalancing in a layout change.
+    layout.tasks.phases, // Starts the next phase of a layout change.
 
     // Replication.
-    { onTick: () => replication.identity.onTick() }, // Writes the metadata by which an older copy of a disk is detected.
-    components.heartbeat, // Pings the peers with this node's reports, and gives up calls to silent ones.
-    gc.tasks.claimReports, // Notes how far the other stores have merged.
-    gc.tasks.expiryPromises, // Promises the other stores not to prolong expired values, so that they can be removed.
+    { onTick: () => replication.identity.onTick() }, // Writes the metadata that detects a rolled-back disk.
+    components.heartbeat, // Pings peers with this node's reports, and abandons calls to unresponsive peers.
+    gc.tasks.claimReports, // Records how far the other stores have merged.
+    gc.tasks.expiryPromises, // Promises the other stores not to extend the TTL of expired values, so that they can be removed.
     replication.sender, // Streams this store's changes to the others.
-    replication.receiver, // Merges their streams, and asks again for those that have stopped.
+    replication.receiver, // Merges their streams, and re-requests stalled streams.
     bootstrap.job, // Ends the bootstrap once enough stores have been read.
-    context.emptyStart, // Notes that an empty store has met its cluster.
-    components.earlyWrites.job, // Carries over what a new store has acknowledged before that.
-    context.calls, // Forgets answers that have been sent.
-    context.appliedSequences, // At the stop, ends the waits for the writes of a session.
+    context.emptyStart, // Records that an empty store has reached its cluster.
+    components.earlyWrites.job, // Carries over the writes that a new store acknowledged before that.
+    context.calls, // Discards responses that have been sent.
+    context.appliedSequences, // On shutdown, ends waits for a session's writes.
 
     // Strong namespaces.
-    strong.tasks.chosenFlags, // Writes to the disk which values are chosen.
-    strong.tasks.notices, // Tells the other replicas which values are chosen.
+    strong.tasks.chosenFlags, // Persists which values are chosen.
+    strong.tasks.notices, // Notifies the other replicas of chosen values.
     strong.tasks.proposals, // Finishes the proposals of proposers that have died.
     strong.tasks.proposalSearch, // Searches the store for such proposals.
     strong.tasks.markerSweep, // Cleans up after transactions whose coordinator has died.
-    components.access, // At the stop, ends the fetching of issuers' keys, and flushes the log of refusals.
+    components.access, // On shutdown, stops fetching issuer keys, and flushes the rejection log.
     strong.tasks.grants, // Ends the read leases that this store has granted.
-    strong.tasks.leaseLists, // Forgets which leases a silent node has asked for.
+    strong.tasks.leaseLists, // Forgets which leases an unresponsive node has requested.
 
-    // Tasks stop from the bottom of this list up. The tasks below stop before this flush, because they would begin new work. The tasks
-    // above stop after it, because they send the last writes and replies.
+    // Tasks stop from the bottom of this list up. The tasks below stop before this flush, because they would start
+    // new work. The tasks above stop after it, because they send the last writes and replies.
     { stop: () => flush(components) },
 
     // Clients.
-    strong.tasks.waits, // At the stop, ends the waits for locks and for turns on busy keys.
-    components.watches, // Feeds watchers, tells them of progress, and compares watched strong namespaces with a majority.
+    strong.tasks.waits, // On shutdown, ends waits for locks and for hot key reservations.
+    components.watches, // Feeds watchers, sends them progress events, and compares watched strong namespaces with a majority.
     components.channels, // Ends subscriptions that this node can no longer serve.
     strong.tasks.heldLeases, // Renews this node's read leases.
 
-    // Upkeep of the store.
-    repair.tasks.comparisons, // Repairs: compares this store with the others.
-    repair.tasks.retirements, // Begins those comparisons as soon as a store is retired.
-    repair.tasks.corruptRecords, // Replaces damaged records from other replicas.
+    // Store maintenance.
+    repair.tasks.comparisons, // Anti-entropy: compares this store with the others.
+    repair.tasks.retirements, // Starts those comparisons as soon as a store is retired.
+    repair.tasks.corruptRecords, // Repairs corrupt records from other replicas.
     repair.tasks.scannedSizes, // Saves the scanned sizes for the next start.
     repair.tasks.scan, // Scans changed chunks for their digests and sizes.
     gc.tasks.removal, // Removes deleted and expired keys.
     gc.tasks.erasure, // Carries out `meridian erase`.
-    { start: () => backups.onStart(), stop: () => backups.stop() }, // At the stop, copies the last writes.
+    { start: () => backups.onStart(), stop: () => backups.stop() }, // On shutdown, backs up the last writes.
     ...backups.jobs, // For each target: copies new writes, renews the full copy, and prunes.
   ];
 }
 
-/** Most parts ask `Sleeps` when they judge an age. These keep a verdict, or cannot ask. */
+/**
+ * Most components consult `Sleeps` when they evaluate an age. These cache their conclusion or cannot
+ * consult it, so they must be notified.
+ */
 function onWake({ context, closedAccess }: NodeComponents, sleptMs: number): void {
   context.clusterClock.onWake();
   context.store.shared?.onWake();
@@ -143,7 +142,7 @@ async function flush({ context, replication, strong, heartbeat }: NodeComponents
   const [{ sender }, { chosenFlags }] = [replication, strong];
   const deadline = new Deadline(clock, FLUSH_MS);
   chosenFlags.hurry();
-  // The end of the main connection could overtake what is still on its way in the bulk lane.
+  // Closing the main connection could overtake data that is still in flight in the bulk lane.
   const hasUndeliveredData = (node: NodeName): boolean =>
     links.queuedBytes(node) > 0 ||
     links.isSending(node, FLOW.answers) ||
@@ -155,8 +154,8 @@ async function flush({ context, replication, strong, heartbeat }: NodeComponents
     links.isArrivingFromAny(FLOW.requests) ||
     chosenFlags.count > 0 ||
     [...peers.all()].some(({ node }) => links.isUp(node) && hasUndeliveredData(node));
-  // A session may name any write of this store, and waits for the claim about it even at followers that hold none of the last writes.
-  // The sequence also rises with merged writes, so it is followed only while this node may still write.
+  // A session may refer to any write of this store, and waits for the claim that covers it, even at followers that hold none of
+  // the last writes. The sequence also rises with merged writes, so it is tracked only while this node may still write.
   for (let last = store.sequence; !deadline.isOver; await sleep(clock, 10)) {
     const isBusy = isAwaited();
     if (isBusy) last = store.sequence;

@@ -31,8 +31,8 @@ import type { NodeOptions } from './node-options.ts';
 import { connectService } from './service.ts';
 
 /**
- * Builds the subsystems of a node, each from those before it. Only the context, `greet` and `purge` refer to later ones. That is safe, because no part
- * does anything before `MeridianNode.start`.
+ * Builds a node's subsystems, each from those before it. Only the context, `sendHello` and `purge` refer to later
+ * subsystems. That is safe, because no component does anything before `MeridianNode.start`.
  */
 export function connectComponents(options: NodeOptions, jobs: () => readonly JobStatus[]) {
   const { transport, clock, random, meter } = options;
@@ -59,7 +59,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     }),
   });
 
-  // The two modes of namespaces, and the streams between stores.
+  // The two namespace modes, and the replication streams between stores.
   const strong = buildStrong(context, { random, mayAccept: strandsNothingIn(context.catalog) });
   const replication = buildReplication(context, {
     random,
@@ -72,7 +72,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   const eventual = buildEventual(context, { awaitedClaims, view: strong.view });
   const { absentRecords, decidedReads } = eventual;
 
-  // What the nodes agree on.
+  // State that the nodes agree on.
   const definitions = new DefinitionRegisters(context, strong.proposer);
   const defaultNamespace = new DefaultNamespace(context, definitions, options.keepsOldDefaults);
   const layout = buildLayout(context, {
@@ -87,7 +87,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   const namespaces = new Namespaces(context, definitions, defaultNamespace, (...move) => layout.requests.move(...move));
   const catalogMonitor = new CatalogMonitor(context, namespaces);
 
-  // Upkeep of the store.
+  // Store maintenance.
   const repair = buildRepair(
     context,
     { namespaces, absentRecords, linkOwner, identity: replication.identity },
@@ -172,5 +172,5 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   return { context, ...subsystems, ...front, ...others, heartbeat, peerMessages };
 }
 
-/** The subsystems of a node, and the few parts that belong to none. */
+/** A node's subsystems, and the few components that belong to no subsystem. */
 export type NodeComponents = ReturnType<typeof connectComponents>;

@@ -38,7 +38,7 @@ import { MissedDeletes } from '../store/losses/missed-deletes.ts';
 import { ValueCompressor } from '../store/writes/value-compressor.ts';
 import type { NodeOptions } from './node-options.ts';
 
-/** The events that the context sends to the subsystems above it, and the questions that it asks them. */
+/** The context's calls into the subsystems above it: event notifications and queries. */
 interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onCorrupt'> {
   readonly onCall: PeerCalls['onCall'];
   readonly backupProblems: () => readonly string[];
@@ -54,7 +54,7 @@ interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing
   readonly removeAbsent: RemoveAbsent;
 }
 
-/** Builds the `NodeContext`: the store, peers, catalog and clocks that nearly every part of the node uses. */
+/** Builds the `NodeContext`: the store, peers, catalog and clocks that nearly every component of the node uses. */
 export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcalls): NodeContext {
   const { node, region, storeName, placement, clock, random, seal, hashes, log } = options;
   const catalog = new Catalog(placement, hashes, storeName, above.mayLack);

@@ -36,7 +36,7 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   readonly hashes: Hashes;
   readonly sha256: Sha256;
   readonly compressor: Compressor;
-  /** The rules of access control. Without them the cluster is open: every client may do everything. */
+  /** The access control rules. Without them the cluster is open: every client may do everything. */
   readonly accessRules?: AccessRules | undefined;
   readonly rateLimits?: RateLimits | undefined;
   /** A node that starts with an empty store at or after this wall time waits for its cluster (`EmptyStart`). Default: never. */
@@ -48,16 +48,16 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   readonly log: Log;
   readonly meter?: Meter;
   readonly version: string;
-  /** Lists problems of the adapters for operators, such as a certificate that is about to expire. */
+  /** Lists adapter problems for operators, such as a certificate that is about to expire. */
   readonly adapterProblems?: () => readonly string[];
-  /** Why the store's cache is out of use, if it is. */
+  /** Why the store's cache is not in use, or `undefined` if there is no problem. */
   readonly cacheProblem?: (() => string | undefined) | undefined;
   readonly processLoad?: () => ProcessLoad;
-  /** Makes clusters and namespaces as release 0.5.0 did, with one copy in each region. The simulator plays old clusters with it. */
+  /** Creates clusters and namespaces as release 0.5.0 did, with one replica per region. The simulator uses this to model old clusters. */
   readonly keepsOldDefaults?: boolean;
   /** How long a dropped namespace can be restored. Default: `DROP_RETENTION_MS`. */
   readonly dropRetentionMs?: number;
-  /** How many watchers the node takes, and the sizes of their pages. Default: `WATCH_LIMITS`. */
+  /** The node's watcher limit, and the page sizes for watchers. Default: `WATCH_LIMITS`. */
   readonly watchLimits?: Partial<WatchLimits>;
   /** The batch and window sizes of replication streams. Default: `STREAM_LIMITS`. */
   readonly streamLimits?: StreamLimits;

@@ -6,10 +6,13 @@ import { type KeyReadResult, NO_VALUES, type ResultHead, type UpdateMutation } f
 import { seenWithFields, type ValueReader } from '../seen-values.ts';
 import { plainValueOfPut } from '../whole-mutation.ts';
 
-/** No register has this ETag, so a client that watches the key finds it changed. No token names a value that may never be stored. */
+/**
+ * No register has this ETag, so a client that watches the key sees it as changed. The tokens are
+ * empty, so that none refers to a value that may never be stored.
+ */
 const UNCOMMITTED = { etag: 'uncommitted', context: '', session: '' };
 
-/** What a read of a strong key would return after `mutation`, for the next update of a batch. */
+/** Simulates the result of reading a strong key after `mutation`, as input for the next update in a batch. */
 export function readResultAfter(
   reader: ValueReader,
   namespace: Namespace,
@@ -26,7 +29,7 @@ export function readResultAfter(
     timeMs,
     session: EMPTY_VECTOR,
   };
-  // The batch itself decides about a value that is about to expire.
+  // Ignore expiry here: the batch itself handles a value that is about to expire.
   const viewOptions = { nowMs: 0, isLww: false, decompress: reader.valueCompressor.synchronous.decompress };
   return { head, values: seenWithFields(reader, { ...EMPTY_RECORD, siblings: [sibling] }, viewOptions, undefined) };
 }

@@ -21,21 +21,21 @@ import { readResultAfter } from './uncommitted-result.ts';
 export interface ScheduledUpdater<Result> extends KeysUpdater<Result>, Pick<Updater<Result>, 'schedule'> {
   /** Called before each read of the keys. */
   readonly onRead?: () => void;
-  /** The keys on which its last decision depends, if these may be fewer than it has read. */
+  /** The keys on which the updater's last decision depends, if these may be fewer than the keys that it read. */
   readonly usedKeys?: () => readonly string[];
 }
 
 export interface QueuedUpdate {
   readonly namespace: Namespace;
   readonly read: readonly string[];
-  /** Those of `read` that it locks at this node. */
+  /** The subset of `read` that the update locks on this node. */
   readonly locked: readonly string[];
   readonly updater: ScheduledUpdater<unknown>;
   readonly options: RequestOptions;
   readonly deadline: Deadline;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
-  /** Whether it needs a commit of its own. */
+  /** Whether the update needs its own commit. */
   isAlone: boolean;
 }
 
@@ -49,38 +49,43 @@ interface Write {
   readonly mutation: UpdateMutation;
 }
 
-/** What a read of each key returns. */
+/** The read result per key. */
 type ReadResults = ReadonlyMap<string, KeyReadResult>;
 
-/** How one update has ended in the present attempt. Its caller learns that only if the attempt succeeds. */
+/** The outcome of one update in the current attempt. It is reported to the caller only if the attempt succeeds. */
 type UpdateOutcome = { readonly result: unknown; readonly writes: readonly Write[] } | { readonly error: unknown };
 
-/** No further update begins after this time. The earlier ones wait for it, and a turn on a busy key lasts one second. */
+/**
+ * No further update in a batch starts after this time. The earlier updates have to wait for it, and a
+ * reservation on a hot key lasts one second.
+ */
 const DECIDING_MS_MAX = 250;
-/** Nor after the updates have written this many bytes, because each of them copies and parses the whole value. */
+/** No further update starts once the batch has written this many bytes, because each update copies and parses the whole value. */
 const WRITTEN_BYTES_MAX = 1024 * 1024;
-/** A value that expires before its commit begins makes the attempt fail. So one that expires this soon is not part of a longer batch. */
+/**
+ * A value that expires before its commit starts makes the attempt fail. So a value that expires within
+ * this time is kept out of longer batches.
+ */
 const SHORT_LIFE_MS = 50;
 
 /**
- * Updates that share a strong key, as one update of all their keys. Each runs on the values that those before it have left, and only
- * the last values are committed, on the condition that all keys are still as they were read. So they all take effect at that moment, in
- * their order.
- *
- * A batch only shrinks. An update that it has deferred has had no effect, and runs again in a later one.
+ * Combines updates that share a strong key into one update of all their keys. Each runs on the values left by
+ * the previous updates, and only the final values are committed, on the condition that no key has changed
+ * since it was read. So all updates take effect at that moment, in order.
+ * A batch only shrinks. A deferred update has had no effect, and runs again in a later batch.
  */
 export class UpdateBatch implements ScheduledUpdater<undefined> {
   readonly namespace: Namespace;
   readonly read: readonly string[];
-  /** For the read and the commit. */
+  /** The options for the read and the commit. */
   readonly options: RequestOptions;
-  /** In their order. */
+  /** The updates deferred to a later batch, in their original order. */
   readonly deferred: QueuedUpdate[] = [];
   readonly #dependencies: BatchDependencies;
   #updates: readonly QueuedUpdate[];
-  /** Those of the attempt that has been decided since the last read. */
+  /** The outcomes of the attempt that was decided since the last read. */
   #outcomes: readonly UpdateOutcome[] = [];
-  /** The same for the last attempt, which a read may have confirmed since. */
+  /** The outcomes of the last attempt, which a read may have confirmed since. */
   #lastOutcomes: readonly UpdateOutcome[] | undefined;
 
   constructor(dependencies: BatchDependencies, updates: readonly QueuedUpdate[]) {
@@ -97,10 +102,12 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     this.#outcomes = [];
   };
 
-  /** Each key of a commit costs an intent, so those of deferred updates are left out. An empty batch still has a turn to end. */
+  /**
+   * Each key of a commit costs an intent, so the keys of deferred updates are omitted. An empty batch must still release its reservation.
+   */
   readonly usedKeys = (): readonly string[] => (this.#updates.length > 0 ? keysOf(this.#updates) : this.read);
 
-  /** The first update pays for each read, in time and memory. */
+  /** The time and memory of each read are charged to the first update. */
   readonly schedule: NonNullable<Updater<unknown>['schedule']> = (read) => {
     const schedule = this.#updates[0]?.updater.schedule;
     return schedule ? schedule(read) : read();
@@ -146,7 +153,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     return { result: undefined, writes: [...lastWrites.values()] };
   };
 
-  /** Responds to the callers, once the last attempt is committed, or a linearizable read has confirmed what it has found. */
+  /** Responds to the callers, once the last attempt is committed or a linearizable read has confirmed the values that it read. */
   succeed(): void {
     for (const [at, { resolve, reject }] of this.#updates.entries()) {
       const outcome = this.#lastOutcomes?.[at] as UpdateOutcome;
@@ -155,19 +162,19 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     }
   }
 
-  /** For an attempt that has written nothing. */
+  /** Defers all updates. For an attempt that wrote nothing. */
   deferAll(): void {
     this.#defer(() => true);
   }
 
   /**
-   * A failed commit is the failure of the updates that it would have written, and these must not run again, because it may still take
-   * effect. A failed read is that of the first update, unless their keys differ. What the others have found may never have been the keys'
-   * values.
+   * A failed commit fails the updates that it would have written. These must not run again, because the commit
+   * may still take effect. A failed read fails the first update, unless the updates' keys differ. The values
+   * that the other updates saw may never have been the keys' real values.
    */
   fail(error: unknown): void {
     if (isRejection(error) || this.#mayBeDueToOneKey(error)) {
-      // Nothing was written, and any of them may be the cause.
+      // Nothing was written, and any of the updates may be the cause.
       for (const update of this.#updates) update.isAlone = true;
       this.deferAll();
       return;
@@ -177,7 +184,10 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     for (const { reject } of this.#updates) reject(error);
   }
 
-  /** Whether a read has failed that may have succeeded for some of the updates. Overload is no reason, because single commits add to it. */
+  /**
+   * Whether a read has failed that might have succeeded for some of the updates. Overload does not
+   * count, because separate commits would add to it.
+   */
   #mayBeDueToOneKey(error: unknown): boolean {
     const isOverload = error instanceof MeridianError && error.code === 'RATE_LIMITED';
     return (
@@ -186,8 +196,8 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   /**
-   * The updater checks its own caller's permissions. For all but the first, the values count as a guess, so that a slow script gives up
-   * early and does not delay the updates before it.
+   * The updater checks its own caller's permissions. For all but the first update, the values count as an
+   * optimistic read, so that a slow script aborts early and does not delay the updates before it.
    */
   async #run(
     update: QueuedUpdate,
@@ -208,7 +218,10 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     }
   }
 
-  /** Returns one put or delete, or nothing if the key stays as it is. @throws what a refused edit throws */
+  /**
+   * Returns one put or delete, or nothing if the key is unchanged.
+   * @throws the error of a rejected edit
+   */
   #asWhole(write: KeyUpdated, found: ReadResults): readonly Write[] {
     const { key } = write;
     const readResult = found.get(key);
@@ -219,7 +232,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     return mutation.kind === 'delete' && !hasValue(found, key) ? [] : [{ key, mutation }];
   }
 
-  /** The puts of an update need room together, and can use that of its deletes. */
+  /** The puts of an update must fit in the quota together, and can use the space freed by its deletes. */
   #quotaRejection(
     writes: readonly Write[],
     options: RequestOptions,

@@ -16,39 +16,46 @@ type ReadingUpdate<Result> = Pick<QueuedUpdate, 'namespace' | 'read' | 'options'
   readonly updater: ScheduledUpdater<Result>;
 };
 
-/** An attempt without a turn usually loses on a key that several nodes change, and all updates in the queue wait for it. */
+/**
+ * Controls how an update handles contention. On a key that several nodes change, an attempt without a
+ * reservation usually loses, and delays all updates in the queue.
+ */
 export interface Contention {
-  /** Whether the first attempt already asks for a turn. */
+  /** Whether even the first attempt requests a reservation. */
   readonly expectsConflict: boolean;
-  /** Called after a conflict. If it returns true, the Conflict is thrown, and the queue repeats the update together with those that wait. */
+  /**
+   * Called after a conflict. If it returns true, the Conflict is thrown, and the queue retries the
+   * update together with the waiting updates.
+   */
   readonly returnsToQueue: () => boolean;
 }
 
 interface Collaborators extends Omit<BatchDependencies, 'context'> {
   readonly locks: KeyLocks;
   readonly hotKeys: Strong['hotKeys'];
-  /** Reads, decides and commits, until no other write comes in between. The keys are locked meanwhile. */
+  /** Reads, decides and commits, retrying until no other write intervenes. The keys stay locked throughout. */
   readonly run: <Result>(update: ReadingUpdate<Result>, contention: Contention) => Promise<Result>;
 }
 
-/** Bounds the work that a conflict repeats, and the requests that one unknown outcome affects. */
+/** Bounds the work that is repeated after a conflict, and the number of requests that one unknown outcome affects. */
 const BATCH_UPDATES_MAX = 256;
 
 interface Queue {
   readonly updates: QueuedUpdate[];
-  /** The names by which it is found: one for each key that all its updates have locked. */
+  /** The queue's lookup names: one per key that all its updates lock. */
   names: readonly string[];
 }
 
 /**
- * The updates that wait for keys of a strong namespace at this node. Each commit holds its keys for a round trip between regions, so the
- * updates that have arrived meanwhile share the next one (`update-batch.ts`). An update that finds no others waits for none.
- *
- * All updates of a queue lock a common key, so they could not run in parallel anyway. If any overlap were enough, chains of overlapping keys
- * would merge unrelated updates into one queue. Queues wait for each other only in `KeyLocks`, which cannot deadlock.
+ * Queues the updates that wait for keys of a strong namespace on this node. Each commit holds its keys
+ * for a cross-region round trip, so the updates that arrive meanwhile share the next commit
+ * (`update-batch.ts`). An update that finds no queue runs immediately.
+ * All updates in a queue lock a common key, so they could not run in parallel anyway. If any overlap were enough, chains of
+ * overlapping keys would merge unrelated updates into one queue. Queues wait for each other only in `KeyLocks`, which cannot
+ * deadlock.
  */
 export class UpdateQueues {
-  /** A queue exists for as long as one of its updates waits or runs. */
+  /** A queue exists for as long as any of its updates is waiting or running. */
   readonly #queues = new Map<string, Queue>();
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
@@ -58,7 +65,7 @@ export class UpdateQueues {
     this.#collaborators = collaborators;
   }
 
-  /** @throws RATE_LIMITED if it has waited for the keys longer than its timeout, and what `Updates.run` throws */
+  /** @throws RATE_LIMITED if the update has waited for its keys longer than its timeout, and any error of `Updates.run` */
   add<Result>(
     namespace: Namespace,
     { read, locked }: { readonly read: readonly string[]; readonly locked: readonly string[] },
@@ -85,11 +92,11 @@ export class UpdateQueues {
     queue.updates.push(update);
   }
 
-  /** The locks are released after each commit, so that a steady stream of updates does not keep other writes of the keys out. */
+  /** The locks are released after each commit, so that a steady stream of updates does not starve other writes to the keys. */
   async #drain(queue: Queue): Promise<void> {
     const { updates } = queue;
     for (const name of queue.names) this.#queues.set(name, queue);
-    // Each update has its own timeout, which is checked when it is taken from the queue.
+    // Each update has its own timeout, which is checked when the update is dequeued.
     const namespace = (updates[0] as QueuedUpdate).namespace.name;
     const wanted = { namespace, isExclusive: true, timeoutMs: Number.POSITIVE_INFINITY };
     let hasLost = false;
@@ -102,8 +109,9 @@ export class UpdateQueues {
   }
 
   /**
-   * It never rejects. Updates that arrive from now on must not join, because the read may miss a write that their clients know of.
-   * Returns whether the updates have lost a conflict, and are back in the queue.
+   * Runs the next batch, and never rejects. Updates that arrive later must not join the batch, because
+   * its read may miss a write that their clients have seen.
+   * Returns whether the updates lost a conflict and were requeued.
    */
   async #runNext(queue: QueuedUpdate[], locked: ReadonlySet<string>, followsConflict: boolean): Promise<boolean> {
     const updates = takeBatch(queue, locked);
@@ -127,7 +135,8 @@ export class UpdateQueues {
       );
       return hasReturned;
     }
-    // With the first deadline, a key that is always overloaded would get no second attempt, which is the one that has a turn.
+    // Use the last update's deadline. With the first, a constantly overloaded key would get no second
+    // attempt, which is the attempt that has a reservation.
     const { deadline } = updates.at(-1) as QueuedUpdate;
     await run({ namespace, read: batch.read, deadline, updater: batch, options: batch.options }, contention).then(
       () => batch.succeed(),
@@ -139,8 +148,9 @@ export class UpdateQueues {
 }
 
 /**
- * One name for each key that the update locks. Updates get the same names only if they leave the same keys unlocked, because a batch takes the
- * locks and turns of all. Those of a single key keep to themselves, because their commit needs no transaction.
+ * Returns one queue name per key that the update locks. Updates get the same names only if they leave the
+ * same keys unlocked, because a batch takes the locks and reservations of all its updates. Single-key
+ * updates have separate queues, because their commit needs no transaction.
  */
 function queueNamesOf({ namespace, read, locked, options }: QueuedUpdate): readonly string[] {
   const unlocked = read.filter((key) => !locked.includes(key));
@@ -149,7 +159,7 @@ function queueNamesOf({ namespace, read, locked, options }: QueuedUpdate): reado
   return locked.map((key) => prefix + key);
 }
 
-/** The keys that the next updates lock, as far as these updates fit into one transaction. The first always does. */
+/** The keys locked by as many of the next updates as fit into one transaction. The first update always fits. */
 function keysToLock(queue: readonly QueuedUpdate[]): ReadonlySet<string> {
   const first = queue[0] as QueuedUpdate;
   const [read, locked] = [new Set(first.read), new Set(first.locked)];
@@ -163,8 +173,8 @@ function keysToLock(queue: readonly QueuedUpdate[]): ReadonlySet<string> {
 }
 
 /**
- * Removes the next updates that can share a commit from the queue, and rejects those whose clients may have given up. One that has arrived
- * during the wait for the locks joins only if it needs no others.
+ * Dequeues the next updates that can share a commit, and rejects those whose clients may have timed out. An update
+ * that arrived during the wait for the locks joins only if it needs no additional locks.
  */
 function takeBatch(queue: QueuedUpdate[], locked: ReadonlySet<string>): readonly QueuedUpdate[] {
   const batch: QueuedUpdate[] = [];
@@ -185,7 +195,10 @@ function fitTogether(first: QueuedUpdate, other: QueuedUpdate): boolean {
   return !first.isAlone && !other.isAlone && first.options.timeoutMs === other.options.timeoutMs;
 }
 
-/** A batch has one read and one write. So no update of it may have an option that changes what these return, store or check. */
+/**
+ * A batch has one read and one write. So no update in it may have an option that changes what the read
+ * or the write returns, stores or checks.
+ */
 function mayShare(options: RequestOptions): boolean {
   const { session, conditions, writeId, turn: reservation, rejectsOverlap, takesCompressed } = options;
   return (

@@ -2,8 +2,8 @@ import { compareKeys, type RecordKey } from '@meridian/core/base/ids';
 import type { KeySpan } from '../../../ports/store.ts';
 
 /*
- * A listing goes through a span in pages, in the order of keys or in reverse. Pages meet at edges. An edge lies between two keys, and is
- * named by the first key that can follow it in the order of keys, whichever way the listing goes.
+ * A listing pages through a key span, in ascending or descending key order. The boundary between two pages is an *edge*. An edge
+ * is a position between two keys, represented by the lowest possible key above it, regardless of the listing's direction.
  */
 
 export function firstEdge({ from, to }: KeySpan, isReverse: boolean): RecordKey {
@@ -23,7 +23,7 @@ export function restOf({ from, to }: KeySpan, edge: RecordKey, isReverse: boolea
   return isReverse ? { from, to: edge } : { from: edge, to };
 }
 
-/** Whether a listing in this direction meets the key before it reaches the position `edge`. */
+/** Whether a listing in this direction reaches the key before the position `edge`. */
 export function isBeforeEdge(key: RecordKey, edge: RecordKey, isReverse: boolean): boolean {
   return compareKeys(key, edge) < 0 !== isReverse;
 }

@@ -22,7 +22,7 @@ import type { ListingProgress } from './listing-progress.ts';
 
 type Dependencies = ValueReader & Pick<NodeContext, 'catalog' | 'localStore' | 'self'>;
 
-/** For each row of a page, its value, or `undefined` if the key needs a read of its own. */
+/** For each row of a page, its value, or `undefined` if the key needs a separate read. */
 export type Proofs = readonly (Proven | undefined)[];
 
 export interface ListedItem {
@@ -31,14 +31,14 @@ export interface ListedItem {
   readonly values: readonly SeenValue[];
   /** The writes that a client has seen by reading this item. They are added to its session token. */
   readonly seen: SessionToken;
-  /** The size of the record's changes. Applying them takes far longer than passing on a value of that size. */
+  /** The size of the record's changes (CRDT entries). Applying them takes far longer than returning a plain value of that size. */
   readonly changeBytes: number;
 }
 
 /**
- * How many keys a strong listing reads at once, when the replicas' pages leave their current values in doubt. The messages are batched, so
- * that many reads take about one round trip. The number is small enough that several listings together stay below `CALLS_PENDING_MAX`, the
- * limit on unanswered calls to one peer.
+ * How many keys a strong listing reads concurrently, when the replicas' pages do not establish their current values. The
+ * messages are batched, so this many reads take about one round trip. The number is small enough that several listings
+ * together stay below `CALLS_PENDING_MAX`, the limit on pending calls to one peer.
  */
 export const CONCURRENT_READS = 256;
 
@@ -60,8 +60,8 @@ export class ListedItems {
   }
 
   /**
-   * Merges the replicas' copies of a key, and leaves out damaged ones.
-   * @throws REPLICA_UNAVAILABLE if all copies are damaged
+   * Merges the replicas' copies of a key, skipping corrupt copies.
+   * @throws REPLICA_UNAVAILABLE if all copies are corrupt
    */
   #combined(key: RecordKey, rowsByReplica: RowsByReplica): VersionedRecord {
     try {
@@ -77,9 +77,9 @@ export class ListedItems {
   }
 
   /**
-   * Finds the keys of a listing that need no further read, because the rows from a majority of their replicas prove their current
-   * value. Returns one entry for each key: that value, or `undefined` if the key needs a read of its own. It returns no list if
-   * merging the rows is enough.
+   * Finds the keys of a listing that need no further read, because the rows from a majority of their
+   * replicas prove their current value. Returns one entry per key: that value, or `undefined` if the key
+   * needs a separate read. Returns no list if merging the rows is enough.
    */
   proofsOf({ namespace, isStrong, options }: ListingProgress, rows: MergedPages['rows']): Proofs | undefined {
     if (isStrong) return rows.map(([key, rowsByReplica]) => this.#proofOf(namespace, key, rowsByReplica));
@@ -87,8 +87,8 @@ export class ListedItems {
   }
 
   /**
-   * At level quorum, only a value that too few replicas show needs a read. The others may lack it because they
-   * have removed its tombstone meanwhile.
+   * At level `quorum`, a separate read is needed only for a value that too few replicas returned. The
+   * other replicas may lack it because they have removed its tombstone meanwhile.
    */
   #quorumProofsOf(namespace: Namespace, rows: MergedPages['rows']): Proofs | undefined {
     const { catalog } = this.#context;
@@ -104,8 +104,8 @@ export class ListedItems {
   }
 
   /**
-   * Yields the items of a listing from a majority. `proofs` has the values that the replicas' pages have already established. Every other
-   * key gets a read of its own.
+   * Yields the items of a listing from a majority. `proofs` has the values that the replicas' pages have
+   * already established. Every other key is read separately.
    * @throws the error of the first key that cannot be read
    */
   async *provenOrRead(
@@ -131,7 +131,7 @@ export class ListedItems {
     }
   }
 
-  /** Decompresses the values of a page in one batch, so that a page with many of them does not hold up other requests. */
+  /** Decompresses the values of a page in one batch, so that a page with many values does not block other requests. */
   async decompressed(items: readonly ListItem[], onDecompress?: (bytes: number) => void): Promise<readonly ListItem[]> {
     const all = items.flatMap(({ values }) => values);
     if (all.every(({ plainBytes }) => plainBytes === undefined)) return items;
@@ -150,7 +150,7 @@ export class ListedItems {
     // The token gains only the writes that the value's writer had seen.
     const read = namespace.mode === 'strong' ? { ...record, vector: EMPTY_VECTOR } : record;
     return {
-      // A listing without bodies needs no right to read. The contexts of one without conflicts stay inside the node.
+      // A listing without bodies needs no read permission. The contexts of a listing without conflicts never leave the node.
       context: this.#tokens.context(key, contextOfAll(record, withBodies || !withConflicts)),
       version: namespace.mode === 'strong' ? versionOf(record) : undefined,
       values: withConflicts

@@ -21,13 +21,16 @@ export interface ListedKeys {
   readonly span?: KeySpan;
 }
 
-/** The ranks of stores that are worse than any grade. One that is still being bootstrapped is the last resort, because it lacks some keys. */
+/**
+ * Store ranks that are worse than any health grade. A store that is still being bootstrapped is the
+ * last resort, because it lacks some keys.
+ */
 const NOT_SERVING = VERY_SLOW + 1;
 const INCOMPLETE = VERY_SLOW + 2;
 
 /**
- * Chooses stores that together hold all listed keys: their live replicas at level quorum, and otherwise the nearest ones of each partition.
- * `failed` stores are left out.
+ * Chooses stores that together hold all listed keys: all live replicas at level `quorum`, and
+ * otherwise the nearest replicas of each partition. `failed` stores are excluded.
  * @throws REPLICA_UNAVAILABLE, QUORUM_UNAVAILABLE
  */
 export function storesToAsk(
@@ -38,7 +41,7 @@ export function storesToAsk(
 ): readonly StoreName[] {
   const { placement, peers, self, catalog } = context;
   const lists = catalog.replicaListsIn(keys.namespace, keys.span);
-  // A change of the layout may reach its next phases while the pages are read, and other stores then show the keys.
+  // A layout change may advance to later phases while the pages are being read, and other stores then serve the keys.
   const replicas = catalog.change ? undefined : new Set(storesSharingReplicasWith(lists));
   const candidates = storesInRegionsOf(context, keys.namespace).filter((store) => replicas?.has(store) ?? true);
   const ranks = new Map(candidates.map((store) => [store, failed?.has(store) ? Infinity : rankOf(context, store)]));

@@ -28,41 +28,44 @@ export interface ListingPageRequest extends PageRange, ListedKeys {
   readonly isReverse: boolean;
   readonly token: SessionToken;
   readonly options: RunningRequest;
-  /** Whether stores may leave out deleted and expired keys. */
+  /** Whether stores may omit deleted and expired keys. */
   readonly isWithoutDeleted: boolean;
   readonly hops: Hop[];
   /** The stores that have failed during this listing. Reading a page adds to the set. */
   readonly failed: Set<StoreName>;
   readonly referred: Referred;
-  /** The number of this round of messages within the listing, from 1. */
+  /** The 1-based number of this round of messages within the listing. */
   readonly round: number;
 }
 
 /** The pages of several stores, merged. */
 export interface MergedPages {
-  /** For each key, in order, what each store holds. */
+  /** For each key, in order, the row that each store holds. */
   readonly rows: readonly (readonly [RecordKey, ReadonlyMap<StoreName, Uint8Array>])[];
   /** Where the next page starts: all stores have sent their rows up to this position. `undefined` if the pages cover the whole range. */
   readonly until: RecordKey | undefined;
   readonly answered: readonly StoreName[];
-  /** The rounds of messages to other nodes that the pages took. */
+  /** How many rounds of messages to other nodes it took to fetch the pages. */
   readonly rounds: number;
-  /** The stores that failed before enough others had answered. */
+  /** The stores that failed before enough others had responded. */
   readonly failed: readonly StoreName[];
   readonly stalenessMs: number | null;
   /**
-   * The writes in the deleted and expired records that were left out of `rows`. They go into the client's session token, because a client
-   * that finds a key absent has seen its deletion.
+   * The writes in the deleted and expired records that were omitted from `rows`. They go into the client's
+   * session token, because a client that finds a key absent has seen its deletion.
    */
   readonly seen: SessionToken;
 }
 
-/** How long a listing waits for this node's database if other stores can stand in. Even a busy database reads a large page in less time. */
+/**
+ * How long a listing waits for this node's database if other stores can serve it instead. Even a busy
+ * database reads a large page in less time.
+ */
 const STORE_TIMEOUT_MS = 2_000;
 
 const NO_PAGES: ReadonlyMap<StoreName, ListingPage> = new Map();
 
-/** Reads pages from several stores at once and merges them. */
+/** Reads listing pages from several stores concurrently and merges them. */
 export class ListingPages {
   readonly #context: Dependencies;
   readonly #local: LocalPages;
@@ -96,7 +99,7 @@ export class ListingPages {
     }
     const { rows, seen } = this.#withoutDead(byKey);
     if (pages.size > 1) rows.sort(([a], [b]) => compare(a, b));
-    // Further pages can only make the merged one fresher.
+    // Only the first pages count toward staleness: referred pages can only make the merged page fresher.
     const known = [...first.values()].map(({ stalenessMs }) => stalenessMs).filter((behindMs) => behindMs !== null);
     return {
       rows,
@@ -111,7 +114,7 @@ export class ListingPages {
 
   #referredBy(pages: ReadonlyMap<StoreName, ListingPage>, request: ListingPageRequest, round: number) {
     const { options, referred } = request;
-    // The first pages cover the session already.
+    // The first pages already cover the session token.
     const further = { ...request, round, token: EMPTY_VECTOR, isWithoutDeleted: false };
     return referredPages(this.#context, pages, referred, options.deadline, (peer, deadline) =>
       this.#scanPeer(peer, further, deadline.leftMs),
@@ -134,8 +137,8 @@ export class ListingPages {
   }
 
   /**
-   * Requests a page from each store. At level quorum it resolves once a majority for every key has answered; at other levels, once all
-   * have.
+   * Requests a page from each store. At level `quorum`, resolves once a majority for every key has
+   * responded; at other levels, once all stores have.
    */
   #pagesOf(
     stores: readonly StoreName[],
@@ -151,7 +154,7 @@ export class ListingPages {
         const isEnough = isQuorum ? problem === undefined : pages.size === stores.length;
         // Resolve with copies, so that pages that arrive later do not change the result.
         if (isEnough) resolve({ pages: new Map(pages), failed: [...failed] });
-        // The keys may have got other replicas since the stores were chosen.
+        // The keys' replicas may have changed since the stores were chosen.
         else if (problem && pages.size + failed.length === stores.length) reject(problem);
       };
       const onFailure = (store: StoreName, reason: unknown): void => {
@@ -207,8 +210,8 @@ export class ListingPages {
     const { token, options, isWithoutDeleted } = request;
     const { level, deadline } = options;
     const cover = level === 'session' ? token : undefined;
-    // This store's page counts toward a quorum as soon as the store is bootstrapped. `isCounted` would also require contact with a peer, but a
-    // key's only replica must be able to answer without one.
+    // This store's page counts toward a quorum as soon as the store is bootstrapped. `isCounted` would also require
+    // contact with a peer, but a key's only replica must be able to respond without any peer.
     const counts = () => this.#context.bootstrap.isBootstrapped();
     const kind = isWithoutDeleted ? 'without deleted' : 'all';
     const read = (rows: PageKind) => this.#local.scan(request, cover, level === 'quorum', counts, deadline, rows);

@@ -14,7 +14,7 @@ export interface ListingProgress {
   readonly namespace: Namespace;
   readonly span: KeySpan;
   readonly isReverse: boolean;
-  /** Where the first page begins. */
+  /** The position at which the first page starts. */
   readonly start: RecordKey;
   readonly limit: number;
   readonly withBodies: boolean;
@@ -29,16 +29,16 @@ export interface ListingProgress {
   readonly referred: Referred;
   readonly answered: Set<StoreName>;
   /**
-   * Whether stores may leave the tombstones of a strong namespace out of their pages. `replication/quorums/listing-proof.ts` says why that is
-   * safe.
+   * Whether stores may omit the tombstones of a strong namespace from their pages.
+   * `replication/quorums/listing-proof.ts` explains why that is safe.
    */
   isWithoutDeleted: boolean;
-  /** Where the next page begins. */
+  /** The position at which the next page starts. */
   edge: RecordKey;
   isComplete: boolean;
   bytes: number;
   rounds: number;
-  /** The session token for the answer: the client's token, plus the writes in the records of all keys listed so far. */
+  /** The session token for the result: the client's token, plus the writes in the records of all keys listed so far. */
   seen: SessionToken;
   stalenessMs: number | null;
 }
@@ -47,7 +47,7 @@ export function isFull({ items, limit, bytes }: ListingProgress): boolean {
   return items.length >= limit || bytes >= LIST_BYTES_MAX;
 }
 
-/** Whether a key with these values belongs in the answer. */
+/** Whether a key with these values belongs in the result. */
 export function isWanted({ isOnlyConflicts }: ListingProgress, values: readonly SeenValue[]): boolean {
   return isOnlyConflicts ? values.length > 1 || values[0]?.overruled !== undefined : values.length > 0;
 }
@@ -68,8 +68,8 @@ export function pageRequest(
     bytesMax: LIST_BYTES_MAX - bytes,
     token,
     options,
-    // In an eventual namespace, a store may skip deleted records only if no other store is asked. With several stores, the tombstone of one
-    // may be needed to hide the stale value of another.
+    // In an eventual namespace, a store may skip deleted records only if no other store is queried. With
+    // several stores, one store's tombstone may be needed to hide another's stale value.
     isWithoutDeleted: isWithoutDeleted || (namespace.mode === 'eventual' && stores.length === 1),
     hops,
     failed,

@@ -2,7 +2,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { isOverloaded, type LoadShedding, LoadWindow } from '../../runtime/load-window.ts';
 
-/** A listing takes one place in the window for every `ofPlace` keys of its limit. Keys beyond `max` do not count. */
+/** A listing occupies one slot of the load window per `perSlot` keys of its limit. Keys beyond `max` do not count. */
 const KEYS = { perSlot: 50, max: 1_000 };
 const TOO_MANY = 'Too many listings are queued at this node. Nothing was done. Try again later.';
 
@@ -11,7 +11,7 @@ interface Waiting {
   readonly begin: () => void;
 }
 
-/** Lets listings wait, first come, first served, while the processor cannot finish those that are running. */
+/** Admission control for listings: queues new listings in FIFO order while the CPU cannot keep up with the running ones. */
 export class ListingQueue {
   readonly #clock: Clock;
   readonly #window: LoadWindow;
@@ -23,7 +23,10 @@ export class ListingQueue {
     this.#window.onRoom = () => this.#beginNext();
   }
 
-  /** A listing waits for at most half of its time. @throws RATE_LIMITED, and what `list` throws */
+  /**
+   * A listing is queued for at most half of its remaining time.
+   * @throws RATE_LIMITED, and any error of `list`
+   */
   async run(limit: number, deadline: Deadline, list: () => Promise<void>): Promise<void> {
     const slots = Math.ceil(Math.min(limit, KEYS.max) / KEYS.perSlot);
     if (this.#waiting.size === 0 && this.#window.room > 0) this.#window.onBegin(slots);

@@ -77,14 +77,17 @@ type Dependencies = Clocks &
  * yields only a few items.
  */
 const ROWS_GROWTH = 4;
-/** Applying this many bytes of changes to their objects takes a few milliseconds. An item itself counts as `ITEM_BYTES` of them. */
+/**
+ * The work done between two yields to the event loop. Applying this many bytes of changes to their
+ * objects takes a few milliseconds. Each item itself counts as `ITEM_BYTES`.
+ */
 const CHANGE_BYTES_PER_SLICE = 64 * 1024;
 const ITEM_BYTES = 2048;
 const PROOFS_PER_SLICE = CHANGE_BYTES_PER_SLICE / ITEM_BYTES;
 const ROWS_MAX = 4_096;
 /**
- * The most rows per page if a listing reads only this node's embedded store. Larger pages would save no round trips there, and would only
- * hold up other requests.
+ * The maximum number of rows per page if a listing reads only this node's embedded store. Larger pages
+ * would save no round trips there, and would only block other requests.
  */
 const EMBEDDED_ROWS_MAX = 256;
 
@@ -121,17 +124,16 @@ export class Listing implements ListingService {
   }
 
   /**
-   * Lists a range of keys. At level strong, each item is linearizable, and so is the absence of each key that is not listed. The list as
-   * a whole is not a snapshot, because it is read in pages.
-   *
-   * If the time runs out or too few replicas are left after the first keys, the answer has what was read, and its cursor leads to the
-   * rest.
+   * Lists a range of keys. At level `strong`, each item is linearizable, and so is the absence of each key that
+   * is not listed. The list as a whole is not a snapshot, because it is read in pages.
+   * If the listing times out or too few replicas remain after the first keys, the result has the keys
+   * read so far, and a cursor for the rest.
    */
   async list(namespaceName: string, range: KeyRange, asked: RequestOptions): Promise<ListResult> {
     const namespace = await this.#namespaces.find(namespaceName, asked);
     if (namespace.mode !== 'strong') rejectBoundOnMajority(asked);
-    // In a strong namespace, a listing with a bound on staleness is served at level strong. One store alone could not guarantee the bound,
-    // because it cannot know which writes in the range it has missed.
+    // In a strong namespace, a listing with a staleness bound is served at level `strong`. One store alone could not
+    // guarantee the bound, because it cannot know which writes in the range it has missed.
     const isBounded = namespace.mode === 'strong' && asked.maxStalenessMs !== undefined;
     const level = isBounded ? 'strong' : levelIn(namespace, asked);
     const isStrong = level === 'strong';
@@ -174,13 +176,13 @@ export class Listing implements ListingService {
 
   async deletePage(namespace: string, range: KeyRange, options: RequestOptions): Promise<DeletedPage> {
     const page = await this.list(namespace, { ...range, withBodies: false, withConflicts: false }, options);
-    // In a strong namespace a delete with a context is refused if the key has changed, so a busy counter would never go. Without one, the
-    // delete simply comes after that change.
+    // In a strong namespace, a delete with a context is rejected if the key has changed, so a hot counter would
+    // never be deleted. Without a context, the delete is simply ordered after that change.
     const deleteListed = ({ key, context, version }: (typeof page.items)[number]) =>
       this.#keyValues
         .delete(namespace, key, version === undefined ? context : undefined, options)
         .catch((error: unknown) => {
-          // So it is with an object of many busy counters.
+          // The same applies to an object with many hot counters.
           if (!(error instanceof MeridianError && error.code === 'CONDITION_FAILED')) throw error;
           return this.#keyValues.delete(namespace, key, undefined, options);
         });
@@ -252,7 +254,7 @@ export class Listing implements ListingService {
       replicasAsked,
       replicasAnswered: responded.size,
       rounds,
-      // Copy the hops (the list of messages to other nodes), because late answers are still appended to the original list.
+      // Copy the hops (the list of messages to other nodes), because late responses are still appended to the original list.
       hops: [...hops],
       tookMs: roundMs(options.deadline.spentMs),
       // A listing from a majority reports a staleness of 0, because it sees every write that a quorum has acknowledged.
@@ -299,8 +301,8 @@ export class Listing implements ListingService {
   }
 
   /**
-   * Chooses other stores to read from after one has failed. Returns `undefined` if there are none, and at level quorum, where all were
-   * asked already.
+   * Chooses other stores to read from after a store has failed. Returns `undefined` if there are none,
+   * and at level `quorum`, where all stores were already queried.
    */
   #otherStores(progress: ListingProgress): readonly StoreName[] | undefined {
     const { options, failed } = progress;
@@ -308,7 +310,7 @@ export class Listing implements ListingService {
     return orUndefined(() => storesToAsk(this.#context, progress, options, failed));
   }
 
-  /** Adds items from the stores' merged pages to the listing's answer, until the answer is full. */
+  /** Adds items from the stores' merged pages to the listing's result, until the result is full. */
   async #take(progress: ListingProgress, pages: MergedPages): Promise<void> {
     const { rows, answered: responded, until, stalenessMs } = pages;
     for (const store of responded) progress.answered.add(store);
@@ -330,7 +332,7 @@ export class Listing implements ListingService {
         if (taken % PROOFS_PER_SLICE === 0) await yieldToOthers(this.#context.clock);
       }
     } else {
-      // This loop pauses only now and then, because an `await` for each item would cost more than the rest of the work.
+      // This loop yields only occasionally, because an `await` per item would cost more than the rest of the work.
       let changeBytes = 0;
       for (const [key, item] of this.#items.merged(progress, rows)) {
         taken += 1;
@@ -355,7 +357,10 @@ export class Listing implements ListingService {
     return proofs;
   }
 
-  /** Answers a peer's request for a page of this store's rows. For anti-entropy repair, it sends their hashes instead of their contents. */
+  /**
+   * Handles a peer's request for a page of this store's rows. For anti-entropy repair, returns the rows'
+   * hashes instead of their contents.
+   */
   async onCall(request: Request, call: ScanCall, deadline: Deadline) {
     const isWithoutDeleted = extraOf(request, EXTRA.listing, leavesOutDeleted);
     const [, from, to, rowsMax, bytesMax, cover, isFingerprints] = call;
@@ -367,7 +372,7 @@ export class Listing implements ListingService {
     return this.#resultOf(page, sent, isWithoutDeleted !== undefined);
   }
 
-  /** Answers a peer's request for a page in reverse order, from the end of a range. */
+  /** Handles a peer's request for a page in reverse order, from the end of a range. */
   async onBackCall(request: Request, call: ScanBackCall, deadline: Deadline) {
     const [, from, to, rowsMax, bytesMax, cover, isWithoutDeleted] = call;
     const range = { from, to, rowsMax, bytesMax, isReverse: true };
@@ -393,9 +398,9 @@ export class Listing implements ListingService {
 }
 
 /**
- * Whether a strong listing should read this page again, this time with tombstones. Replicas leave out the keys that they know to be
- * deleted. A replica that does not know it yet, as after a restart, still sends them, and each such key then needs a strong read of its
- * own. If there are many, rereading the page is cheaper.
+ * Whether a strong listing should reread this page with tombstones. Replicas omit the keys that they know to be
+ * deleted. A replica that does not know of a deletion yet, as after a restart, still sends the key, and each such key
+ * then needs a separate strong read. If there are many, rereading the page is cheaper.
  */
 function shouldRereadWithTombstones(
   { rows, answered: responded }: MergedPages,
@@ -413,7 +418,7 @@ function bytesIn({ rows }: MergedPages): number {
   return bytes;
 }
 
-/** Adds an item, and returns whether the answer is full. */
+/** Adds an item, and returns whether the result is full. */
 function add(progress: ListingProgress, key: RecordKey, { context, version, values, seen }: ListedItem): boolean {
   progress.edge = edgeBeyond(key, progress.isReverse);
   progress.seen = join(progress.seen, seen);

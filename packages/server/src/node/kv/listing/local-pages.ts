@@ -53,23 +53,26 @@ export interface ListingPage {
   /** The position at which the next page starts. `undefined` if this page covers the whole range. */
   readonly until: RecordKey | undefined;
   /**
-   * The writes in the deleted and expired records that were left out of `rows`. They go into the client's session token, because a client
-   * that finds a key absent has seen its deletion.
+   * The writes in the deleted and expired records that were omitted from `rows`. They go into the client's
+   * session token, because a client that finds a key absent has seen its deletion.
    */
   readonly seen: SessionToken;
   /** Whether the store that read this page may be counted toward a quorum. A store that is still being bootstrapped may not. */
   readonly isCounted: boolean;
   readonly stalenessMs: number | null;
-  /** The stores whose pages must be merged with this one, because its store has yet to get writes that its region made without it. */
+  /**
+   * The stores whose pages must be merged with this page, because this page's store has not yet received
+   * writes that its region accepted without it.
+   */
   readonly referrals?: readonly StoreName[];
 }
 
-/** Which rows a page has. */
+/** Which rows a page includes. */
 export type PageKind =
   | 'all'
-  /** Leaves out deleted and expired records, and the keys of a strong namespace that this node knows to be deleted. */
+  /** Omits deleted and expired records, and the keys of a strong namespace that this node knows to be deleted. */
   | 'without deleted'
-  /** All rows of the store, also those of keys that it does not serve. */
+  /** All rows of the store, including keys that it does not serve. */
   | 'for comparison';
 
 /** The range of keys for a page, with its limits on rows and bytes. */
@@ -108,13 +111,16 @@ export class LocalPages {
     });
     return {
       ...page,
-      // The page counts toward a quorum only if this store was fit to count both before and after the scan.
+      // The page counts toward a quorum only if this store was eligible both before and after the scan.
       isCounted: countedBefore && counts(),
       stalenessMs: behindMs,
     };
   }
 
-  /** Reads a page with `read`, and adds its referrals. A page with referrals keeps its tombstones, which hide older values in other pages. */
+  /**
+   * Reads a page with `read`, and adds its referrals (the stores that have writes that this store has missed).
+   * A page with referrals keeps its tombstones, which hide older values in other pages.
+   */
   async withReferrals(
     span: KeySpan,
     kind: PageKind,
@@ -125,7 +131,7 @@ export class LocalPages {
     return referrals.length === 0 ? read(kind) : { ...(await read('all')), referrals };
   }
 
-  /** The stores from which reads of single keys in this range fetch what this store has missed. */
+  /** The stores from which single-key reads in this range would fetch the writes that this store has missed. */
   #referralsIn(span: KeySpan): readonly StoreName[] {
     const { catalog, catchUp, self } = this.#context;
     const namespace = catchUp.isBehind ? catalog.byId(namespaceIdOf(span.from)) : undefined;
@@ -138,7 +144,7 @@ export class LocalPages {
 
   async #read(range: PageRange, kind: PageKind): Promise<Pick<ListingPage, 'rows' | 'until' | 'seen'>> {
     const { store, catalog, clusterClock } = this.#context;
-    // After a change of the layout, this store may have old copies of keys that it does not serve.
+    // After a layout change, this store may have old copies of keys that it does not serve.
     const isVisible = (key: RecordKey) =>
       kind === 'for comparison' ||
       (!isIdempotencyRecordKey(key) && (catalog.layout.epoch === 0 || catalog.isReplicaHere(key)));
@@ -174,7 +180,7 @@ export class LocalPages {
     if (!isCovered) throw sessionNotCovered(this.#context, session);
   }
 
-  /** Tells the stores that may have written this store's keys in a range. */
+  /** Returns a predicate for the stores that may have written this store's keys in a range. */
   #writersOf(span: KeySpan): (name: StoreName) => boolean {
     const { catalog, placement, self } = this.#context;
     const namespace = catalog.byId(namespaceIdOf(span.from));
@@ -191,8 +197,8 @@ export class LocalPages {
   }
 
   /**
-   * Reads the page that a peer asks for. For a listing of a strong namespace, it first waits until this store has verified that it lost no
-   * writes. Only listings from a majority need that, but the peer's call does not say which kind it is.
+   * Reads the page that a peer requests. For a listing of a strong namespace, first waits until this store has verified that it
+   * lost no writes. Only listings from a majority need that, but the peer's call does not specify the kind of listing.
    */
   pageFor(range: PageRange, cover: VectorEntries | null, kind: PageKind, deadline: Deadline): Promise<ListingPage> {
     const known = this.#context.catalog.byId(namespaceIdOf(range.from));

@@ -10,17 +10,16 @@ import type { ListingPage } from './local-pages.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'lifecycle' | 'peers'>;
 
-/** The stores that a listing has asked only because of referrals. One that has failed is not asked for further pages. */
+/** The stores that a listing has queried only because of referrals. A store that has failed is not asked for further pages. */
 export type Referred = Map<StoreName, 'asked' | 'failed'>;
 
-/** The longest wait for referred pages. It allows for a large page from another continent. */
+/** The timeout for referred pages. It allows for a large page from another continent. */
 const TIMEOUT_MS = 2_000;
 
 /**
- * Reads the pages of the stores that `pages` refer to (`ListingPage.referrals`). They add to the page of the store that is behind, and
- * cannot replace it, because it alone may have the writes since its return.
- *
- * Never rejects, and takes at most half of the time that is left: without these pages, a listing is stale but still available.
+ * Reads the pages of the stores that `pages` refer to (`ListingPage.referrals`). These supplement the page of the lagging store.
+ * They cannot replace it, because that store may be the only one with the writes made since it came back.
+ * Never rejects, and uses at most half of the remaining time: without these pages, a listing is stale but still available.
  */
 export async function referredPages(
   context: Dependencies,

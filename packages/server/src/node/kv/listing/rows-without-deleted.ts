@@ -15,7 +15,7 @@ const SCANNED_ROWS_MAX = 65_536;
 
 export interface ScannedRows {
   readonly rows: readonly StoredRow[];
-  /** The position up to which rows were scanned. `undefined` if the whole span was. */
+  /** The position up to which rows were scanned. `undefined` if the whole span was scanned. */
   readonly until: RecordKey | undefined;
 }
 
@@ -55,7 +55,10 @@ export async function rowsWithout(
   }
 }
 
-/** Where a listing goes on after this key. It jumps over the idempotency records of transactions, of which there can be millions. */
+/**
+ * The position at which a listing continues after this key. Skips the idempotency records of
+ * transactions, of which there can be millions.
+ */
 export function edgeAfter(key: RecordKey, isReverse: boolean): RecordKey {
   return isIdempotencyRecordKey(key) ? beyondIdempotencyRecords(key, isReverse) : edgeBeyond(key, isReverse);
 }

@@ -41,19 +41,19 @@ type Dependencies = ClusterView &
 
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
-/** Even an empty namespace takes a round trip. */
+/** How many namespaces are copied concurrently. Even an empty namespace takes a round trip. */
 const CONCURRENT_NAMESPACES = 16;
-/** The most records that one call fetches from a peer. */
+/** The maximum number of records that one call fetches from a peer. */
 const FETCH_MAX = 256;
 /**
- * Marks that this store has copied all keys that it gains in a change of the layout. Under this key, the store's metadata holds the id of
- * that change (`RunningLayout.since`).
+ * Marks that this store has copied all keys that it gains in a layout change. This metadata entry
+ * holds the id of that change (`RunningLayout.since`).
  */
 const METADATA_NAME = 'layout-arrived';
 
-/** How far a copy has come. After a failed call it goes on from here. */
+/** The progress of a copy. After a failed call, the copy resumes from here. */
 interface Progress {
-  /** Names the phase and the state of the sources. If that changes, the copy begins anew. */
+  /** Identifies the phase and the state of the sources. If it changes, the copy restarts. */
   readonly basis: string;
   readonly claimedBefore: readonly VersionVector[];
   /** The next key to copy, by source and namespace. */
@@ -61,17 +61,17 @@ interface Progress {
 }
 
 /**
- * Copies the keys that an existing store gains in an online change of the layout. A new store is bootstrapped instead.
- *
- * This store's claims cover only the keys that it held before. They become true for the gained keys in two steps. First, every old replica
- * starts to stream its new writes of those keys here. Then this store copies the earlier writes from every old replica. No write is missed,
- * because only the old replicas accept clients' writes of those keys meanwhile.
+ * Copies the keys that an existing store gains in an online layout change. A new store is bootstrapped instead.
+ * This store's claims (its replication watermarks) cover only the keys that it held before. They become true for
+ * the gained keys in two steps. First, every old replica starts to stream its new writes of those keys to this
+ * store. Then this store copies the earlier writes from every old replica. No write is missed, because only the
+ * old replicas accept clients' writes of those keys meanwhile.
  */
 export class Arrivals {
   readonly #context: Dependencies;
   readonly #absentRecords: AbsentRecords;
   #copied = ZERO_SIZE;
-  /** It is not stored, because a node cannot know whether a source was bootstrapped again just before a crash. */
+  /** Not persisted, because a node cannot know whether a source was bootstrapped again just before a crash. */
   #progress: Progress | undefined;
 
   constructor(context: Dependencies, absentRecords: AbsentRecords) {
@@ -88,8 +88,9 @@ export class Arrivals {
   }
 
   /**
-   * Whether this store may still lack keys that it gains in the current change of the layout. Every store has its gained keys once the
-   * phase `copying` is over. A cancelled change is an exception, because it can jump to a later phase before the copy is complete.
+   * Whether this store may still lack keys that it gains in the current layout change. Every store has its gained keys once the
+   * phase `copying` is over. A cancelled change is an exception, because it can jump to a later phase before the copy is
+   * complete.
    */
   #isCopyPending(): boolean {
     const { catalog, store } = this.#context;
@@ -142,15 +143,16 @@ export class Arrivals {
           'REPLICA_UNAVAILABLE',
           'A store restarted its bootstrap while keys were being copied from it.',
         );
-      // Take over the peers' summaries of the keys that they have garbage-collected. The version vectors in these summaries are capped at
-      // this store's claims, so the claims must be lowered first, as done above.
+      // Adopt the peers' summaries of the keys that they have garbage-collected. The version vectors in these summaries
+      // are capped at this store's claims, so the claims must be lowered first, as done above.
       const mayLack = (stores: readonly StoreName[]) => !sources.some(({ storeName }) => stores.includes(storeName));
       await adoptPeerFloors(this.#context, gained, mayLack);
       if (catalog.layout.epoch !== epoch) return false;
       await store.setMetadataEntry(METADATA_NAME, String(since));
     }
-    // Remove the copied records that the old replicas have since garbage-collected. Any earlier, a late message could have brought an old
-    // value back. Now this store's claims cover the gained keys, so such a message is dropped as already seen.
+    // Remove the copied records that the old replicas have since garbage-collected. If this were done
+    // earlier, a late message could resurrect an old value. At this point this store's claims cover the
+    // gained keys, so such a message is dropped as already seen.
     await inParallel(this.#gaining(), CONCURRENT_NAMESPACES, ({ id }) => this.#removeDeleted(sources, id));
     return true;
   }
@@ -220,8 +222,9 @@ export class Arrivals {
     // For Paxos registers, merge only values that are known to be chosen. Values that were merely accepted reach this store later, when the
     // phase `rewriting` proposes them again.
     const chosen = rows.flatMap(([key, bytes]) => withoutPromises({ key, bytes }) ?? []);
-    // This store's floor must not hold back a gained register. The row was read from a replica after all removals had stopped, so it is no
-    // late copy of a removed value. The store would otherwise serve the key as absent until it had read it through consensus.
+    // This store's floor must not block a gained register. The row was read from a replica after all
+    // removals had stopped, so it is not a late copy of a removed value. The store would otherwise serve
+    // the key as absent until it had read it through consensus.
     const takesAll = !keys.some(isInCatalog);
     await localStore.merge(chosen, false, takesAll);
   }
@@ -238,11 +241,11 @@ export class Arrivals {
 }
 
 /**
- * Keeps this store from claiming writes of a retired (lost) store that it does not have. Such a claim would make it drop those writes as
- * already seen, if the retired store came back.
- *
- * This store has copied its gained keys from live peers only. For those keys, it has a retired store's writes only as far as the peers had
- * them. So its claim is lowered to the lowest one that a peer had before the copy. The new claims are durable when this resolves.
+ * Prevents this store from claiming writes of a retired (lost) store that it does not have. Such a claim
+ * would make it drop those writes as already seen, if the retired store came back.
+ * This store has copied its gained keys from live peers only. For those keys, it has a retired store's
+ * writes only as far as the peers had them. So its claim is lowered to the lowest claim that any peer
+ * had before the copy. The new claims are durable when this resolves.
  */
 async function lowerClaimsOfRetired(
   { store, catalog }: Dependencies,

@@ -5,8 +5,8 @@ import type { NodeContext } from '../../store/context.ts';
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'catalog' | 'peers'>;
 
 /**
- * A barrier in a change of the layout: it tells when this store has merged all writes that the other stores had when they reached a phase.
- * Every write that was acknowledged under the rules of the previous phase is then in this store too.
+ * A barrier in a layout change: detects when this store has merged all writes that the other stores had when they reached a
+ * phase. Every write that was acknowledged under the rules of the previous phase is then in this store too.
  */
 export class CaughtUp {
   readonly #context: Dependencies;

@@ -1,3 +1,5 @@
+// The `cleaning` phase of a layout change: deletes the rows that have moved to other stores.
+
 import { sameBytes } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId, StoreName } from '@meridian/core/base/ids';
@@ -20,7 +22,7 @@ type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes'
 
 const PAGE = { rowsMax: 2_000, bytesMax: 4 * 1024 * 1024 };
 const CONCURRENT_NAMESPACES = 4;
-/** Of one namespace. Most of a page's time is spent waiting for other stores, and for the disk. */
+/** How many pages of one namespace are processed concurrently. Most of a page's time is spent waiting for other stores and for the disk. */
 const CONCURRENT_PAGES = 4;
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
 
@@ -77,7 +79,7 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
       'All stores that should receive some keys were retired, so this store keeps them until one is back.',
     );
   const near = peers.filter(({ region }) => region === self.region);
-  // Where a store of this region confirms its copy, the claims of distant replicas are proof enough, and save a round trip for each page.
+  // If a store in this region confirms its copy, the claims of distant replicas are sufficient proof, which saves a round trip per page.
   const staysNear = ({ key }: Row): boolean => near.some(({ storeName }) => catalog.isHeldBy(storeName, key));
   const vectors = rows.map((row) =>
     staysNear(row) && isReadable(row.record) ? decodeStored(row.record)?.vector : undefined,

@@ -1,3 +1,5 @@
+// Tracks how much data the stores have copied in the current layout change, for progress reports.
+
 import type { StoreName } from '@meridian/core/base/ids';
 import { plus, type Size, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
 import type { Store } from '../../../ports/store.ts';
@@ -6,8 +8,8 @@ import type { NodeContext } from '../../store/context.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'self' | 'store' | 'storeChunks'>;
 
 /**
- * The key in the store's metadata for its progress in a change of the layout. The value has the epoch (phase number) in which the change
- * began, and the numbers of keys and bytes copied.
+ * The name of the metadata entry that holds the store's progress in a layout change. The value has the epoch
+ * (phase number) in which the change started, and the numbers of keys and bytes copied.
  */
 const COPIED_METADATA_NAME = 'layout-copied';
 
@@ -16,8 +18,8 @@ export function recordCopied(store: Store, since: number, { keys, bytes }: Size)
 }
 
 /**
- * An estimate of the keys and bytes that a newly added store has received so far. `since` identifies the change of the layout that added
- * it. The estimate changes constantly, so it is kept in memory only.
+ * An estimate of the keys and bytes that a newly added store has received so far. `since` identifies the layout
+ * change that added the store. The estimate changes constantly, so it is kept in memory only.
  */
 const heldNow = new WeakMap<Store, Size & { readonly since: number }>();
 
@@ -28,7 +30,7 @@ function recordedHere({ store, catalog }: Dependencies): Size {
   return since === running.since ? { keys, bytes } : ZERO_SIZE;
 }
 
-/** The keys and bytes that this store has received in the current change of the layout, not counting what it held before. */
+/** The keys and bytes that this store has received in the current layout change, not counting what it held before. */
 export function copiedHere(context: Dependencies): Size {
   const running = context.catalog.layout.latest?.running;
   const recorded = recordedHere(context);
@@ -39,8 +41,9 @@ export function copiedHere(context: Dependencies): Size {
 }
 
 /**
- * Records the progress of a new store: how much data it has received since the current change of the layout added it. Does nothing on other
- * stores. The figure on disk is only ever raised, because the store counts its keys again from zero in each phase. Called every `PING_MS`.
+ * Records the progress of a new store: how much data it has received since the current layout change
+ * added it. Does nothing on other stores. The value on disk is only ever raised, because the store
+ * counts its keys again from zero in each phase. Called every `PING_MS`.
  */
 export async function recordBootstrapProgress(context: Dependencies): Promise<void> {
   const { store, catalog, storeChunks, self } = context;

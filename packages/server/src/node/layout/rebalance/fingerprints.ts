@@ -28,8 +28,8 @@ export async function* fingerprintsAt(
   for (let from = first; ; ) {
     const call = [SCAN, from, end, PAGE_ROWS_MAX, PAGE_BYTES_MAX, null, true] as const;
     const [, rows, isComplete] = await calls.call(node, 'layout', { timeoutMs: CALL_TIMEOUT_MS }, call, scanResult);
-    // The pause after this page is as long as the caller's work on it. The wait for the peer's answer is not included, because client
-    // requests could run during that wait.
+    // The pause after this page is as long as the caller's work on it. The wait for the peer's response is
+    // not included, because client requests could run during that wait.
     const startedAtMs = clock.monotonicMs();
     yield new Map(rows);
     const last = rows.at(-1);

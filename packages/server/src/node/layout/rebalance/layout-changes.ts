@@ -26,18 +26,19 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'peers' | 'p
 
 const STEP_TIMEOUT_MS = 5_000;
 /**
- * The pause after this node has advanced a change of the layout to its next phase. If another node makes an attempt
- * meanwhile, both propose the same next phase, which is harmless.
+ * The pause after this node has advanced a layout change to its next phase. If another node makes an
+ * attempt meanwhile, both propose the same next phase, which is harmless.
  */
 const STEP_AGAIN_MS = 500;
 
 /**
- * Coordinates an online change of the layout: it begins the change, and advances it from phase to phase.
- *
+ * Coordinates an online layout change: starts the change, and advances it through its phases.
  * Invariants:
  * - Only one change runs at a time.
- * - The next phase begins only when every store that is not retired has finished the current one, so stores are at most one phase apart.
- * - The phase is in the layout's register and the stores report their own progress, so any node can take over from one that stopped.
+ * - The next phase starts only when every store that is not retired has finished the current phase, so
+ * stores are at most one phase apart.
+ * - The phase is stored in the layout's register and the stores report their own progress, so any node
+ * can take over from a node that stopped.
  */
 export class LayoutChanges {
   readonly job: Job;
@@ -55,10 +56,10 @@ export class LayoutChanges {
   }
 
   /**
-   * Begins a change to the layout `after`. `version` is the version of the agreed layout on which the change was planned, and `planned` is
-   * the amount of data that it is expected to move.
-   * @throws LAYOUT_CONFLICT if the layout has changed since or is changing, or a namespace would have no replicas,
-   * QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
+   * Starts a change to the layout `after`. `version` is the version of the agreed layout on which the change
+   * was planned, and `planned` is the amount of data that the change is expected to move.
+   * @throws LAYOUT_CONFLICT if the layout has changed since or is changing, or a namespace would have no
+   * replicas; QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   async apply(
     after: readonly LayoutRegion[],
@@ -88,8 +89,9 @@ export class LayoutChanges {
   }
 
   /**
-   * Begins to move the keys of a namespace to the replicas of another placement. Nothing happens if it has that placement.
-   * @throws LAYOUT_CONFLICT if the layout is changing, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
+   * Starts to move the keys of a namespace to the replicas of another placement. Does nothing if the
+   * namespace already has that placement.
+   * @throws LAYOUT_CONFLICT if the layout is changing; QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   async move({ id, placement: defined }: Namespace, placement: Placement, options: RequestOptions): Promise<void> {
     const agreed = await this.#agreement.agreed(options);
@@ -119,8 +121,8 @@ export class LayoutChanges {
   }
 
   /**
-   * Refuses a change of the layout that would leave a namespace without replicas. The planner has checked that already, but a namespace may
-   * have been created since. Namespaces that are created after this check are caught by `cancelIfStranding`.
+   * Rejects a layout change that would leave a namespace without replicas. The planner has already checked that, but a namespace
+   * may have been created since. Namespaces that are created after this check are caught by `cancelIfStranding`.
    */
   #ensureReplicas(definition: LayoutDefinition): LayoutDefinition {
     const { running } = definition;
@@ -132,8 +134,8 @@ export class LayoutChanges {
   }
 
   /**
-   * Pauses, resumes or cancels the current change of the layout. Client requests are served in any case. Does nothing if no change is
-   * running, or if it is already in the requested state.
+   * Pauses, resumes or cancels the current layout change. Client requests are served in any case. Does
+   * nothing if no change is running, or if it is already in the requested state.
    * @throws LAYOUT_CONFLICT if it is too late to cancel; QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   async steer(action: 'pause' | 'resume' | 'cancel', options: RequestOptions): Promise<void> {
@@ -150,7 +152,10 @@ export class LayoutChanges {
     });
   }
 
-  /** Refuses to cancel a change if the old layout has lost all replicas of some keys, because a store was retired during the change. */
+  /**
+   * Rejects the cancellation of a change if the old layout has lost all replicas of some keys, because a
+   * store was retired during the change.
+   */
   #rejectLoss({ running }: LayoutDefinition): void {
     const { catalog } = this.#context;
     if (!running || running.phase === 'stable' || running.isCancelled) return;

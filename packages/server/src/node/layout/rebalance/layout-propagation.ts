@@ -18,17 +18,17 @@ const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 const CALL_TIMEOUT_MS = 5_000;
 const RESEND_MS = 2_000;
 /**
- * How long this node waits for a peer's pings to show a new phase of the layout, before it sends that peer the layout. Normally there is no
- * need, because the node that begins a phase sends it to all others.
+ * How long this node waits for a peer's pings to report a new layout phase, before it sends that peer the layout.
+ * Normally there is no need, because the node that starts a phase sends it to all others.
  */
 const REPORTED_MS = 2 * PING_MS;
 
 /**
  * Whether another node's layout is compatible with this node's:
- * - `fits`: the other node is in the same phase as this node, or in the one before.
+ * - `fits`: the other node is in the same phase as this node, or in the previous phase.
  * - `ahead`: the other node is in a later phase, which this node must learn first.
- * - `behind`: the other node is more than one phase behind, or knows only its cluster file, and that file does not have the old layout. It
- *   might count the wrong replicas as a quorum.
+ * - `behind`: the other node is more than one phase behind, or knows only its cluster file, and that
+ * file does not have the old layout. It might count the wrong replicas as a quorum.
  */
 export type LayoutFit = 'fits' | 'ahead' | 'behind';
 
@@ -49,7 +49,7 @@ export class LayoutPropagation {
     this.#context = context;
   }
 
-  /** Compares this node's phase with `epoch`, the number of the phase in which `node` is. */
+  /** Compares this node's phase with `epoch`, the phase number of `node`. */
   fitOf(node: NodeName, epoch: number): LayoutFit {
     const { catalog, peers, hashes } = this.#context;
     const own = catalog.layout.epoch;
@@ -57,8 +57,9 @@ export class LayoutPropagation {
     if (epoch > own) return 'ahead';
     if (epoch < own - 1) return 'behind';
     if (epoch > 0) return 'fits';
-    // The other node still places keys by its cluster file, because it has not heard of the first online change of the layout. That is safe
-    // only if its file has the old layout. The file of a joining node has the new layout, and that of a restarted node may have it too.
+    // The other node still places keys by its cluster file, because it has not learned of the first online
+    // layout change. That is safe only if its file has the old layout. A joining node's file has the new
+    // layout, and a restarted node's file may have it too.
     const before = catalog.layout.latest?.running?.before;
     return before && peers.get(node)?.layout?.file === fingerprintOf(before, hashes) ? 'fits' : 'behind';
   }
@@ -66,8 +67,8 @@ export class LayoutPropagation {
   /** Called every `PING_MS`. */
   onTick(): void {
     const { catalog, clock, peers, placement, self } = this.#context;
-    // Tell connected nodes that their store is retired (declared lost), by sending them the layout. They may be unable to read it
-    // themselves, because that needs a majority.
+    // Notify connected nodes that their store is retired (declared lost), by sending them the layout. They
+    // may be unable to read it themselves, because that needs a majority.
     for (const peer of peers.all()) if (peer.isUp && peers.isRetired(peer)) this.sendLayoutTo(peer.node);
     // A node that has left the cluster does not send the layout to anyone, because the others no longer accept its messages.
     if (catalog.layout.epoch === 0 || !placement.node(self.node)) return;
@@ -75,8 +76,9 @@ export class LayoutPropagation {
     const nowMs = clock.monotonicMs();
     if (epoch > this.#epoch) this.#epochSinceMs = nowMs;
     this.#epoch = epoch;
-    // Send the layout to nodes that are behind. Just after a phase begins, the others have had no time to report it, and every node would
-    // send the layout to all others. So for a short while, only nodes that also missed the previous phase count as behind.
+    // Send the layout to nodes that are behind. Just after a phase starts, the others have had no time to
+    // report it, and every node would send the layout to all others. So for a short while, only nodes that
+    // also missed the previous phase count as behind.
     const expected = nowMs - this.#epochSinceMs < REPORTED_MS ? epoch - 1 : epoch;
     for (const { node, isUp, progress } of peers.all()) if (isUp && progress.epoch < expected) this.sendLayoutTo(node);
   }

@@ -36,7 +36,10 @@ type Dependencies = ClusterView &
 /** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */
 const SETTLE_MS_MAX = 3_000;
 
-/** Implements the layout API for operators: it shows the layout, plans, starts and steers changes of it, and retires stores. */
+/**
+ * Implements the layout API for operators: returns the layout; plans, starts, pauses, resumes and
+ * cancels layout changes; and retires stores.
+ */
 export class LayoutRequests implements LayoutService {
   readonly #context: Dependencies;
   readonly #agreement: LayoutAgreement;
@@ -74,7 +77,7 @@ export class LayoutRequests implements LayoutService {
     return startAlone(this.#context);
   }
 
-  /** A change could not end while strong keys are refused, because it proposes their values to the new replicas. */
+  /** A layout change could not finish while a data loss blocks strong keys, because it proposes their values to the new replicas. */
   #rejectAfterLoss(): void {
     const { catalog, losses } = this.#context;
     for (const { id, mode } of catalog.held()) if (mode === 'strong') losses.rejectIfNamespaceLost(id);
@@ -103,7 +106,7 @@ export class LayoutRequests implements LayoutService {
     version: number,
     options: RequestOptions,
   ): Promise<LayoutChangeStatus> {
-    // Plan the change first, because the planner refuses an impossible change and says why.
+    // Plan the change first, because the planner rejects an impossible change and gives the reason.
     const { moves } = await planChange(this.#context, this.#agreement, wanted, options);
     const { regions: present } = this.#context.placement.layout;
     const regions = wanted
@@ -116,14 +119,17 @@ export class LayoutRequests implements LayoutService {
     return this.status();
   }
 
-  /** Starts to move a namespace to the replicas of another placement, while requests are served. @throws LAYOUT_CONFLICT */
+  /**
+   * Starts to move a namespace to the replicas of another placement, while requests are served.
+   * @throws LAYOUT_CONFLICT
+   */
   async move(namespace: Namespace, placement: Placement, options: RequestOptions): Promise<void> {
     this.#rejectAfterLoss();
     await this.#settled();
     await this.#changes.move(namespace, placement, options);
   }
 
-  /** Waits briefly for all stores to report that the last change is complete. Otherwise a change right after another would be refused. */
+  /** Waits briefly for all stores to report that the last change is complete. Otherwise a change right after another would be rejected. */
   async #settled(): Promise<void> {
     await isDoneWithin(this.#context.clock, SETTLE_MS_MAX, () => this.#changes.waitsFor().length === 0);
   }

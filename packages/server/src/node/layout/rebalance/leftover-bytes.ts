@@ -20,8 +20,8 @@ export class LeftoverBytes {
   readonly job: Job;
   readonly #context: Dependencies;
   /**
-   * Whether more records may have been deleted since the latest erasure began. If so, the flag on disk that asks for an erasure must stay
-   * set when that erasure ends.
+   * Whether more records may have been deleted since the latest erasure started. If so, the flag on disk
+   * that requests an erasure must stay set when that erasure ends.
    */
   #isMoreExpected = false;
   #removing: Promise<void> = Promise.resolve();
@@ -30,7 +30,7 @@ export class LeftoverBytes {
     this.#context = context;
     this.job = new Job(context, {
       name: 'leftover-bytes',
-      // The phase `cleaning` erases them itself, once it has deleted all records.
+      // The phase `cleaning` runs the erasure itself, once it has deleted all records.
       isDue: () => this.#isDue && context.catalog.layout.latest?.running?.phase !== 'cleaning',
       pass: () => this.#pass(),
       retryMs: RETRY_MS,
@@ -56,15 +56,18 @@ export class LeftoverBytes {
     return this.#isDue && !this.#isMoreExpected ? { problem: 'the files of the store could not be rewritten' } : {};
   }
 
-  /** Erases the bytes of deleted records, if `expect` was called. A failure is logged, and the job tries again later. */
+  /** Erases the bytes of deleted records, if `expect` was called. A failure is logged, and the job retries later. */
   remove(): Promise<void> {
-    // Run erasures one after another: the one from startup may still be running when a change of the layout asks for the next.
+    // Run erasures sequentially: the erasure from startup may still be running when a layout change requests the next.
     const removed = this.#removing.then(() => this.#erase());
     this.#removing = removed.catch(() => undefined);
     return removed;
   }
 
-  /** Erases the bytes of all records that are removed by now. @throws StoreFailedError */
+  /**
+   * Erases the bytes of all records that have been removed so far.
+   * @throws StoreFailedError
+   */
   eraseNow(): Promise<void> {
     const erased = this.#removing.then(() => this.#context.store.eraseRemoved?.());
     this.#removing = erased.catch(() => undefined);

@@ -6,17 +6,16 @@ import { recordedEpoch } from '../../store/metadata/layout-metadata.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'self' | 'store'>;
 
 /**
- * Marks that this store, which had left the cluster and is being added again, has taken its new id. Under this key, the store's metadata
- * holds the id of the change of the layout that adds it (`RunningLayout.since`).
+ * Marks that this store, which had left the cluster and is being added again, has taken its new id. This
+ * metadata entry holds the id of the layout change that adds the store (`RunningLayout.since`).
  */
 const METADATA_NAME = 'rejoined-since';
 
 /**
  * Whether this store had left the cluster, is being added again with its old disk, and has not yet taken a new id.
- *
- * Such a store needs a new id, because its claims date from before it left, and still cover the keys that it gave away and deleted. It
- * would drop incoming records of those keys as already seen, including its own old writes. With a new id, it is bootstrapped like
- * a new store.
+ * Such a store needs a new id, because its claims date from before it left, and still cover the keys that
+ * it handed off and deleted. It would drop incoming records of those keys as already seen, including its
+ * own old writes. With a new id, it is bootstrapped like a new store.
  */
 export function mustRejoin({ store, self, catalog }: Dependencies, { since }: RunningLayout): boolean {
   const epochBefore = recordedEpoch(store);

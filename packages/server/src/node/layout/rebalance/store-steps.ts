@@ -11,7 +11,7 @@ import { mustRejoin, rejoin } from './rejoining.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'bootstrap' | 'clock' | 'log' | 'storeChunks' | 'askToWrite'>;
 
-/** The name of the task of doing a store's work in each phase. If several nodes share the store, `LinkOwner` picks one to do it. */
+/** The name of the task that does a store's work in each phase. If several nodes share the store, `LinkOwner` picks one to run it. */
 const TASK = 'layout';
 
 /**
@@ -29,8 +29,8 @@ interface Collaborators {
 }
 
 /**
- * Does this store's work for each phase of a change of the layout, and records its progress on disk. A phase is on disk before its work
- * begins, and the work counts as done only if the phase is still the same when it ends.
+ * Does this store's work for each phase of a layout change, and records its progress on disk. A phase is on disk before
+ * its work starts, and the work counts as done only if the phase is still the same when it ends.
  */
 export class StoreSteps {
   readonly job: Job;
@@ -58,7 +58,7 @@ export class StoreSteps {
     if ((running?.epoch ?? 0) < catalog.layout.epoch) this.#collaborators.saveChosen();
   }
 
-  /** The layout in whose phase this node has work to do, if any. */
+  /** The running layout, if this node has work to do in its current phase. */
   #due(): RunningLayout | undefined {
     const { catalog, store } = this.#context;
     const running = catalog.layout.savedRunning;

@@ -15,13 +15,13 @@ const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'strong', timeoutMs: 5_000 } as const;
 
 /**
- * Cancels a change of the layout if it would leave a namespace without replicas. The change was checked before it began, but a namespace
- * may have been created just after that check.
- *
- * Every store runs this on the namespace definitions that it has accepted in Paxos. That finds every such namespace, because some store
- * must have accepted its definition, and did so before it knew of the change. Afterwards it would have refused (`DurableAcceptor`).
- *
- * Returns whether the change may go on. @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN; the caller must then retry
+ * Cancels a layout change if it would leave a namespace without replicas. The change was checked
+ * before it started, but a namespace may have been created just after that check.
+ * Every store runs this on the namespace definitions that it has accepted in Paxos. That finds every such
+ * namespace, because some store must have accepted its definition, and did so before it knew of the change.
+ * Afterwards it would have rejected the definition (`DurableAcceptor`).
+ * Returns whether the change may continue.
+ * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN; the caller must then retry
  */
 export async function cancelIfStranding(
   { store, log }: Dependencies,

@@ -32,7 +32,7 @@ const FORGETTING = 'forgetting';
  */
 const BOOTSTRAPPING_AGAIN = 'filling-anew';
 const BOOTSTRAP_ID_LENGTH = 8;
-/** The metadata key that is `yes` if the store's very first bootstrap was started over before it had ended. */
+/** The metadata key that is `yes` if the store's very first bootstrap was restarted before it had finished. */
 const NEVER_BOOTSTRAPPED_ENTRY = 'never-filled';
 /**
  * The state of a fully bootstrapped store in a cluster whose layout has been changed online. In this state, a changed cluster file starts
@@ -40,12 +40,12 @@ const NEVER_BOOTSTRAPPED_ENTRY = 'never-filled';
  */
 const BOOTSTRAPPED_RUNNING = 'filled-under-running-layout';
 /**
- * How long a bootstrap waits before it logs the stores that it cannot reach. It waits because, just after this node has started,
- * those stores may still be starting too.
+ * How long a bootstrap waits before it logs the stores that it cannot reach. Just after this node has
+ * started, those stores may still be starting too.
  */
 const MISSING_UNREPORTED_MS = 10_000;
 
-/** The metadata key for `Bootstrap.currentUpTo`. Empty if the latest bootstrap is no refill. */
+/** The metadata key for `Bootstrap.currentUpTo`. Empty if the latest bootstrap is not a refill. */
 const REFILL_ENTRY = 'refill-after';
 
 interface BootstrapDependencies {
@@ -56,9 +56,12 @@ interface BootstrapDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** Returns how far the peers had merged the writes of other stores. The bootstrap takes over these claims for stores that no longer exist. */
+  /**
+   * Returns how far the peers had merged the writes of other stores. The bootstrap inherits these claims
+   * (watermarks) for stores that no longer exist.
+   */
   readonly inheritedClaims: () => VersionVector;
-  /** Records on disk what the peers could not give back, because they had lost it too. If it fails, it is called again later. */
+  /** Records on disk what the peers could not restore, because they had lost it too. If it fails, it is called again later. */
   readonly recordLosses: () => Promise<void>;
   /**
    * The last step of a bootstrap. It learns which deleted records the peers have garbage-collected, and removes them here too if
@@ -68,8 +71,9 @@ interface BootstrapDependencies {
 }
 
 /**
- * The last step of a bootstrap, which removes the records that peers have garbage-collected. `heldData` is true if the store had
- * records before this bootstrap. `mayLack` says whether the bootstrap may finish without hearing from the given stores.
+ * The last step of a bootstrap, which removes the records that peers have garbage-collected.
+ * `heldData` is true if the store had records before this bootstrap. `mayFinishWithout` returns
+ * whether the bootstrap may finish without a response from the given stores.
  */
 export type RemoveAbsent = (
   heldData: boolean,
@@ -77,12 +81,12 @@ export type RemoveAbsent = (
 ) => Promise<void>;
 
 /**
- * Tracks the bootstrap of this node's store, and decides when it is complete. A store is bootstrapped from its peers when it is new, has a
- * new id, or must hold other keys than before. `node/replication/receiver.ts` copies the records.
- *
+ * Tracks the bootstrap of this node's store, and decides when it is complete. A store is bootstrapped from its peers when it is
+ * new, has a new id, or must hold different keys than before. `node/replication/receiver.ts` copies the records.
  * Invariants:
- * - The store takes writes from the start, but counts in no quorum until the bootstrap is complete.
- * - A bootstrap is complete only when every live store has been read. One store would not be enough: it may lack recent writes of the others.
+ * - The store accepts writes from the start, but counts towards no quorum until the bootstrap is complete.
+ * - A bootstrap is complete only when every live store has been read. One store would not be enough:
+ * it may lack recent writes of the others.
  * - The state of the bootstrap is on disk, so it survives a restart and is the same for all nodes of a shared store.
  */
 export class Bootstrap {
@@ -96,13 +100,13 @@ export class Bootstrap {
   /** True from the start of a repeated bootstrap until the reset of the replication positions is on disk. */
   #mustForget = false;
   #isForgetting = false;
-  /** Kept here while `#mustForget` is set, and on disk from then on. */
+  /** Held in memory while `#mustForget` is set, and on disk afterwards. */
   #rollback: Rollback | undefined;
-  /** Likewise. */
+  /** Like `#rollback`, held in memory while `#mustForget` is set, and on disk afterwards. */
   #currentUpTo: Sequence | undefined;
   /**
-   * How many bootstraps this process has begun. An asynchronous step reads this number before and after it waits, to notice that a
-   * newer bootstrap has begun meanwhile.
+   * How many bootstraps this process has started. An asynchronous step reads this number before and
+   * after it waits, to detect that a newer bootstrap has started meanwhile.
    */
   count = 0;
   #missingSinceMs: number | undefined;
@@ -122,8 +126,8 @@ export class Bootstrap {
   }
 
   /**
-   * Whether the store's bootstrap is complete. The answer is read from the store's metadata each time, because another node that
-   * shares the store may finish the bootstrap or begin a new one.
+   * Whether the store's bootstrap is complete. The state is read from the store's metadata each time, because
+   * another node that shares the store may finish the bootstrap or start a new one.
    */
   isBootstrapped = (): boolean => {
     const entry = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
@@ -145,8 +149,8 @@ export class Bootstrap {
   }
 
   /**
-   * Set during a refill: the store's sequence when that began. The store has missed no delete, so it keeps the rows up to this sequence
-   * whatever its peers lack. They may be the only good copy.
+   * Set during a refill: the store's sequence when the refill started. The store has missed no delete, so it keeps
+   * its rows up to this sequence even if its peers lack them. They may be the only good copy.
    */
   get currentUpTo(): Sequence | undefined {
     if (this.#mustForget) return this.#currentUpTo;
@@ -168,8 +172,8 @@ export class Bootstrap {
   }
 
   /**
-   * Call this when the node begins to take its layout from the cluster instead of its cluster file. After that, a change of the file no
-   * longer makes the store bootstrap again.
+   * Call this when the node starts to take its layout from the cluster instead of its cluster file.
+   * After that, a change of the file does not trigger a new bootstrap.
    */
   followRunningLayout(): void {
     this.#followsRunning = true;
@@ -177,7 +181,7 @@ export class Bootstrap {
 
   /**
    * Records on disk that this store, if its bootstrap is complete, needs no new bootstrap when the cluster file changes. Call it after
-   * `followRunning`.
+   * `followRunningLayout`.
    */
   async recordRunningLayout(): Promise<void> {
     if (this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) === this.#fingerprint)
@@ -185,11 +189,10 @@ export class Bootstrap {
   }
 
   /**
-   * At startup, begins a new bootstrap if the layout has changed, because the store may now be a replica of keys that it never
-   * received. Its replication positions still say that it has all writes, so they are reset.
-   *
-   * If the reset cannot be written, this rejects and the node must not start. With the old positions, sessions would miss writes, and
-   * merges would drop incoming records as already seen.
+   * At startup, starts a new bootstrap if the layout has changed, because the store may now be a replica of keys that it
+   * never received. Its replication positions still indicate that it has all writes, so they are reset.
+   * If the reset cannot be written, this rejects and the node must not start. With the old positions,
+   * sessions would miss writes, and merges would drop incoming records as already seen.
    */
   async start(): Promise<void> {
     if (this.isBootstrapped()) return;
@@ -202,7 +205,7 @@ export class Bootstrap {
     await this.check();
   }
 
-  /** Begins to bootstrap the store again from all peers. */
+  /** Starts a new bootstrap of the store from all peers. */
   async begin(reason: string, rollback?: Rollback, currentUpTo?: Sequence): Promise<void> {
     this.#currentUpTo = currentUpTo;
     this.#rollback = this.#mustForget ? moreCertainOf(this.#rollback, rollback) : rollback;
@@ -248,11 +251,11 @@ export class Bootstrap {
   }
 
   /**
-   * Takes over the peers' claims about stores that no longer exist. Such stores send no stream that would raise this store's claims, but
-   * the bootstrap has copied their writes from the peers.
-   *
-   * A restart forgets the claims of the peers that were read before it. If all stores were read, every surviving write of this store's former
-   * ids is here, so their present claims about those count too. Otherwise a second bootstrap would follow immediately.
+   * Inherits the peers' claims about stores that no longer exist. Such stores send no stream that would
+   * raise this store's claims, but the bootstrap has copied their writes from the peers.
+   * The claims of peers that were read before a restart are lost. If all stores were read, this store
+   * has every surviving write of its former ids, so the peers' current claims about those ids count too.
+   * Otherwise a second bootstrap would follow immediately.
    */
   async #inheritClaims(count: number, hasReadAll: boolean): Promise<void> {
     const own = storeNameOf(this.#dependencies.store.id);
@@ -276,11 +279,10 @@ export class Bootstrap {
   }
 
   /**
-   * Whether this is a new store that cannot bootstrap, because it reaches none of the older stores that have the data. That is normal until
-   * an operator adds it to the layout, because only then does the cluster know it.
-   *
-   * Always false for the first stores of a cluster, which need no data. Also false for a store that has bootstrapped before, which has data
-   * to serve.
+   * Whether this is a new store that cannot bootstrap, because it reaches none of the older stores that have the data. That is
+   * normal until an operator adds the store to the layout, because the cluster does not know it before then.
+   * Always false for the first stores of a cluster, which need no data. Also false for a store that has
+   * bootstrapped before, which has data to serve.
    */
   get isAlone(): boolean {
     if (this.isBootstrapped() || this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) !== undefined) return false;
@@ -289,8 +291,8 @@ export class Bootstrap {
   }
 
   /**
-   * Whether this node's cluster file places keys in a way that its cluster has not agreed on. A node that knows of no agreement yet goes by
-   * the files of its peers. The only node of a cluster needs nobody's consent.
+   * Whether this node's cluster file places keys in a way that the cluster has not agreed on. A node that knows no
+   * agreed layout yet compares with the files of its peers. Always false in a single-node cluster.
    */
   get isFileDisputed(): boolean {
     const { catalog, peers } = this.#dependencies;
@@ -313,7 +315,7 @@ export class Bootstrap {
     if (this.isEnding || this.#isForgetting) return;
     if (this.#mustForget) return this.#resetPositions(this.count);
     const entry = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
-    // Another node of this shared store began to reset the positions, and may have stopped halfway.
+    // Another node of this shared store started to reset the positions, and may have stopped halfway.
     if (entry === FORGETTING)
       return this.begin('another node of this store did not finish the bootstrap', undefined, this.currentUpTo);
     // There is nothing to finish: the bootstrap is complete, or another node that shares this store has completed it under another
@@ -333,8 +335,8 @@ export class Bootstrap {
       const id = peer?.storeId;
       const isRead = id !== undefined && this.#dependencies.store.positions.get(id)?.isFilled;
       if (isRead && peer?.isBootstrapped && !wasReadIncomplete(this.#dependencies.store, id)) sources.add(name);
-      // The condition leaves out a live peer that was read during its own bootstrap and has finished since. Such a peer is being read a
-      // second time, so it falls through to the next branch, which waits.
+      // The condition excludes a live peer that was read during its own bootstrap and has finished since. Such a
+      // peer is being read a second time, so it falls through to the next branch, which waits.
       else if (isRead && !(isLive && peer?.isBootstrapped)) incompleteSources.push(name);
       else if (isLive) return;
       else if (!this.#dependencies.peers.isBackWithNewDisk(name)) missing.push(name);
@@ -357,8 +359,8 @@ export class Bootstrap {
   }
 
   /**
-   * Whether the bootstrap has read at least one store that was in the cluster before this one, if there is any. Without this rule, several new
-   * and empty stores could bootstrap each other and take themselves for a new cluster.
+   * Whether the bootstrap has read at least one store that was in the cluster before this one, if there is any. Without
+   * this rule, several new, empty stores could bootstrap from each other and act as a new cluster.
    */
   #hasReadOlder(): boolean {
     const older = this.#olderStores();
@@ -396,7 +398,10 @@ export class Bootstrap {
     );
   }
 
-  /** Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless a newer bootstrap has begun meanwhile. */
+  /**
+   * Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless
+   * a newer bootstrap has started meanwhile.
+   */
   async #end(count: number, entry: string | undefined, sources: number, hasReadAll: boolean): Promise<void> {
     await this.#dependencies.recordLosses();
     await this.#inheritClaims(count, hasReadAll);
@@ -411,18 +416,16 @@ export class Bootstrap {
   }
 
   /**
-   * Whether this store may finish its bootstrap without reading these peers. It must get every write that a quorum acknowledged. A
-   * quorum of q may have included this store's lost disk, which leaves q - 1 copies. So at most q - 2 peers may stay unread. After a change of
-   * the cluster file, every unread peer counts, because any of them may have held this store's keys. A new disk that only replaces a lost one
-   * applies the rule to each of its partitions.
-   *
-   * A new cluster follows the same rule, because it looks just like an old cluster of which only some stores have started. While a change
-   * of the layout needs quorums in both layouts, the rule must hold for each.
-   *
-   * One exception is a retired peer that is back with a new disk. It has no acknowledged write, so it may stay unread. Waiting for it would
-   * be a deadlock: it can be read only after a majority has taken it back, and that majority may need this store.
-   *
-   * A refill may leave any retired peer unread. The store keeps its data, and was voting with less before the refill.
+   * Whether this store may finish its bootstrap without reading these peers. The store must get every write that a quorum
+   * acknowledged. A quorum of q may have included this store's lost disk, which leaves q - 1 copies. So at most q - 2 peers may
+   * stay unread. After a change of the cluster file, every unread peer counts, because any of them may have held this store's
+   * keys. A new disk that only replaces a lost one applies the rule per partition.
+   * A new cluster follows the same rule, because it is indistinguishable from an old cluster of which only some stores
+   * have started. While a layout change needs quorums in both layouts, the rule must hold for each.
+   * One exception is a retired peer that has returned with a new disk. That peer has no acknowledged
+   * write, so it may stay unread. Waiting for it would deadlock: it can be read only after a majority
+   * has readmitted it, and that majority may need this store.
+   * A refill may leave any retired peer unread. The store keeps its data, and was already voting with less data before the refill.
    */
   mayFinishWithout(stores: readonly StoreName[]): boolean {
     const { catalog, peers, store } = this.#dependencies;
@@ -430,7 +433,8 @@ export class Bootstrap {
     const unread = stores.filter(
       (name) => !peers.isBackWithNewDisk(name) && !(isRefill && catalog.layout.isRetiredAndAway(name)),
     );
-    // A store that is not known to have the changed file may still serve by the old one, and may have the only replica of some keys.
+    // A store that is not known to have the changed cluster file may still serve under the old file, and
+    // may have the only replica of some keys.
     if (unread.some((name) => this.isFileDisputed && !catalog.layout.isRetiredAndAway(name))) return false;
     if (unread.length > 0 && this.#replacesLostDisk)
       return catalog

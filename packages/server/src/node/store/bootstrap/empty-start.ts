@@ -7,12 +7,13 @@ import type { Bootstrap } from './bootstrap.ts';
 
 /** Set by `meridian layout start-alone`. It is lost with the disk, so the next empty store waits again. */
 const ALONE_ENTRY = 'started-alone';
-/** Set once an empty store has met a peer with data, so that it still knows of that data after a restart without peers. */
+/** Set once an empty store has contacted a peer with data, so that after a restart without peers it still knows that the data exists. */
 const COPYING_ENTRY = 'copying-data';
 
 /**
- * What a store that began empty knows of its cluster. If it hears nobody, it cannot tell a new cluster from a network partition. So with
- * `emptyNodesWait` it serves nothing until it has met a store with data, or a majority of the stores, which then founds the cluster.
+ * Tracks whether a store that started empty may serve yet. If it reaches no peer, it cannot distinguish a new
+ * cluster from a network partition. So with `emptyNodesWait` it serves nothing until it has contacted a store
+ * with data, or a majority of the stores, which then form a new cluster.
  */
 export class EmptyStart {
   readonly #store: Store;
@@ -30,7 +31,7 @@ export class EmptyStart {
 
   get isWaiting(): boolean {
     if (this.#isOver || this.#store.metadataEntry(ALONE_ENTRY)) return false;
-    // Only a ping brings `versions`. It also makes this node fetch the definition of `default` before its first write.
+    // `versions` is set only by a ping. A ping also makes this node fetch the definition of `default` before its first write.
     const isMet = (peer: Peer): boolean => peer.versions !== undefined && this.#peers.isLive(peer);
     const hasData = ({ isBootstrapped, sequence }: Peer): boolean => isBootstrapped || sequence !== NO_SEQUENCE;
     if ([...this.#peers.all()].some((peer) => isMet(peer) && hasData(peer))) return false;
@@ -38,7 +39,7 @@ export class EmptyStart {
     return 1 + others.filter(([, nodes]) => nodes.some(isMet)).length < quorumOf(1 + others.length);
   }
 
-  /** Whether the cluster has data that this store has yet to copy. The first stores of a new cluster have none to wait for. */
+  /** Whether the cluster has data that this store has yet to copy. The first stores of a new cluster have no data to wait for. */
   get isCopyingData(): boolean {
     if (!this.#bootstrap.isNeverBootstrapped) return false;
     const hadData = (peer: Peer): boolean =>
@@ -46,12 +47,12 @@ export class EmptyStart {
     return Boolean(this.#store.metadataEntry(COPYING_ENTRY)) || [...this.#peers.all()].some(hadData);
   }
 
-  /** Once the wait has ended, a lost connection does not bring it back. */
+  /** Once the wait has ended, a lost connection does not restart it. */
   onTick(): void {
     this.#isOver ||= !this.isWaiting || this.#store.sequence !== NO_SEQUENCE;
     if (this.#isRecording || !this.isCopyingData) return;
     this.#isRecording = true;
-    // A failing disk is reported elsewhere, and the next tick tries again.
+    // A failing disk is reported elsewhere, and the next tick retries.
     this.#store.setMetadataEntry(COPYING_ENTRY, 'yes').catch(() => {
       this.#isRecording = false;
     });

@@ -5,12 +5,11 @@ import type { Catalog } from '../catalog/catalog.ts';
 import { changePositions } from '../metadata/positions.ts';
 
 /**
- * The stores that the first bootstrap of a new disk has not read, until each has reported its claims.
- *
- * Such a store may have followed the lost disk further than the others. That normally proves that this disk lacks writes, and starts
- * another bootstrap. But a store that shares no key with this one has none of them. Leaving the quorums for it would gain nothing, and
- * would be reported as a lost majority if another disk were replaced meanwhile.
- *
+ * The stores that the first bootstrap of a new disk has not read. Each stays listed until it has
+ * reported its claims (replication watermarks).
+ * Such a store may have replicated further from the lost disk than the others. That normally proves that this disk lacks writes,
+ * and starts another bootstrap. But a store that shares no key with this store has none of those writes. Leaving the quorums for
+ * another bootstrap would gain nothing, and would be reported as a lost majority if another disk were replaced meanwhile.
  * The list is kept only in memory, because after a restart the disk may really be an older copy.
  */
 export class SkippedStores {
@@ -28,7 +27,7 @@ export class SkippedStores {
     this.#names = new Set(this.#store.shared ? [] : names);
   }
 
-  /** Call this when a store has reported no more writes of earlier ids than this store claims. */
+  /** Call this when a peer's claims about this store's earlier ids do not exceed this store's own claims. */
   forget(name: StoreName): void {
     this.#names.delete(name);
   }
@@ -37,12 +36,12 @@ export class SkippedStores {
   get areUnrelated(): boolean {
     const catalog = this.#catalog;
     if (this.#names.size === 0 || catalog.change || catalog.layout.hasRetired) return false;
-    // Definitions are left out: every store has them, and asks for those that it has missed.
+    // Ignores the replicas of definitions: every store has all definitions, and fetches any that it has missed.
     const [, ...ofKeys] = catalog.replicaListsOf(storeNameOf(this.#store.id));
     return !ofKeys.some((replicas) => replicas.some(({ store }) => this.#names.has(store)));
   }
 
-  /** Takes over a peer's claims about the earlier ids of this store, as the bootstrap would have done. */
+  /** Inherits a peer's claims about the earlier ids of this store, as the bootstrap would have done. */
   inherit(claims: VersionVector): Promise<void> {
     const ownId = this.#store.id;
     const earlier = [...claims].filter(([id]) => id !== ownId && storeNameOf(id) === storeNameOf(ownId));

@@ -3,8 +3,8 @@ import { START_POSITION } from '@meridian/core/replication/change-stream';
 import type { Store } from '../../../ports/store.ts';
 import { changePositions } from '../metadata/positions.ts';
 
-// A store is bootstrapped by reading all records of its peers. This file remembers which peers were still being bootstrapped themselves
-// when they were read, because they may have more records once their own bootstrap is complete.
+// A store is bootstrapped by reading all records of its peers. This file tracks which peers were still bootstrapping
+// themselves when they were read, because they may have more records once their own bootstrap is complete.
 
 /**
  * Prefix of the metadata keys that mark a peer as read too early: this store bootstrapped from it while the peer itself was still
@@ -17,8 +17,8 @@ function readIncompleteEntry(id: StoreId): string {
 }
 
 /**
- * Whether this store began to bootstrap from the peer `id` while that peer itself was still bootstrapping. If so, the peer may have more
- * records by now.
+ * Whether this store started to bootstrap from the peer `id` while that peer itself was still
+ * bootstrapping. If so, the peer may have more records by now.
  */
 export function wasReadIncomplete(store: Store, id: StoreId): boolean {
   return store.metadataEntry(readIncompleteEntry(id)) === id;

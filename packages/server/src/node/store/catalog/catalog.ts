@@ -30,16 +30,16 @@ export interface DecidingLayout {
   /** The stores from which this store may have to copy records. */
   readonly sources: readonly StoreName[];
   /**
-   * The replication factors in this layout: first that of the cluster's definitions, which every store holds, then that of each namespace.
+   * The replication factors in this layout: first the factor of the cluster's definitions, which every
+   * store holds, then one per namespace.
    */
   readonly replicaCounts: readonly number[];
 }
 
 /**
- * Maps keys to stores, by the namespace definitions and the layout that this node knows.
- *
- * The *replicas* of a key serve it and form its quorums. Its *holders* are the stores that receive its writes. They are the same stores,
- * except during a layout change, when the holders also include stores that are gaining or giving up the key.
+ * Maps keys to stores, using the namespace definitions and the layout that this node knows.
+ * The *replicas* of a key serve it and form its quorums. Its *holders* are the stores that receive its writes. They are the same
+ * stores, except during a layout change, when the holders also include stores that are gaining or losing the key.
  */
 export class Catalog extends KnownDefinitions {
   readonly #placement: PlacementTable;
@@ -56,10 +56,10 @@ export class Catalog extends KnownDefinitions {
   change: ChangingPlacement | undefined;
   hasRegionOfSeveralStores: boolean;
   readonly #mayLack: (key: RecordKey) => boolean;
-  /** The stages of a request ask where its key is many times in a row. */
+  /** Caches the partition of the last hashed key, because the stages of a request look up the same key many times in a row. */
   #lastHashed: { key: RecordKey; partitionBy: Namespace['partitionBy']; partition: Partition } | undefined;
 
-  /** `mayLack` says whether this store is still waiting to receive a key after a layout change: see `isArriving`. */
+  /** `mayLack` returns whether this store is still waiting to receive a key after a layout change: see `isArriving`. */
   constructor(placement: PlacementTable, hashes: Hashes, self: StoreName, mayLack: (key: RecordKey) => boolean) {
     super(hashes);
     this.#mayLack = mayLack;
@@ -82,7 +82,7 @@ export class Catalog extends KnownDefinitions {
     this.placeAgain();
   }
 
-  /** A new disk begins with the built-in definition of `default`, which heeds no hash tags. */
+  /** Also compares `partitionBy`, because a new disk starts with the built-in definition of `default`, which ignores hash tags. */
   protected override placesAlike(one: Namespace, other: Namespace): boolean {
     return super.placesAlike(one, other) && (one.partitionBy === other.partitionBy || !this.hasRegionOfSeveralStores);
   }
@@ -121,7 +121,7 @@ export class Catalog extends KnownDefinitions {
     return this.replicasIn(namespace, key);
   }
 
-  /** The different lists of replicas that a store is part of, beginning with that of the catalog. It ignores a change of the layout. */
+  /** The distinct replica lists that include a store, starting with the catalog's list. Ignores any layout change in progress. */
   replicaListsOf(store: StoreName): readonly (readonly Replica[])[] {
     const placements = new Map(this.held().map(({ placement }) => [JSON.stringify(placement), placement]));
     const lists = [...placements.values()].flatMap((placement) =>
@@ -138,15 +138,15 @@ export class Catalog extends KnownDefinitions {
   }
 
   /**
-   * Whether a decision by this quorum of these replicas is still valid for the key. After a layout change the key may have other
-   * replicas, which do not know of the decision.
+   * Whether a decision by this quorum of these replicas is still valid for the key. After a layout
+   * change the key may have different replicas, which do not know of the decision.
    */
   isInForce(key: RecordKey, replicas: readonly Replica[], quorum: Quorum): boolean {
     const now = this.replicas(key);
     return now === replicas || (haveSameStores(now, replicas) && isAsStrict(quorum, this.quorum(now)));
   }
 
-  /** The stores that get the writes of a key. While the layout changes, these are more than its replicas. */
+  /** The stores that receive the writes of a key. During a layout change, these include more stores than its replicas. */
   holders(key: RecordKey): readonly Replica[] {
     if (!this.change) return this.replicas(key);
     const id = namespaceIdOf(key);
@@ -175,7 +175,7 @@ export class Catalog extends KnownDefinitions {
     return this.change?.replicas(placed, partition, side) ?? this.#placement.replicas(placed.placement, partition);
   }
 
-  /** The different lists of replicas that serve the keys of a namespace, or those in a range of it. */
+  /** The distinct replica lists that serve the keys of a namespace, or the keys in `span`. */
   replicaListsIn(namespace: Namespace, span?: KeySpan): readonly (readonly Replica[])[] {
     if (span && isInOnePartition(span.from, span.to, namespace.partitionBy))
       return [this.replicasAt(namespace, this.partitionIn(namespace, span.from))];
@@ -188,7 +188,7 @@ export class Catalog extends KnownDefinitions {
     return lists;
   }
 
-  /** Whether the store gets the writes of this partition of a namespace. */
+  /** Whether the store receives the writes of this partition of a namespace. */
   isPartitionHeldBy(store: StoreName, namespace: Namespace, partition: Partition): boolean {
     const placed = this.#latest(namespace);
     return this.change?.hosts(store, placed, partition) ?? this.#placement.hosts(store, placed.placement, partition);
@@ -200,7 +200,10 @@ export class Catalog extends KnownDefinitions {
     return known === undefined || known === 'dropped' ? namespace : known;
   }
 
-  /** The replicas that must have merged all writes of a deleted or expired record before it may be removed: all but the retired ones. */
+  /**
+   * The replicas that must have merged all writes of a deleted or expired record before it may be
+   * garbage-collected: all that are not retired.
+   */
   replicasRequiredForGc(key: RecordKey): readonly Replica[] {
     const replicas = this.replicas(key);
     const isAnyAway = replicas.some(({ store }) => this.layout.isRetiredAndAway(store));
@@ -232,7 +235,9 @@ export class Catalog extends KnownDefinitions {
     return change.replicasBeside(this.#self, namespace, this.partitionIn(namespace, key));
   }
 
-  /** The replicas of the namespace, if they are the same for all its keys. That is so if every store in its regions holds every key. */
+  /**
+   * The replicas of the namespace, if they are the same for all its keys. That is the case if every store in its regions holds every key.
+   */
   #commonReplicas(namespace: Namespace): readonly Replica[] | undefined {
     let common = this.#commonReplicasOf.get(namespace);
     if (common === undefined) {
@@ -244,14 +249,14 @@ export class Catalog extends KnownDefinitions {
     return common ?? undefined;
   }
 
-  /** Whether a region may get the values of a namespace. During a move, the regions of both placements may. */
+  /** Whether a region may receive the values of a namespace. While the placement is changing, the regions of both placements may. */
   isPlacedIn(id: NamespaceId, region: RegionName): boolean {
     if (id === CATALOG_NAMESPACE) return true;
     const namespace = this.byId(id);
     return namespace !== undefined && namespace !== 'dropped' && replicasPerRegion(namespace, region) > 0;
   }
 
-  /** Whether the store gets the writes of a key. */
+  /** Whether the store receives the writes of a key. */
   isHeldBy(store: StoreName, key: RecordKey): boolean {
     const id = namespaceIdOf(key);
     if (id === CATALOG_NAMESPACE) return true;
@@ -282,7 +287,7 @@ export class Catalog extends KnownDefinitions {
     return this.isHeldBy(this.#self, key);
   }
 
-  /** The number that new versions of the key must be above: see `Namespace.versionBase`. */
+  /** The number that new versions of the key must exceed: see `Namespace.versionBase`. */
   versionBaseOf(key: RecordKey): number {
     const namespace = this.byId(namespaceIdOf(key));
     return namespace === 'dropped' ? 0 : (namespace?.versionBase ?? 0);
@@ -306,18 +311,17 @@ export class Catalog extends KnownDefinitions {
     return isAlone && this.byId(namespace.id) === namespace && this.#holdsAllOf(namespace, this.#self);
   }
 
-  /** The same for the namespace of a key. */
+  /** Like `isSoleRegionalReplicaOf`, for the namespace of a key. */
   isSoleRegionalReplicaOfKey(key: RecordKey): boolean {
     const namespace = this.byId(namespaceIdOf(key));
     return namespace !== undefined && namespace !== 'dropped' && this.isSoleRegionalReplicaOf(namespace);
   }
 
   /**
-   * Whether this store may still lack writes of the key because of a layout change, whatever its claims say. If so, every incoming record
-   * must be merged, and a missing record does not prove a deletion.
-   *
-   * This holds while the store gains the key in a layout change, or is being bootstrapped after one. Its claims can mislead then, because the
-   * peer that made a write may have handed the key over, and left the write out of its replication stream.
+   * Whether this store may still lack writes of the key because of a layout change, regardless of its claims (replication
+   * watermarks). If so, every incoming record must be merged, and a missing record does not prove a deletion.
+   * This holds while the store gains the key in a layout change, or is being bootstrapped after one. Its claims can be misleading
+   * then, because the peer that made a write may have handed the key over, and omitted the write from its replication stream.
    */
   isArriving(key: RecordKey): boolean {
     return this.layout.epoch > 0 && this.#mayLack(key);

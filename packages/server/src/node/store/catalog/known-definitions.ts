@@ -48,12 +48,12 @@ export interface ChosenDefinition<Stored> {
   readonly version: number;
 }
 
-/** The generations of one namespace name. Each time that a name is created again, it gets a new generation. */
+/** The generations of one namespace name. Each time a name is created again, it gets a new generation. */
 interface NameGenerations {
   readonly lastGeneration: number;
   /**
-   * The live and the restorable namespaces of this name, placed as their definitions ask. `held` has the same namespaces with the
-   * placements that are in effect, which a layout change may have overridden.
+   * The live and the restorable namespaces of this name, with the placements in their definitions. `held` has the
+   * same namespaces with the effective placements, which a layout change may have overridden.
    */
   readonly defined: readonly Namespace[];
   /** The generations whose data the stores keep: the live one, and dropped ones that can still be restored. */
@@ -61,9 +61,9 @@ interface NameGenerations {
   readonly dropped: readonly DroppedNamespace[];
 }
 
-/** The events that the catalog sends. */
+/** The events that the catalog emits. */
 export interface CatalogListener {
-  /** The layout has entered a new epoch, as in each phase of a change. This is called before any other part sees the new layout. */
+  /** The layout has entered a new epoch, as in each phase of a change. Called before any other component sees the new layout. */
   onLayoutChange(layout: RunningLayout): void;
   onPlacementChange(namespace: Namespace): void;
   /** The data of the namespace is to be deleted. */
@@ -73,8 +73,8 @@ export interface CatalogListener {
 }
 
 /**
- * This node's in-memory copy of the cluster's definitions: namespaces, access tokens, roles and the layout. It learns only definitions
- * that consensus has chosen, and never goes back to an older version of one. It may lag behind other nodes.
+ * This node's in-memory copy of the cluster's definitions: namespaces, access tokens, roles and the layout. It learns only
+ * definitions that consensus has chosen, and never reverts a definition to an older version. It may lag behind other nodes.
  */
 export class KnownDefinitions {
   readonly #hashes: Hashes;
@@ -83,20 +83,20 @@ export class KnownDefinitions {
   readonly #names = new Map<string, NameGenerations>();
   readonly #chosen = new Map<string, ChosenDefinition<object>>();
   /**
-   * A 32-bit hash of the versions of all definitions, those of dropped namespaces included. Nodes compare it to detect that one is
-   * behind.
+   * A 32-bit hash of the versions of all definitions, including those of dropped namespaces. Nodes
+   * compare fingerprints to detect that a node is behind.
    */
   fingerprint = 0;
   /** `false` as long as no namespace has had a quota. */
   mayHaveQuotas = false;
-  /** Set while this node does not know which definition of the namespace `default` holds. `get` then finds none. */
+  /** Set while this node does not know which definition of the namespace `default` applies. `get` then returns `undefined` for it. */
   isDefaultWithheld = false;
   /** How many rows this node's store has for the definition of `default`. */
   rowsOfDefault = 0;
   #listener: Partial<CatalogListener> = {};
   /** The layout that the nodes agreed on, and the retired stores. */
   readonly layout = new KnownLayout();
-  /** The tokens and roles that were created while the cluster ran. */
+  /** The tokens and roles that were created at run time. */
   access = NO_ACCESS_DEFINITION;
 
   constructor(hashes: Hashes) {
@@ -113,7 +113,7 @@ export class KnownDefinitions {
     for (const [name, entry] of this.#names) this.#hold(name, { ...entry, held: entry.defined.map(this.placed) });
   }
 
-  /** Returns the namespace with the placement that is in effect. The running layout may override the one in its definition. */
+  /** Returns the namespace with its effective placement. The running layout may override the placement in its definition. */
   readonly placed = (namespace: Namespace): Namespace => {
     const running = this.layout.latest?.running;
     return running?.placements ? { ...namespace, ...placedIn(running, namespace.id, namespace.placement) } : namespace;
@@ -152,7 +152,7 @@ export class KnownDefinitions {
     return record;
   }
 
-  /** Learns a definition that was chosen, unless a newer one is known. */
+  /** Learns a chosen definition, unless a newer version is known. */
   learn(name: string, record: VersionedRecord): void {
     const version = record.siblings[0]?.dot.sequence ?? 0;
     const before = this.#chosen.get(name)?.version ?? 0;

@@ -6,9 +6,9 @@ import type { Partition } from '@meridian/core/cluster/placement/partition';
 import type { Catalog } from './catalog.ts';
 
 /**
- * Returns the namespaces that lose keys if `store` is retired (declared lost), because any other replicas of those keys are retired
- * already. Without `store`, returns those that have lost all replicas of some keys by now. During a change of the layout, `side` selects
- * the old or the new replicas.
+ * Returns the namespaces that lose keys if `store` is retired (declared lost), because all other replicas of
+ * those keys are already retired. Without `store`, returns the namespaces that have already lost all replicas of
+ * some keys. During a layout change, `side` selects the old or the new replicas.
  */
 export function namespacesLostWith(catalog: Catalog, store: StoreName | undefined, side?: Side): readonly string[] {
   const isLost = (name: StoreName): boolean => name === store || catalog.layout.isRetiredAndAway(name);

@@ -20,8 +20,8 @@ export interface ScanDependencies {
 }
 
 /**
- * Keeps the digests and sizes of one namespace, in chunks of adjacent keys. To "scan" a chunk is to read its records and compute these
- * figures. A write either adjusts them, or leaves its chunk stale until that is scanned again.
+ * Keeps the digests and sizes of one namespace, in chunks of adjacent keys. To "scan" a chunk is to read its records and compute
+ * these values. A write either adjusts them incrementally, or leaves its chunk stale until the next scan.
  */
 export class NamespaceChunks {
   readonly list: ChunkList;
@@ -37,24 +37,30 @@ export class NamespaceChunks {
   }
 
   /**
-   * Returns the chunk that follows the key `after`. If its digests and sizes are stale, it recomputes them first.
+   * Returns the chunk that follows the key `after`. If the chunk's digests and sizes are stale, recomputes them first.
    * @throws StoreFailedError
    */
   async next(after: RecordKey): Promise<PlacedChunk> {
     const isStale = (): boolean => this.#chunkAfter(after).isStale;
-    // A scan that is under way may be of this very chunk.
+    // Check again after queueing, because a scan in progress may cover this same chunk.
     if (isStale()) await this.#enqueueScan(async () => isStale() && this.#scan(this.#chunkAfter(after), 0));
     return this.#chunkAfter(after);
   }
 
-  /** Scans the stale chunks, until the monotonic clock shows `untilMs`. @throws StoreFailedError */
+  /**
+   * Scans the stale chunks, until the monotonic clock reaches `untilMs`.
+   * @throws StoreFailedError
+   */
   async scanStale(untilMs: number): Promise<void> {
     const { clock } = this.#dependencies;
     for (let { after } = this.list.at(0) as PlacedChunk; after !== this.#end && clock.monotonicMs() < untilMs; )
       after = (await this.next(after)).chunk.upTo;
   }
 
-  /** Adjusts a chunk by a change of one of its rows, or only flags it as stale if `isTime` is false. Returns whether the chunk is up to date. */
+  /**
+   * Adjusts a chunk for a change to one of its rows, or only flags it as stale if `hasBudget` is false.
+   * Returns whether the chunk is up to date.
+   */
   adjust(change: RowChange, hasBudget: boolean): boolean {
     return this.list.adjust(change.key, (chunk) => hasBudget && this.#adjust(chunk, change));
   }
@@ -62,13 +68,13 @@ export class NamespaceChunks {
   #adjust(chunk: Chunk, { key, record, replaced }: RowChange): boolean {
     const { hashes, chunkKeys } = this.#dependencies.rules;
     const keyHash = hashes.text(key);
-    // A key that ends a chunk splits or joins chunks when it comes or goes.
+    // Inserting or removing a key that is a chunk boundary splits or joins chunks.
     if (!(record && replaced) && endsChunk(keyHash, chunkKeys)) return false;
     if (replaced && !this.#countRow(chunk, key, keyHash, replaced.record, -1)) return false;
     return !record || this.#countRow(chunk, key, keyHash, record, 1);
   }
 
-  /** Returns false for a damaged row. */
+  /** Returns false for a corrupt row. */
   #countRow(
     chunk: Chunk,
     key: RecordKey,
@@ -91,8 +97,9 @@ export class NamespaceChunks {
   }
 
   /**
-   * Scans the chunk that follows the key `after`, to recompute its digests and sizes. New keys may have split the chunk into several. In
-   * that case the scan goes on through them for about `forMs`, and leaves the remaining ones for later. @throws StoreFailedError
+   * Scans the chunk that follows the key `after`, to recompute its digests and sizes. New keys may have split the chunk into
+   * several. In that case the scan continues through them for about `forMs`, and leaves the rest for later.
+   * @throws StoreFailedError
    */
   scan(after: RecordKey, forMs: number): Promise<void> {
     return this.#enqueueScan(() => this.#scan(this.#chunkAfter(after), forMs));

@@ -23,9 +23,9 @@ export interface NamespaceQuotasOptions {
  */
 export class NamespaceQuotas {
   readonly #options: NamespaceQuotasOptions;
-  /** For each peer, the bytes of namespaces in its store. */
+  /** For each peer, the size in bytes of each namespace in its store. */
   readonly #reported = new Map<NodeName, Map<NamespaceId, number>>();
-  /** What this node has last reported of its own store. */
+  /** The sizes that this node last reported for its own store. */
   #sent = new Map<NamespaceId, number>();
   #reportCount = 0;
 
@@ -34,8 +34,8 @@ export class NamespaceQuotas {
   }
 
   /**
-   * The bytes that namespaces with a quota use in this store, for the next ping. It has only those that have changed, so that idle
-   * namespaces cost no traffic, and one more in turn, in case a ping was lost.
+   * The bytes that namespaces with a quota use in this store, for the next ping. Includes only the namespaces that have changed,
+   * so that idle namespaces cost no traffic, plus one more in round-robin order, in case a ping was lost.
    */
   report(): ReportedNamespaces {
     const { catalog, storeChunks } = this.#options;
@@ -49,7 +49,7 @@ export class NamespaceQuotas {
     return due;
   }
 
-  /** Has the next pings report all namespaces, because a peer has connected. */
+  /** Makes the next pings report all namespaces. Called when a peer has connected. */
   reportAllAgain(): void {
     this.#sent = new Map();
   }

@@ -1,13 +1,19 @@
-// The digests of a store, as a node leaves them for its next start. Without them, it would read the whole store again.
+// Saves a store's digests for the node's next start. Without them, the node would rescan the whole store.
 
 import type { NamespaceId, RecordKey, StoreName } from '@meridian/core/base/ids';
 import { type ChunkList, emptyChunk, type PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
 import type { PeerDigests } from '@meridian/core/replication/digests/peer-digests';
 import { REPAIRED_METADATA, type Store } from '../../../ports/store.ts';
 
-/** Its first line names the state of the store. Each further line is a `SavedNamespace` in JSON. */
+/**
+ * The metadata entry with the saved chunks. Its first line identifies the state of the store. Each
+ * further line is a `SavedNamespace` in JSON.
+ */
 const CHUNKS_ENTRY = 'namespace-chunks';
-/** Enough for about 100 million keys, if they all have the same replicas, or 12 million with 26 peers. The namespaces beyond it are scanned again. */
+/**
+ * Enough for about 100 million keys if they all have the same replicas, or 12 million with 26 peers.
+ * Namespaces beyond this limit are rescanned.
+ */
 const ENTRY_LENGTH_MAX = 16 * 1024 * 1024;
 
 type SavedChunk = readonly [
@@ -18,23 +24,23 @@ type SavedChunk = readonly [
   expiresAtMs: number | null,
   scannedAtWallMs: number,
   isStale: 0 | 1,
-  /** Each digest in hexadecimal, after the index of its stores in `SavedNamespace.holders`. */
+  /** Pairs of an index into `SavedNamespace.holders` and the digest for those stores, in hexadecimal. */
   digests: readonly (readonly [number, string])[],
 ];
 
 export interface SavedNamespace {
   readonly id: NamespaceId;
-  /** Names the rules by which the chunks were scanned. Under other rules, they are worthless. */
+  /** Identifies the rules by which the chunks were scanned. Under different rules, the chunks are invalid. */
   readonly rules: string;
   /**
-   * Lists of stores. The digest of a chunk for two stores is the sum of its digests for all lists that have both. Release 0.8.0 saves a
-   * list for each set of replicas, and reads these lists by the same rule.
+   * Lists of stores. A chunk's digest for two stores is the sum of its digests for all lists that contain both.
+   * Release 0.8.0 saves one list per replica set, and reads these lists by the same rule.
    */
   readonly holders: readonly (readonly StoreName[])[];
   readonly chunks: readonly SavedChunk[];
 }
 
-/** `wallAheadMs` is the wall clock's time minus the monotonic one. */
+/** `wallAheadMs` is the wall-clock time minus the monotonic time. */
 export function savedFormOf(
   id: NamespaceId,
   rules: string,
@@ -59,7 +65,7 @@ export function savedFormOf(
   return { id, rules, holders, chunks };
 }
 
-/** Fills a list that was never scanned. */
+/** Loads the saved chunks into a list that was never scanned. */
 export function restoreChunks(list: ChunkList, saved: SavedNamespace, digests: PeerDigests, wallAheadMs: number): void {
   const holders = saved.holders.map((stores) => stores.map((store) => ({ store })));
   let { after } = list.at(0) as PlacedChunk;
@@ -72,7 +78,7 @@ export function restoreChunks(list: ChunkList, saved: SavedNamespace, digests: P
   }
 }
 
-/** Call it when the store takes no more writes. */
+/** Call this once the store accepts no more writes. */
 export async function saveChunks(store: Store, namespaces: Iterable<SavedNamespace>): Promise<void> {
   const lines = [stateOf(store)];
   let length = 0;
@@ -85,7 +91,7 @@ export async function saveChunks(store: Store, namespaces: Iterable<SavedNamespa
   if (lines.length > 1) await store.setMetadataEntry(CHUNKS_ENTRY, lines.join('\n'));
 }
 
-/** Returns nothing if the store was repaired since, or written, for example by an earlier release. */
+/** Returns an empty map if the store was repaired or written since the save, for example by an earlier release. */
 export function savedChunks(store: Store): Map<NamespaceId, SavedNamespace> {
   const [state, ...lines] = store.metadataEntry(CHUNKS_ENTRY)?.split('\n') ?? [];
   const saved =
@@ -95,7 +101,10 @@ export function savedChunks(store: Store): Map<NamespaceId, SavedNamespace> {
   return new Map(saved.map((namespace) => [namespace.id, namespace]));
 }
 
-/** Must come before any removal, because those do not change the store's sequence. The note also names keys, which may be erased later. */
+/**
+ * Must run before any row is removed, because removals do not change the store's sequence. The
+ * metadata entry also contains keys, which may be erased later.
+ */
 export async function forgetChunks(store: Store): Promise<void> {
   if (store.metadataEntry(CHUNKS_ENTRY)) await store.setMetadataEntry(CHUNKS_ENTRY, '');
 }

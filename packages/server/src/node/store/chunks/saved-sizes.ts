@@ -1,7 +1,9 @@
+// Saves the size of each namespace in the store's metadata, so that quotas apply immediately after a restart.
+
 import type { NamespaceId } from '@meridian/core/base/ids';
 import type { Store } from '../../../ports/store.ts';
 
-/** The note with the size of each namespace, as JSON: `[[id, keys, bytes], ...]`. */
+/** The metadata entry with the size of each namespace, as JSON: `[[id, keys, bytes], ...]`. */
 const SIZES_ENTRY = 'namespace-sizes';
 
 export interface SavedSize {
@@ -18,7 +20,7 @@ export function savedSizes(store: Store): Map<NamespaceId, SavedSize> {
   return new Map(entries.map(([id, keys, bytes]) => [id, { keys, bytes }]));
 }
 
-/** Writes nothing if the sizes are as they were saved. */
+/** Writes nothing if the sizes are unchanged since the last save. */
 export async function saveSizes(store: Store, sizes: ReadonlyMap<NamespaceId, SavedSize>): Promise<void> {
   const text = JSON.stringify(
     [...sizes].filter(([, { bytes }]) => bytes > 0).map(([id, { keys, bytes }]) => [id, keys, bytes]),

@@ -32,9 +32,9 @@ const SPOT_CHECK = { chunksMax: 16, bytesMax: 16 * 1024 * 1024 };
 export interface Usage {
   /** The number of keys that have a live value. */
   readonly keys: number;
-  /** The size of those keys and their records. Deleted and expired values that wait for removal are not included. */
+  /** The size of those keys and their records. Excludes deleted and expired values that await garbage collection. */
   readonly bytes: number;
-  /** Whether the size is known: from a scan of the whole namespace, or as it was saved before the node started. */
+  /** Whether the size is known: from a scan of the whole namespace, or as saved before the node started. */
   readonly isComplete: boolean;
 }
 
@@ -59,9 +59,8 @@ interface TrackedNamespace {
 
 /**
  * Keeps digests, key counts and sizes for this node's whole store, in chunks of adjacent keys. Anti-entropy and quotas use them.
- *
- * Digests are sums, so a commit adjusts them by the rows that it replaces. In a flood of writes, and in a shared store, it only flags its
- * chunks as stale, and they are scanned again later.
+ * Digests are sums, so a commit adjusts them incrementally for the rows that it replaces. During a flood of writes,
+ * and in a shared store, a commit only flags its chunks as stale, and they are rescanned later.
  */
 export class StoreChunks {
   readonly digests: PeerDigests;
@@ -70,10 +69,10 @@ export class StoreChunks {
   readonly #scanDependencies: ScanDependencies;
   readonly #namespaces = new Map<NamespaceId, TrackedNamespace>();
   #scannedId: StoreId;
-  /** The sizes from before the start, or before the latest phase of a change of the layout. They stand in until a scan has ended. */
+  /** The sizes from before the node started, or before the latest phase of a layout change. They are used until a scan has finished. */
   #former: Map<NamespaceId, SavedSize>;
   #haveKeysMoved = false;
-  /** The chunks from before the start, until their namespaces are first used. */
+  /** The chunks saved before the node started, kept until their namespaces are first used. */
   readonly #saved: Map<NamespaceId, SavedNamespace>;
   readonly #budget = new AdjustingBudget();
 
@@ -94,12 +93,12 @@ export class StoreChunks {
     this.#scanDependencies = { store, clock, wallMs: () => clusterClock.wallMs(), rules };
   }
 
-  /** Follows the store's commits from now on. */
+  /** Subscribes to the store's commits. */
   start(): void {
     const store = this.#store;
     if (store.onRowChanges) store.onRowChanges(this.#onRowChanges);
     else store.onCommit(({ rows }: StoreCommit) => this.#flag(rows.map(({ key }) => key)));
-    // A full disk is reported elsewhere. A digest that still has a removed row only makes a comparison scan its chunk again.
+    // A full disk is reported elsewhere. A digest that still includes a removed row only makes a comparison rescan its chunk.
     forgetChunks(store).catch(() => undefined);
   }
 
@@ -123,37 +122,38 @@ export class StoreChunks {
     if (hasTime) this.#budget.spend(clock.monotonicMs() - nowMs);
   };
 
-  /**
-   * Discards all digests and sizes after the layout has changed, because this store may now share other keys with each peer.
-   */
+  /** Discards all digests and sizes after the layout has changed, because this store may now share different keys with each peer. */
   onLayoutChange(): void {
-    // A node that has just started only learns here which layout it had.
+    // A node that has just started also gets this call, only to learn its existing layout. No keys have moved in that case.
     this.#haveKeysMoved ||= this.#catalog.layout.isChanging;
     this.#former = this.#sizes();
     this.#namespaces.clear();
   }
 
-  /** Discards the chunks of a namespace whose data is purged. No scan visits them any more, so those that are stale would stay so. */
+  /** Discards the chunks of a namespace whose data is purged. They are never scanned again, so stale chunks would stay stale. */
   onDrop(id: NamespaceId): void {
     this.#namespaces.delete(id);
   }
 
-  /** How many chunks wait for a scan. */
+  /** How many chunks await a scan. */
   get staleCount(): number {
     let count = 0;
     for (const { chunks } of this.#namespaces.values()) count += chunks.list.staleCount;
     return count;
   }
 
-  /** Keeps the sizes for the next start, so that quotas hold from its first request on. */
+  /** Saves the sizes for the next start, so that quotas apply from the first request. */
   save(): Promise<void> {
     return saveSizes(this.#store, this.#sizes());
   }
 
-  /** Keeps the digests for the next start. Call it when nothing writes any more. A shared store changes while this node is away. */
+  /**
+   * Saves the digests for the next start. Call this after all writes have stopped. Skips a shared store,
+   * which changes while this node is down.
+   */
   async saveDigests(): Promise<void> {
     if (!this.#store.onRowChanges) return;
-    // Wait for the commits that are on their way.
+    // Wait for the commits in flight.
     await this.#store.update([], () => ({ writes: [], result: undefined }));
     await saveChunks(this.#store, this.#toSave());
   }
@@ -166,7 +166,9 @@ export class StoreChunks {
     }
   }
 
-  /** Hashes the chunk size and the replicas of each partition, on which saved digests depend. It is `undefined` while keys move. */
+  /**
+   * Hashes the chunk size and the replicas of each partition, on which saved digests depend. Returns `undefined` during a layout change.
+   */
   #rulesOf(id: NamespaceId): string | undefined {
     const namespace = this.#catalog.byId(id);
     if (!namespace || namespace === 'dropped' || this.#catalog.change) return undefined;
@@ -189,14 +191,14 @@ export class StoreChunks {
     return this.#scanDependencies.rules.chunkKeys;
   }
 
-  /** Code that removes records must call it, because a shared store reports no removals. It flags the chunks of these keys as stale. */
+  /** Flags the chunks of these keys as stale. Code that removes records must call this, because a shared store does not report removals. */
   onRemoved(keys: Iterable<RecordKey>): void {
     if (!this.#store.onRowChanges) this.#flag(keys);
   }
 
   /**
-   * Other programs can delete rows of a database, which no digest would show before the weekly scan. So this flags the chunks with the
-   * oldest scans as stale, if those are at least `ageMs` old.
+   * Flags the least recently scanned chunks as stale, if their scans are at least `ageMs` old. Other programs can
+   * delete rows from a database, which no digest would otherwise reveal before the weekly scan.
    */
   spotCheck(id: NamespaceId, ageMs: number): void {
     const list = this.#store.shared && this.of(id)?.list;
@@ -216,7 +218,10 @@ export class StoreChunks {
     for (const key of keys) this.#namespaces.get(namespaceIdOf(key))?.chunks.list.onChange(key);
   }
 
-  /** Adjusts the size at once by the bytes that a write has added to a record. Otherwise `usage` would show them only seconds later. */
+  /**
+   * Immediately adjusts the size by the bytes that a write has added to a record. Otherwise `usage`
+   * would include them only seconds later.
+   */
   onGrowth({ key, bytes }: Growth): void {
     const id = namespaceIdOf(key);
     this.of(id)?.list.onGrowth(key, bytes);
@@ -258,8 +263,8 @@ export class StoreChunks {
   }
 
   /**
-   * The keys and bytes of a namespace in this store. Stale chunks make the figures lag behind the writes by a few seconds. In a large store with
-   * a flood of writes all over the key space, they can lag by ten minutes or more for each million keys.
+   * The keys and bytes of a namespace in this store. Stale chunks make these numbers lag behind the writes by a few seconds. In a
+   * large store with a flood of writes across the whole key space, they can lag by ten minutes or more per million keys.
    */
   usage(id: NamespaceId): Usage {
     const chunks = this.of(id);

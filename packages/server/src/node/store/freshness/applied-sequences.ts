@@ -17,13 +17,16 @@ import type { DeferredClaims } from './deferred-claims.ts';
 interface Dependencies {
   readonly deferredClaims: Pick<DeferredClaims, 'positionOf'>;
   /**
-   * Sessions stop waiting for a write that was lost with a disk, but only once this store has every write of that disk that survives on
-   * other stores. This says whether it has.
+   * Whether this store has every write of a lost disk that survives on other stores. Only then do
+   * sessions stop waiting for a write that was lost with that disk.
    */
   readonly hasAllOfLostStores: () => boolean;
-  /** The same for a retired store, and for keys whose replicas are all among `matters`. It is false if `id` is not retired. */
+  /** Like `hasAllOfLostStores`, for a retired store, and for keys whose replicas all satisfy `matters`. False if `id` is not retired. */
   readonly hasAllOfRetired: (id: StoreId, matters: (store: StoreName) => boolean) => boolean;
-  /** Whether this store is bootstrapped, and others have confirmed that its disk is not an older copy. It then has all settled writes. */
+  /**
+   * Whether this store is bootstrapped, and its peers have confirmed that its disk is not an older copy.
+   * The store then has all settled writes.
+   */
   readonly isIntact: () => boolean;
 }
 
@@ -32,19 +35,20 @@ interface Waiter {
   readonly settle: (isCovered: boolean) => void;
 }
 
-/** Writes that a session token names, but that no known store has: those of one store id, up to `sequence`. */
+/** Writes that a session token names, but that no known store has: the writes of one store id, up to `sequence`. */
 interface UnknownWrites {
   readonly sequence: Sequence;
   readonly firstSeenAtMs: number;
 }
 
-/** How many store ids with possibly lost writes are remembered. Forgetting one only makes the next session that names it wait again. */
+/** How many store ids with possibly lost writes are tracked. Evicting an id only makes the next session that names it wait again. */
 const UNKNOWN_IDS_MAX = 1_000;
 
 /**
- * Tracks up to which sequence this store has merged the writes of each other store (its *claims*), and so which sessions it may serve.
- *
- * Invariant: a session is served only if this store has every relevant write that its token names, except writes that are lost for good.
+ * Tracks up to which sequence this store has merged the writes of each other store (its *claims*), and
+ * therefore which sessions it may serve.
+ * Invariant: a session is served only if this store has every relevant write that its token names,
+ * except writes that are permanently lost.
  */
 export class AppliedSequences {
   readonly #dependencies: Dependencies;
@@ -64,7 +68,10 @@ export class AppliedSequences {
     this.#clock = clock;
   }
 
-  /** The sequence up to which this store has merged all writes of `store`. It includes a deferred claim, so do not tell it to a peer. */
+  /**
+   * The sequence up to which this store has merged all writes of `store`. It includes any deferred
+   * claim, which is not durable, so never report it to a peer.
+   */
   appliedOf = (store: StoreId): Sequence => {
     if (store === this.#store.id) return this.#store.sequence;
     if (store === SETTLED) return Number(this.#dependencies.isIntact()) as Sequence;
@@ -83,15 +90,15 @@ export class AppliedSequences {
     return new Map([...this.claims(), [this.#store.id, this.#store.sequence]]);
   }
 
-  /** Whether this store has everything that the session has seen, as far as it matters for this key. */
+  /** Whether this store has every write that the session has seen and that is relevant to this key. */
   isCovered(key: RecordKey, token: SessionToken): boolean {
     return token.size === 0 || this.isListingCovered(token, this.#holders(key));
   }
 
   /**
-   * Whether a cached copy of a record is recent enough for the session. `claims` says which writes this store had when the copy was made,
-   * its own included. A session that has seen writes which were lost with a disk gets no cached copy, because other writes of that disk may
-   * have survived and arrived since.
+   * Whether a cached copy of a record is recent enough for the session. `claims` describes the writes that this store
+   * had when the copy was made, including its own. A session that has seen writes that were lost with a disk gets no
+   * cached copy, because other writes of that disk may have survived and arrived since.
    */
   isCachedCopyFreshEnough(claims: VersionVector, key: RecordKey, token: SessionToken): boolean {
     const appliedOf = (store: StoreId) => (store === SETTLED ? this.appliedOf(store) : sequenceIn(claims, store));
@@ -104,8 +111,8 @@ export class AppliedSequences {
   }
 
   /**
-   * Whether this store may serve a listing to the session: it has every write that the session has seen, except those that are lost for
-   * good. Only writes of the stores for which `matters` is true are considered.
+   * Whether this store may serve a listing to the session: it has every write that the session has seen, except those
+   * that are permanently lost. Only writes of the stores for which `matters` is true are considered.
    */
   isListingCovered(token: SessionToken, matters: (store: StoreName) => boolean): boolean {
     if (coversSession(this.appliedOf, token, matters)) return true;
@@ -116,13 +123,12 @@ export class AppliedSequences {
   }
 
   /**
-   * Whether the writes of the store `id` up to `sequence` are lost for good. Sessions do not wait for such writes, because no replica could
-   * ever serve them. Writes are lost with their disk. They also count as lost if they were made in an earlier cluster with the same store
-   * names, and only imported records name them.
-   *
-   * The proof is a report from every other node, unless it is retired, that its store has another id and lacks the writes. The reports must
-   * be newer than the first session that named the writes, because a store may take a new id at any time. If some stores still have a part
-   * of the writes, anti-entropy repair spreads that part.
+   * Whether the writes of the store `id` up to `sequence` are permanently lost. Sessions do not wait for such writes,
+   * because no replica could ever serve them. Writes are lost with their disk. They also count as lost if they were made
+   * in an earlier cluster with the same store names, and only imported records name them.
+   * The proof is a report from every other node that is not retired, stating that its store has a different id and lacks the
+   * writes. The reports must be newer than the first session that named the writes, because a store may take a new id at any
+   * time. If some stores still have some of the writes, anti-entropy repair spreads those.
    */
   #isLost(id: StoreId, sequence: Sequence): boolean {
     const name = storeNameOf(id);

@@ -1,5 +1,3 @@
-// Explains why no replica serves a session, if the cause is a store that is down.
-
 import { MeridianError } from '@meridian/core/base/errors';
 import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
@@ -9,7 +7,7 @@ import type { NodeContext } from '../context.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers' | 'self'>;
 
-/** A session, and the stores that may have written the keys which it wants. */
+/** A session, and the stores that may have written the keys that it requests. */
 export interface WaitingSession {
   readonly token: SessionToken;
   readonly matters: (store: StoreName) => boolean;
@@ -21,15 +19,16 @@ const RETURN_TRIP_MS = 500;
 const NEW_SESSION = 'A new session, or the level quorum, does not wait for these writes and may miss them.';
 
 /**
- * Until when a peer's call may wait for the session's writes. If a store that is down has them, the wait will probably be in vain. It then
- * ends early, so that the calling node gets the cause, and no timeout with an unknown outcome.
+ * The deadline until which a peer's call may wait for the session's writes. If a store that is down has those writes, the wait
+ * will probably fail. It then ends early, so that the calling node receives the cause instead of a timeout with an unknown
+ * outcome.
  */
 export function deadlineOfCall(context: Dependencies, session: WaitingSession, deadline: Deadline): Deadline {
   if (absentWriters(context, session).length === 0) return deadline;
   return deadline.share(1, Math.max(deadline.leftMs / 2, deadline.leftMs - RETURN_TRIP_MS));
 }
 
-/** The error for a session that has waited in vain. It names the stores that are down, and what an operator can do. */
+/** The error for a session whose wait has timed out. It names the stores that are down, and what an operator can do. */
 export function sessionNotCovered(context: Dependencies, session: WaitingSession): MeridianError {
   const { catalog, peers } = context;
   const writers = absentWriters(context, session);
@@ -55,7 +54,7 @@ export function sessionNotCovered(context: Dependencies, session: WaitingSession
   });
 }
 
-/** The stores that are down, and of whose writes the session has seen more than some live store has confirmed. */
+/** The stores that are down, and from which the session has seen writes that some live store has not confirmed. */
 function absentWriters(
   { appliedSequences, peers, self }: Dependencies,
   { token, matters }: WaitingSession,

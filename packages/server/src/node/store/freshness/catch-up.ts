@@ -16,23 +16,30 @@ interface Dependencies {
   readonly region: RegionName;
 }
 
-/** The time that a stream gets to begin. It covers a first request that was lost. */
+/** The time allowed for a replication stream to start. It covers the loss of the first request. */
 const STREAM_START_MS = 5_000;
-/** A node waits with being ready only for streams that are fast enough to end within this time. */
+/** A node delays its readiness only for streams that are fast enough to catch up within this time. */
 const CATCH_UP_MS_MAX = 60_000;
 
-/** What another store had when this node met it again. Its later writes do not count, or catching up would never end under load. */
+/**
+ * The writes that another store had when this node reconnected to it. Later writes do not count, or
+ * catching up would never finish under load.
+ */
 interface Backlog {
   readonly id: StoreId;
   readonly from: Sequence;
   readonly to: Sequence;
-  /** Its claims about this region's other stores. These may be down, and then nobody streams their writes. */
+  /**
+   * That store's claims (replication watermarks) about this region's other stores. Those stores may be
+   * down, and then no stream delivers their writes.
+   */
   readonly claims: readonly (readonly [StoreId, Sequence])[];
 }
 
 /**
- * Knows whether this store still lacks what was written while its node was down, cut off, paused or asleep. Until it has that, requests fetch
- * their keys from other replicas (`node/eventual/missed-writes.ts`). That is slower, so the node is not ready while the end is in sight.
+ * Tracks whether this store still lacks writes made while its node was down, partitioned, paused or asleep.
+ * Until it has them, requests fetch their keys from other replicas (`node/eventual/missed-writes.ts`). That is
+ * slower, so the node reports not ready as long as it expects to catch up soon.
  */
 export class CatchUp {
   readonly #context: Dependencies;
@@ -41,7 +48,7 @@ export class CatchUp {
   #isWaiting = true;
   #returnedAtMs = 0;
   #tickedAtMs = 0;
-  /** Earlier reports of peers say nothing about the time of the absence. */
+  /** Peer reports from before this time do not cover the node's absence. */
   #reportsFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: Dependencies) {
@@ -64,26 +71,29 @@ export class CatchUp {
     this.onProgress();
   }
 
-  /** The other stores may have gone on without this one until now. */
+  /** Records that the other stores may have accepted writes without this store until now. */
   onMissed(nowMs = this.#context.clock.monotonicMs()): void {
     this.#backlogs.clear();
     this.#isBehind = true;
     this.#reportsFromMs = nowMs;
   }
 
-  /** The first node of a new cluster has lost nobody. */
+  /** Whether this node is partitioned from its peers. False for the first node of a new cluster, which has not lost any peer. */
   get isCutOff(): boolean {
     const { bootstrap, peers, region } = this.#context;
     const isNew = !peers.hasAnyHello && !bootstrap.isBootstrapped() && bootstrap.isNeverBootstrapped;
     return !isNew && isCutOff(peers, region);
   }
 
-  /** Whether this store may lack writes from the absence that it could fetch. It is up to one tick old. */
+  /** Whether this store may lack writes from its absence that it could fetch. The value is up to one tick old. */
   get isBehind(): boolean {
     return this.#isBehind;
   }
 
-  /** Whether clients should use other nodes until this one has caught up. Once that is over, only another cut begins it again. */
+  /**
+   * Whether clients should use other nodes until this node has caught up. Once false, it becomes true
+   * again only if the node is cut off again.
+   */
   get isCatchingUp(): boolean {
     return this.#isWaiting;
   }
@@ -93,11 +103,11 @@ export class CatchUp {
     return this.#isWaiting && this.#isExpectedSoon(name);
   }
 
-  /** Called when a peer has reported what it has, or its changes were merged. */
+  /** Called when a peer has reported its progress, or its changes were merged. */
   onProgress(): void {
     if (!this.#isBehind) return;
     const { bootstrap, peers } = this.#context;
-    // A bootstrap brings everything, and has its own rules for requests and readiness.
+    // A bootstrap copies all data, and has its own rules for requests and readiness.
     const stores = bootstrap.isBootstrapped() ? peers.otherStores().map(([name]) => name) : [];
     for (const name of stores) this.#recordBacklog(peers.ofStore(name) as Peer);
     this.#isWaiting &&= stores.some((name) => this.#isExpectedSoon(name));
@@ -133,7 +143,7 @@ export class CatchUp {
     });
   }
 
-  /** The writes of a replaced or retired disk come by comparison, and this store may never get to claim them. */
+  /** The writes of a replaced or retired disk arrive through anti-entropy, and this store's claim may never cover them. */
   #lacks(id: StoreId, sequence: Sequence): boolean {
     const { peers, isRetired } = this.#context;
     const peer = peers.ofStore(storeNameOf(id));

@@ -2,20 +2,19 @@ import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts';
 
-/** An origin has reported that none of its writes above `from` and up to `to` concerns this store. */
+/** An origin store's report that none of its writes above `from` and up to `to` concerns this store. */
 interface DeferredClaim {
   readonly from: Sequence;
   readonly to: Sequence;
-  /** The monotonic time of the first such report that is not on disk. */
+  /** The monotonic time of the first such report that is not yet on disk. */
   readonly sinceMs: number;
 }
 
 /**
- * Holds the claims that cover no new row until the store's next commit. In a large cluster most writes concern only a few stores, and
- * syncing such a claim would make every write cost a sync on every disk.
- *
+ * Holds claims (replication watermarks) that cover no new row in memory until the store's next commit. In a large cluster most
+ * writes concern only a few stores, and syncing such claims would make every write cost a sync on every disk.
  * Invariants:
- * - A deferred claim is true of the data on disk, so this node's requests may rely on it. A crash loses nothing but the knowledge.
+ * - A deferred claim is true of the data on disk, so this node's requests may rely on it. A crash loses only the claim, and no data.
  * - Peers, backups and garbage collection see only `Store.positions`, which is durable.
  */
 export class DeferredClaims {
@@ -26,12 +25,12 @@ export class DeferredClaims {
     this.#store = store;
   }
 
-  /** How far this store has merged the changes of `origin`, including what is deferred. */
+  /** How far this store has merged the changes of `origin`, including any deferred claim. */
   positionOf(origin: StoreId): StreamPosition | undefined {
     return this.extend(origin, this.#store.positions.get(origin));
   }
 
-  /** Adds the deferred claim to a stored position, unless that position has been reset or has passed it. */
+  /** Adds the deferred claim to a stored position, unless that position has been reset or is already past the claim. */
   extend(origin: StoreId, stored: StreamPosition | undefined): StreamPosition | undefined {
     const deferred = this.#deferred.get(origin);
     if (!deferred || !isAtRest(stored) || stored.applied < deferred.from || stored.applied >= deferred.to)
@@ -49,13 +48,13 @@ export class DeferredClaims {
     return true;
   }
 
-  /** The origins with a deferred claim, each with the monotonic time since which it has waited. */
+  /** The origins with a deferred claim, each with the monotonic time since which the claim has been deferred. */
   waiting(): readonly (readonly [origin: StoreId, sinceMs: number])[] {
     this.forgetSaved();
     return [...this.#deferred].map(([origin, { sinceMs }]) => [origin, sinceMs]);
   }
 
-  /** Adds the deferred claims to a decision, so that they become durable with it. */
+  /** Adds the deferred claims to an update decision, so that they become durable with its commit. */
   addTo<Result>(decision: UpdateDecision<Result>, view: UpdateView): UpdateDecision<Result> {
     let positions: Map<StoreId, StreamPosition> | undefined;
     for (const origin of this.#deferred.keys()) {
@@ -66,7 +65,7 @@ export class DeferredClaims {
       positions.set(origin, known);
     }
     if (!positions) return decision;
-    // A decision may be an instance of a class, so its fields are named.
+    // A decision may be an instance of a class, so its fields are copied by name instead of spread.
     const { writes, notes, leadsToRemoval, workBytes, result } = decision;
     return { writes, positions, notes, leadsToRemoval, workBytes, result } as UpdateDecision<Result>;
   }
@@ -77,7 +76,7 @@ export class DeferredClaims {
   }
 }
 
-/** Whether the stream has reached the end of the origin's index. Otherwise rows that were merged may still wait for their claim. */
+/** Whether the stream has reached the end of the origin's index. Otherwise some merged rows may not be covered by a claim yet. */
 function isAtRest(position: StreamPosition | undefined): position is StreamPosition {
   return position?.isFilled === true && position.cursor === position.applied;
 }

@@ -1,5 +1,3 @@
-// Where the writes are that a store has missed, while it is behind (`CatchUp.isBehind`).
-
 import type { StoreName } from '@meridian/core/base/ids';
 import { quorumOf, type Replica } from '@meridian/core/cluster/placement/by-distance';
 import { FIRST_HELLO_MS } from '../../runtime/limits.ts';
@@ -9,8 +7,9 @@ import type { NodeContext } from '../context.ts';
 type Dependencies = Pick<NodeContext, 'catchUp' | 'peers' | 'self'>;
 
 /**
- * A majority of the region's replicas has each of its writes. If this store is the only one, the region's other stores have sent their
- * writes to other regions. These are asked only until the node is ready, because a ready node promises local latency.
+ * Returns the stores to query for a key's missed writes, and how many must respond. Each write of a region is on a majority of
+ * the region's replicas. If this store is the region's only replica, the region's other stores have sent their writes to other
+ * regions. Other regions are queried only until the node is ready, because a ready node promises local latency.
  */
 export function sourcesOf({ catchUp, peers, self }: Dependencies, replicas: readonly Replica[]) {
   const others = replicas.filter(({ store }) => store !== self.store);
@@ -21,7 +20,7 @@ export function sourcesOf({ catchUp, peers, self }: Dependencies, replicas: read
   return { stores: far, needed: far.length };
 }
 
-/** Gives a node that has just started a moment to meet `needed` of these stores. */
+/** Gives a node that has just started a short time to connect to `needed` of these stores. */
 export function untilConnected(
   { clock, lifecycle, peers }: Pick<NodeContext, 'clock' | 'lifecycle' | 'peers'>,
   stores: readonly StoreName[],

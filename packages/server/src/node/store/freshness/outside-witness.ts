@@ -2,9 +2,9 @@ import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 
 /**
- * Whether a store that cannot have been rolled back together with this one has greeted this node since its start. Any peer would not do,
- * because the stores of one machine return from a snapshot together, and would confirm each other's older disks. So it takes a store of
- * another region or zone, or else a majority of all stores.
+ * Whether this node has received a hello, since it started, from a store that cannot have been rolled back together with its own.
+ * Not every peer qualifies, because the stores of one machine are restored from a snapshot together, and would confirm each
+ * other's older disks. So this requires a store in another region or zone, or else a majority of all stores.
  */
 export function hasOutsideWitness({
   peers,

@@ -11,16 +11,16 @@ type Dependencies = Pick<NodeContext, 'peers' | 'clock' | 'sleeps' | 'catalog'>;
 type RowDependencies = Dependencies & Pick<NodeContext, 'bootstrap'>;
 
 /**
- * An upper bound on this store's replication lag: how long ago it was last known to hold everything that the namespace's other replicas
- * held. `null` if one of them has not reported yet. Without a namespace, all stores count.
+ * An upper bound on this store's replication lag: how long ago it was last known to hold everything that the namespace's other
+ * replicas held. `null` if one of those replicas has not reported yet. Without a namespace, all stores count.
  */
 export function stalenessMs(context: Dependencies, id?: NamespaceId): number | null {
   return stalenessMsIn(context, namespaceOf(context, id));
 }
 
 /**
- * Whether only the replicas of a key can have writes of it that this store lacks. That is not so while keys move between stores, nor in a
- * strong namespace, where the coordinator of a transaction also proposes keys that it does not hold.
+ * Whether only a key's replicas can have writes to it that this store lacks. False while keys move between stores, and in
+ * a strong namespace, where a transaction's coordinator also proposes keys that it does not hold.
  */
 export function isWrittenByReplicasOnly(
   { catalog, bootstrap }: Pick<NodeContext, 'catalog' | 'bootstrap'>,
@@ -30,14 +30,15 @@ export function isWrittenByReplicasOnly(
 }
 
 /**
- * How stale this store's row of a key is. In a strong namespace, `stalenessMs` counts a value once this node has heard that it was chosen, but the
- * value itself may come later, at worst by replication. So only a reader that checks its key for such a value may state that shorter time.
+ * The staleness of this store's row for a key. In a strong namespace, `stalenessMs` counts a value as soon as this
+ * node is notified that it was chosen, but the value itself may arrive later, at worst by replication. So only a
+ * reader that checks its key for such a value may report that lower bound on staleness.
  */
 export function rowStalenessMs(context: RowDependencies, key: RecordKey): number | null {
   return rowStalenessMsIn(context, namespaceOf(context, namespaceIdOf(key)), key);
 }
 
-/** Like `rowStalenessMs`, for a caller that has the key's namespace at hand. */
+/** Like `rowStalenessMs`, for a caller that already has the key's namespace. */
 export function rowStalenessMsIn(
   context: RowDependencies,
   namespace: Namespace | undefined,
@@ -68,7 +69,7 @@ function namespaceOf({ catalog }: Dependencies, id: NamespaceId | undefined): Na
   return namespace === 'dropped' ? undefined : namespace;
 }
 
-/** All that the staleness of a namespace depends on. */
+/** The properties of a namespace that its staleness depends on. */
 export type NamespaceKind = Pick<Namespace, 'mode' | 'placement' | 'movingFrom'>;
 
 /** Like `stalenessMs`, for namespaces that need not exist. With `writers`, only the writes of these stores count. */
@@ -89,17 +90,18 @@ export function stalenessMsIn(
     oldestMs = Math.min(oldestMs, ofRegisters ? registersFreshAtMs(nodes, latestMs) : latestMs);
   }
   const nowMs = clock.monotonicMs();
-  // The other nodes of this store have values chosen too, and its rows say so only later.
+  // The other nodes of this store also get values chosen, and the store's rows reflect that only later.
   const siblings = peers.sharingStore();
   if (ofRegisters && siblings.length > 0) oldestMs = Math.min(oldestMs, registersFreshAtMs(siblings, nowMs));
-  // A report is dated by the ping that preceded it, so one that was sent before a sleep stays old when it arrives.
+  // A report is timestamped by the ping that preceded it, so a report sent before a sleep still counts as old when it arrives.
   const sleptMs = sleeps.sleptSinceMs(oldestMs, nowMs);
   return oldestMs === Number.POSITIVE_INFINITY ? 0 : Math.max(0, Math.round(nowMs - oldestMs + sleptMs));
 }
 
 /**
- * Each node of a shared store sends the notices of its own proposals, so no node can vouch for another. But what a node that is out of reach
- * has had chosen arrives by replication within `UNFLAGGED_MS`. `latestMs` is the latest time for which any node of that store vouches.
+ * Each node of a shared store sends the notices for its own proposals, so no node can vouch for
+ * another. But values that an unreachable node got chosen arrive by replication within `UNFLAGGED_MS`.
+ * `latestMs` is the latest time for which any node of that store vouches.
  */
 function registersFreshAtMs(nodes: readonly Peer[], latestMs: number): number {
   let earliestMs = latestMs;

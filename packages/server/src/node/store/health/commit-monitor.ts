@@ -1,19 +1,27 @@
-/** The disk counts as stalled once updates have waited for so many ticks, and none has ended. A healthy sync takes milliseconds. */
+/**
+ * The disk counts as stalled once updates have been pending for this many ticks and none has finished. A healthy sync takes milliseconds.
+ */
 const STALLED_TICKS = 5;
-/** It has recovered after so many ticks in a row whose commits were quick. One write alone may just have joined a slow sync at its end. */
+/**
+ * The disk has recovered after this many consecutive ticks with fast commits. A single fast write may
+ * just have joined the end of a slow sync.
+ */
 const QUICK_TICKS = 2;
 const QUICK_MS = 750;
 
 /**
- * Measures the commits of this node's store, and notices a disk that stalls while its node still answers pings. For that it counts ticks
- * instead of time, so that a process that was paused does not blame its disk.
+ * Measures the commit latency of this node's store, and detects a disk that stalls while its node still responds to pings. Stall
+ * detection counts ticks instead of time, so that a pause of the process is not mistaken for a stalled disk.
  */
 export class CommitMonitor {
-  /** What a commit took in the last tick that had one. Each counts by its length, as it does for a write that arrives at any moment. */
+  /**
+   * The commit latency in the last tick that had a commit. Commits are weighted by their duration, which
+   * matches the latency of a write that arrives at a random moment.
+   */
   commitMs = 0;
   readonly #nowMs: () => number;
   #running = 0;
-  /** When an update last ended, or began while none was running. So the time in the queue does not count. */
+  /** When an update last finished, or started while none was running. Time spent queueing therefore does not count. */
   #movedAtMs = 0;
   #sumMs = 0;
   #squaresMs = 0;
@@ -33,7 +41,7 @@ export class CommitMonitor {
     if (this.#running++ === 0) this.#movedAtMs = this.#nowMs();
   }
 
-  /** An update without writes ends quickly on any disk, and so proves nothing. */
+  /** An update without writes finishes quickly on any disk, so it proves nothing. */
   onEnd(hasWritten: boolean): void {
     const ms = this.#nowMs() - this.#movedAtMs;
     this.#movedAtMs += ms;
@@ -44,13 +52,13 @@ export class CommitMonitor {
     this.#ticksWithoutEnd = 0;
   }
 
-  /** Forgets a stall that had another cause than slow commits. */
+  /** Clears a stall that was not caused by slow commits. */
   clearStall(): void {
     this.#ticksWithoutEnd = 0;
     this.#quickTicksLeft = 0;
   }
 
-  /** Returns whether this tick has shown anything about the disk. */
+  /** Returns whether this tick produced a measurement of the disk. */
   onTick(): boolean {
     const hasWritten = this.#hasWritten;
     const runningMs = this.#running > 0 ? this.#nowMs() - this.#movedAtMs : 0;

@@ -25,10 +25,13 @@ type Sources = Pick<
   readonly hasMetOthers: () => boolean;
 };
 
-/** If the store's bootstrap is still running this long after the start, the node reports that it is ready all the same. */
+/** If the store's bootstrap is still running this long after the start, the node reports that it is ready anyway. */
 const BOOTSTRAP_WAIT_MS_MAX = 5_000;
 
-/** Reads each fact from the part of the node that keeps it. `packages/core/src/cluster/node-status.ts` says what follows from them. */
+/**
+ * Implements `NodeFacts` by reading each fact from the component that owns it.
+ * `packages/core/src/cluster/node-status.ts` derives the node's status from these facts.
+ */
 export class LiveFacts implements NodeFacts {
   readonly #from: Sources;
   readonly #startedAtMs: number;
@@ -136,7 +139,7 @@ export class LiveFacts implements NodeFacts {
 
   get hasStandIn(): boolean {
     const { store, peers } = this.#from;
-    // A stall affects all nodes of a database. If each withdrew in favour of the others, none would be left.
+    // A stall affects all nodes of a database. If each node withdrew in favour of the others, none would be left.
     if (store.shared && this.store === 'stalled') return false;
     if (store.shared) return peers.sharingStore().some((peer) => peers.isLive(peer) && peer.isServing);
     const others = peers.otherStores();

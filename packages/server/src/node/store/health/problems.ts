@@ -23,8 +23,8 @@ export type ProblemSources = Pick<
 >;
 
 /**
- * Lists this node's problems for operators, one phrase for each. Peers receive the list and show it in their status too. So it contains
- * no paths and no values: anyone who may read the status of any node can read it.
+ * Lists this node's problems for operators, one phrase each. Peers receive the list and show it in their status too. It
+ * therefore contains no paths and no values: anyone who may read the status of any node can read it.
  */
 export function problemsOf(context: ProblemSources): readonly string[] {
   const { status, peers, clusterClock, metrics, adapterProblems } = context;
@@ -60,10 +60,10 @@ function reasonOf(state: AbnormalState, context: ProblemSources): string {
   return rejection ?? reasonFor(state, named(namesIn(state, context)));
 }
 
-/** An incomplete store reports that itself, unless it has not heard of it yet, or runs 0.9.0 or earlier. */
+/** Lists the incomplete peers that do not report that state themselves: they have not been notified yet, or run 0.9.0 or earlier. */
 function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly string[] {
   if (incompleteStores.ids().length === 0) return [];
-  // A loss hides the state `incomplete`, and this store may not have the rows either.
+  // The state `majority-lost` hides the state `incomplete`, and in that case this store may not have the rows either.
   const mayKnow = (state: string | undefined): boolean => state === 'incomplete' || state === 'majority-lost';
   return peers.otherStores().flatMap(([name]) => {
     const peer = peers.ofStore(name);
@@ -77,7 +77,7 @@ function linkProblems({ links, peers }: ProblemSources): readonly string[] {
   return failing.map(({ node }) => `large data does not cross its link to ${node}: check the MTU and packet loss`);
 }
 
-/** Formats a duration in the largest unit (s, min or h) of which it has at least two. */
+/** Formats a duration in the largest unit (s, min or h) that gives a value of at least two. */
 function durationText(ms: number): string {
   const seconds = Math.round(Math.abs(ms) / 1_000);
   if (seconds < 120) return `${seconds} s`;

@@ -1,4 +1,5 @@
-// Checks and waits for requests. Whether a node may read, write, vote or be ready is decided in `packages/core/src/cluster/node-status.ts`.
+// Readiness checks and waits that requests use. `packages/core/src/cluster/node-status.ts` decides
+// whether a node may read, write, vote or be ready.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import type { StoreName } from '@meridian/core/base/ids';
@@ -7,14 +8,15 @@ import { notInLayout, storeTooSlow } from '../../runtime/errors.ts';
 import { within } from '../../runtime/timing.ts';
 import type { NodeContext } from '../context.ts';
 
-/** Whether this store is being bootstrapped onto an empty disk, or after damage. Other bootstraps keep what the store had. */
+/** Whether this store is being bootstrapped onto an empty disk, or after corruption. Other bootstraps keep the store's existing data. */
 export function lacksFormerData({ bootstrap, lostKeys }: Pick<NodeContext, 'bootstrap' | 'lostKeys'>): boolean {
   if (bootstrap.isBootstrapped()) return false;
   return bootstrap.isNeverBootstrapped || (lostKeys.salvage?.stage ?? 'filled') !== 'filled';
 }
 
 /**
- * Asserts that the node may still read, before the answer to a request that has waited. New requests pass `access/status-guard.ts`.
+ * Asserts that the node may still read, before it responds to a request that has waited. New requests
+ * are checked by `access/status-guard.ts`.
  * @throws REPLICA_UNAVAILABLE
  */
 export function ensureMayRead({ status }: Pick<NodeContext, 'status'>): void {
@@ -22,9 +24,9 @@ export function ensureMayRead({ status }: Pick<NodeContext, 'status'>): void {
 }
 
 /**
- * Whether a replica would probably answer. Another store needs a live node, and this store must have finished its bootstrap. A shared
- * store's database must answer too, unless only one replica is `required`. Then no other could stand in, so the request has to wait for
- * that database.
+ * Whether a replica would probably respond. Another store needs a live node, and this store must have finished its
+ * bootstrap. A shared store's database must be responding too, unless only one replica is `required`. In that case
+ * no other replica could substitute, so the request has to wait for that database.
  */
 export function isReachable(
   { self, bootstrap, status, peers }: Pick<NodeContext, 'self' | 'bootstrap' | 'status' | 'peers'>,
@@ -36,8 +38,8 @@ export function isReachable(
 }
 
 /**
- * Waits until this store is known not to have lost writes, so that it may write. It checks in a loop, because writes can be blocked again
- * meanwhile.
+ * Waits until this store is known not to have lost writes, so that it may write. Checks in a loop,
+ * because writes can be blocked again meanwhile.
  * @throws the error from `late` if the deadline passes first, STORE_FULL, SHUTTING_DOWN
  */
 export async function untilWritable(
@@ -48,7 +50,9 @@ export async function untilWritable(
   for (let held = askToWrite(); held; held = askToWrite()) await deadline.race(held, late);
 }
 
-/** Like `untilWritable`, for reads and votes. To them a full disk only means that this store does not count, so they fail with `late`. */
+/**
+ * Like `untilWritable`, for reads and votes. For these, a full disk only means that this store does not count, so they fail with `late`.
+ */
 export function untilReady(
   context: Pick<NodeContext, 'askToWrite'>,
   deadline: Deadline,

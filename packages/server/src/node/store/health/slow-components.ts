@@ -1,3 +1,5 @@
+// Grades this node's disk and links, reports the grades to peers, and lists the components that are slow.
+
 import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
 import { WELL } from '../../cluster/grade.ts';
@@ -7,16 +9,16 @@ import type { NodeContext } from '../context.ts';
 
 type Dependencies = Pick<NodeContext, 'localStore' | 'peers'>;
 
-/** Pings leave out commits that are quicker than this. */
+/** Pings omit commit latencies below this threshold. */
 const REPORTED_FROM_MS = 5;
 
-/** Grades this node's disk and links. It is called with each tick, before the pings are sent. */
+/** Grades this node's disk and links. Called on every tick, before the pings are sent. */
 export function gradeComponents(
   context: Dependencies & Pick<NodeContext, 'clock' | 'links' | 'log' | 'self' | 'status'>,
 ): void {
   const { clock, links, localStore, log, peers } = context;
   const [all, before] = [[...peers.all()], peers.own.grade];
-  // A database that was down or asleep is used again as soon as it answers.
+  // A database that was down or asleep is used again as soon as it responds.
   if (!context.status.isStoreReachable) localStore.commits.clearStall();
   const commitMs = localStore.commits.onTick() ? localStore.commits.commitMs : undefined;
   for (const peer of all) {
@@ -46,7 +48,7 @@ export function gradeComponents(
     );
 }
 
-/** What a ping tells this peer of the grades. */
+/** The grades to send to this peer in a ping. */
 export function gradesFor({ localStore, peers: { own } }: Dependencies, { link }: Peer): Extras {
   const commitMs = Math.round(localStore.commits.commitMs);
   const isWell = commitMs < REPORTED_FROM_MS && own.grade === WELL && link.grading.grade === WELL;
@@ -58,17 +60,20 @@ export function gradesFor({ localStore, peers: { own } }: Dependencies, { link }
   return isWell ? toAll : [...toAll, [EXTRA.grades, grades]];
 }
 
-/** The parts of this node that have been slow for a while. A link is left out if one of its ends has that trouble with most of its links. */
+/**
+ * The components of this node that have been slow for a while. A link is omitted if one of its two
+ * nodes has that problem on most of its links.
+ */
 export function slowComponents({ peers }: Pick<Dependencies, 'peers'>): {
   disk: boolean;
   node: boolean;
   links: readonly NodeName[];
 } {
   const { disk, links, processor } = peers.own;
-  // A starved process also sees its commits end late.
+  // A CPU-starved process also sees its commits finish late.
   if (links !== WELL && processor.isLasting) return { disk: false, node: true, links: [] };
   const [only] = peers.count === 1 ? peers.all() : [];
-  // Two nodes cannot tell which of them is to blame.
+  // With only two nodes, it is impossible to determine which one is slow.
   if (only) return { disk: disk.isLasting, node: false, links: only.link.grading.isLasting ? [only.node] : [] };
   const isNamed = (peer: Peer): boolean =>
     peer.link.grading.isLasting && peer.reportedGrades.links === WELL && peers.isLive(peer);

@@ -4,14 +4,14 @@ import type { NodeContext } from '../context.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'localStore' | 'log' | 'peers' | 'status' | 'store'>;
 
-/** The pause after a test write that has failed. It does not grow, so that the store recovers soon, and without waiting for a client. */
+/** The delay after a failed test write. There is no backoff, so that the store recovers soon, without waiting for a client write. */
 const TRY_AGAIN_MS = 1_500;
 
-/** Notices when this node's store stops taking writes, and says so in the log. It probes a store that fails or is slow until it is well. */
+/** Detects and logs when this node's store stops accepting writes. Probes a failing or slow store with test writes until it is healthy. */
 export class WriteProbe {
   readonly job: Job;
   readonly #context: Dependencies;
-  /** When the store was first seen to take no writes. */
+  /** When the store was first seen to accept no writes. */
   #brokenAtMs: number | undefined;
 
   constructor(context: Dependencies) {
@@ -26,10 +26,10 @@ export class WriteProbe {
   }
 
   #isDue(): boolean {
-    // Other programs can fill the disk of an idle node. The test write decides, because the store may be able to make room.
+    // Other programs can fill the disk of an idle node. The test write decides, because the store may be able to free space.
     if (this.#context.store.isShortOfRoom?.()) return true;
     const { peers, status } = this.#context;
-    // The adapter of a database checks by itself whether it answers again.
+    // An unreachable database is not probed here, because its adapter checks whether it responds again.
     return (
       status.isStoreReachable && (!status.isStoreWorking || peers.own.isCommitLate || peers.own.disk.grade !== WELL)
     );

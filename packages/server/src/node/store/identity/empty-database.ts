@@ -7,14 +7,14 @@ import type { NodeContext } from '../context.ts';
 type Dependencies = Pick<NodeContext, 'bootstrap' | 'clock' | 'lifecycle' | 'peers' | 'store'>;
 
 const POLL_MS = 50;
-/** How long to wait for a node that does not connect. It delays the first node of each new store. */
+/** How long to wait for a node that does not connect. This wait delays the first node of each new store. */
 const CONNECT_MS = 2_000;
-/** Enough for a running node to notice that its database is gone, and to say so in a ping. */
+/** Long enough for a running node to notice that its database is gone, and to report that in a ping. */
 const NOTICE_MS = 6_000;
 
 /**
- * Fails the start on an empty database while another node of the store reaches a different one. Call it before the first greeting, from
- * which other stores would conclude that this store's data is lost.
+ * Fails startup on an empty database while another node of the store reaches a different database. Call this before
+ * the first hello, from which other stores would conclude that this store's data is lost.
  * @throws StoreOpenError
  */
 export async function rejectEmptyDatabase(
@@ -25,7 +25,7 @@ export async function rejectEmptyDatabase(
   const isUnused = (): boolean => store.sequence === NO_SEQUENCE && bootstrap.isNeverBootstrapped;
   if (nodes.length === 0 || !isUnused()) return;
   await gate.listen();
-  // Counts looks instead of time, because reports wait unread while this process is paused.
+  // Counts polls instead of elapsed time, because reports stay unread while this process is paused.
   for (let waitedMs = 0; isUnused() && !lifecycle.isStopping; waitedMs += POLL_MS) {
     const elsewhere = nodes.find((node) => {
       const report = gate.earlyReports.get(node);

@@ -27,7 +27,7 @@ type Dependencies = Pick<
   | 'store'
 >;
 
-/** The delay before a retry, after the disk failed to store a new id or the database did not answer. */
+/** The delay before a retry, after the disk failed to store a new id or the database did not respond. */
 const RENEW_AGAIN_MS = 500;
 /**
  * How often the store records which file it runs on, so that it can later recognize a copy of that file. 120 ticks are one minute. A failed
@@ -44,7 +44,7 @@ interface Renewal {
 }
 
 export interface IdentityEvents {
-  /** Sends a peer the handshake with this store's id and replication progress. */
+  /** Sends a peer a hello with this store's id and replication progress. */
   sendHello(peer: Peer): void;
   /** Subscribes to every peer's replication stream again, because this store has a new id or is being bootstrapped. */
   followAllAgain(): void;
@@ -52,10 +52,10 @@ export interface IdentityEvents {
 
 /**
  * Decides whether this store may keep its id after a start.
- *
- * A write is named by (store id, sequence), and no such name may be used twice. A store whose disk is older than what its peers have seen
- * would reuse the sequences of lost writes, and the peers would drop the new writes as duplicates. So such a store takes a new id before
- * its next write, and is bootstrapped from its peers again. `WriteGate` holds all writes back until this is decided.
+ * A write is identified by (store id, sequence), and no such pair may be used twice. A store whose disk is
+ * older than what its peers have seen would reuse the sequences of lost writes, and the peers would drop the
+ * new writes as duplicates. So such a store takes a new id before its next write, and is bootstrapped from its
+ * peers again. `WriteGate` blocks all writes until this is decided.
  */
 export class StoreIdentity {
   readonly #context: Dependencies;
@@ -120,7 +120,10 @@ export class StoreIdentity {
     if (this.#gate.isHeld && this.#gate.isReady && this.#isWaitFutile) this.#renewAsPrecaution();
   }
 
-  /** Nodes of one database greet each other only once they are verified. If they start together, only another store can do that. */
+  /**
+   * Whether the wait for peers cannot succeed. Nodes that share a database send each other a hello only once
+   * they are verified. If they start together, only another store can verify them.
+   */
   get #isWaitFutile(): boolean {
     const { peers, catalog, clock } = this.#context;
     const isSilent = ({ isUp, upAtMs }: Peer): boolean => isUp && clock.monotonicMs() - upAtMs >= FIRST_HELLO_MS;
@@ -128,7 +131,7 @@ export class StoreIdentity {
     return peers.otherStores().every(([name]) => catalog.layout.isRetiredAndAway(name));
   }
 
-  /** Whether this node has exchanged handshakes with all peers, or has waited for them long enough. */
+  /** Whether this node has exchanged hellos with all peers, or has waited for them long enough. */
   get hasMetOthers(): boolean {
     const { peers, clock } = this.#context;
     const isOver = clock.monotonicMs() - this.#waitingSinceMs >= this.#helloTimeoutMs;
@@ -153,9 +156,9 @@ export class StoreIdentity {
     });
   }
 
-  /** Called on the first handshake with a peer. `isFirst` is true if no other peer has been met before. */
+  /** Called on the first hello from a peer. `isFirst` is true if no other peer has sent a hello before. */
   onMet(isFirst: boolean): void {
-    // Restart the wait at the first handshake: the network may have been down until now, and the other peers need time to connect too.
+    // Restart the wait at the first hello: the network may have been down until now, and the other peers need time to connect too.
     if (isFirst && this.#mustAskAll && this.#gate.isHeld && !this.#mustRenew) this.#waitForPeers();
     if (this.hasMetOthers) this.#stopWaiting();
   }
@@ -168,8 +171,8 @@ export class StoreIdentity {
     if (!this.#mustAskAll || peers.hasHelloFromAllStores) this.#openIfCurrent();
     else if (this.#mayBeCopy) this.#renewCopy();
     else if (leftMs > 0) this.#stopWaitingIn(leftMs);
-    // A store has not answered, so take a new id as a precaution. Skip the bootstrap, because probably nothing was lost, and quorums may
-    // need this store while the other is away.
+    // A store has not responded, so take a new id as a precaution. Skip the bootstrap, because probably
+    // nothing was lost, and quorums may need this store while the other is down.
     else this.#renewAsPrecaution();
   }
 
@@ -180,10 +183,11 @@ export class StoreIdentity {
   }
 
   /**
-   * Whether this store must hear from every other store before it may keep its id. If its disk is an old copy, a single absent store may be
-   * the only one that saw the lost writes. So all must be asked in two cases:
+   * Whether this store needs a report from every other store before it may keep its id. If its disk is an old copy, a single
+   * absent store may be the only one that saw the lost writes. So all stores must be asked in two cases:
    * - The store's files are not those on which it last ran.
-   * - Copies cannot be detected, as in a shared database or on a file system without creation times, and no other node uses the store yet.
+   * - Copies cannot be detected, as in a shared database or on a file system without creation times, and
+   * no other node uses the store yet.
    */
   get #mustAskAll(): boolean {
     const { store, peers } = this.#context;
@@ -192,8 +196,9 @@ export class StoreIdentity {
   }
 
   /**
-   * Unblocks writes, unless peers have seen writes that this store has lost. A shared store first rereads its sequence from the database,
-   * because this node's copy of it may be outdated. Writes stay blocked meanwhile, because they could reuse the sequences of lost writes.
+   * Unblocks writes, unless peers have seen writes that this store has lost. A shared store first rereads
+   * its sequence from the database, because this node's cached sequence may be stale. Writes stay blocked
+   * meanwhile, because they could reuse the sequences of lost writes.
    */
   #openIfCurrent(): void {
     const { store, peers } = this.#context;
@@ -230,8 +235,8 @@ export class StoreIdentity {
   }
 
   /**
-   * Keeps the store's sequence from its start on disk until the check for lost writes is over, and then deletes it. The next start needs it
-   * if this run ends before the check. Each tick calls this again, in case the write failed.
+   * Keeps the store's startup sequence on disk until the check for lost writes is over, and then deletes it. The next start
+   * needs it if this run ends before the check. Every tick calls this again, in case the write failed.
    */
   #recordHeldAtStart(): void {
     const { store, log } = this.#context;
@@ -241,8 +246,9 @@ export class StoreIdentity {
   }
 
   /**
-   * Records which file the store runs on, so that a copy of it can be recognized later. This waits until the store is known to be up to
-   * date. A node without peers records nothing, because it may be a trial run on a copy, which would then pass for the original.
+   * Records which file the store runs on, so that a copy of it can be recognized later. Does nothing
+   * until the store is known to be up to date. A node without peers records nothing, because it may be a
+   * trial run on a copy, which would then be mistaken for the original.
    */
   #recordFile(): void {
     const { store, peers, log } = this.#context;
@@ -273,7 +279,10 @@ export class StoreIdentity {
     else this.#afterRefresh(() => this.#bootstrapAgainIfLacking(peer));
   }
 
-  /** Calls `then` with current state. A shared store is first reread from its database, which another node may have changed. */
+  /**
+   * Calls `then` once the store's state is current. A shared store is first reread from its database,
+   * which another node may have changed.
+   */
   #afterRefresh(then: () => void): void {
     const { shared } = this.#context.store;
     // A failure can be ignored: nothing is written while the database is down, and the next ping repeats the check.
@@ -282,9 +291,9 @@ export class StoreIdentity {
   }
 
   /**
-   * Whether the peer has seen more writes of an earlier id of this store than the store holds. A retired peer does not count until it is
-   * back in the layout. It cannot be read before that, and the majority that takes it back may need this store, so this store must not
-   * begin a bootstrap for its sake.
+   * Whether the peer has seen more writes of an earlier id of this store than the store holds. A retired peer does
+   * not count until it is back in the layout. It cannot be read before then, and the majority that readmits it may
+   * need this store, so this store must not start a bootstrap because of that peer.
    */
   #lacksWritesSeenBy(peer: Peer): boolean {
     const { self, store, appliedSequences, peers } = this.#context;
@@ -334,9 +343,9 @@ export class StoreIdentity {
   }
 
   /**
-   * Takes a new id and bootstraps the store again, because the store was retired while it was away. The other stores may have removed
-   * tombstones that this store never saw, so neither its data nor its replication positions can be trusted. `note` is called once the store
-   * has the new id.
+   * Takes a new id and bootstraps the store again, because the store was retired while it was offline. The other
+   * stores may have removed tombstones that this store never saw, so neither its data nor its replication
+   * positions can be trusted. `onRenewed` is called once the store has the new id.
    */
   renewRetired(onRenewed: () => Promise<void>): void {
     if (this.#isRenewing) return;
@@ -350,7 +359,7 @@ export class StoreIdentity {
   /**
    * Takes a new id and bootstraps the store again, because the store rejoins after it left the layout. When it left, it handed all its data
    * to other stores, even its own writes. So its claim to the writes of its old id is reset to 0. Otherwise it would drop them as
-   * superseded when the peers send them back. `note` is called once the store has the new id.
+   * superseded when the peers send them back. `onRenewed` is called once the store has the new id.
    */
   renewRejoined(onRenewed: () => Promise<void>): void {
     if (this.#isRenewing) return;
@@ -370,15 +379,15 @@ export class StoreIdentity {
   }
 
   /**
-   * Takes a new id as a precaution, because a peer that could prove lost writes has not answered. A new id only costs an entry in version
-   * vectors, while a reused sequence loses a write.
+   * Takes a new id as a precaution, because a peer that could prove lost writes has not responded. A new id
+   * only costs an entry in version vectors, while a reused sequence loses a write.
    */
   #renewAsPrecaution(): void {
     if (this.#isRenewing) return;
     const warning = 'not all peers could confirm that it is up to date';
     this.#renew(warning, undefined, (wasFull) => {
       const { bootstrap, peers } = this.#context;
-      // Every other reason for a new id begins a bootstrap.
+      // Every other reason for a new id starts a bootstrap.
       const isOnlyPrecaution = bootstrap.isBootstrapped();
       if (wasFull && isOnlyPrecaution && peers.hasAnyHello && peers.hasHelloFromAllStores) this.#dropPrecaution();
       else this.#renewAsPrecaution();
@@ -386,20 +395,20 @@ export class StoreIdentity {
   }
 
   /**
-   * Goes by the word of the peers after all, since they have answered while the disk had no room for a new id. Otherwise the store could
-   * not even remove dead keys to make that room.
+   * Abandons the precautionary new id and relies on the peers' reports, because they have responded while the disk had no
+   * space for a new id. Otherwise the store could not even garbage-collect dead keys to free that space.
    */
   #dropPrecaution(): void {
     if (this.#isRenewing) return;
     this.#mustRenew = false;
-    // What they said during an attempt was ignored.
+    // Reports that arrived during an attempt to store the new id were ignored, so check them now.
     for (const peer of this.#context.peers.all()) if (peer.storeId && !peer.isFenced) this.compareWith(peer);
     this.#stopWaiting();
   }
 
   /**
-   * Takes a new id and bootstraps the store again, because its files may be an older copy, and a store that did not answer may have seen
-   * writes that the copy lacks.
+   * Takes a new id and bootstraps the store again, because its files may be an older copy, and a store
+   * that did not respond may have seen writes that the copy lacks.
    */
   #renewCopy(): void {
     if (this.#isRenewing || !this.#gate.isHeld) return;
@@ -418,7 +427,7 @@ export class StoreIdentity {
     { seen, onRenewed, ...cause }: Renewal = {},
   ): void {
     const { store, log, losses } = this.#context;
-    // Under a new id, the peers would let a lost disk in again.
+    // Under a new id, the peers would readmit a disk that was fenced as lost.
     if (losses.isOwnDiskFenced) return;
     this.#isRenewing = true;
     this.#mustRenew = true;
@@ -444,7 +453,7 @@ export class StoreIdentity {
           'failed to save a new id for this store; check its disk or database',
         );
         if (this.#isStopped) return;
-        // Another failure may pass within a write's timeout, but a full disk needs an operator.
+        // Other failures may clear within a write's timeout, but a full disk needs an operator.
         const isFull = error instanceof StoreFullError;
         if (isFull) {
           this.#context.localStore.recordFailure(error);
@@ -457,8 +466,8 @@ export class StoreIdentity {
   }
 
   /**
-   * Records that a bootstrap has begun, and only then takes the new id. In the other order, a crash between the two steps would leave a
-   * store that believes it has all its data.
+   * Records that a bootstrap has started, and only then takes the new id. In the other order, a crash
+   * between the two steps would leave a store that appears to have all its data.
    */
   async #bootstrapUnderNewId(why: string, { rollback, currentUpTo }: Renewal): Promise<void> {
     const { peers, bootstrap } = this.#context;
@@ -475,7 +484,7 @@ export class StoreIdentity {
     // Start both calls together, so that one commit stores the new id and lowers this store's claim to the writes of its old id.
     await Promise.all([store.renewId(), heldTo === undefined ? undefined : this.#lowerClaim(id, heldTo)]);
     this.#surelyHeldTo = undefined;
-    // Only a bootstrap brings lost rows back.
+    // Only a bootstrap restores lost rows, so without one the new id is incomplete too.
     const { bootstrap, incompleteStores } = this.#context;
     if (incompleteStores.has(id) && bootstrap.isBootstrapped()) await incompleteStores.add([store.id]);
     for (const peer of peers.all()) if (peer.isUp) this.#events.sendHello(peer);

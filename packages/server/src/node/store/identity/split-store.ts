@@ -15,11 +15,14 @@ interface Dependencies {
 /** After a store has taken a new id, each of its nodes learns that id within this time, or reports that its database is unreachable. */
 const AGREE_MS = 4_000;
 
-/** Detects that running nodes of one store use different databases, which `rejectEmptyDatabase` misses if they start apart. */
+/**
+ * Detects that running nodes of one store use different databases. `rejectEmptyDatabase` misses this
+ * if the nodes cannot reach each other at startup.
+ */
 export class SplitStore {
   /** Whether this node is the one that must stop serving, because it started on an empty database that the other node never used. */
   isOnEmptySide = false;
-  /** A phrase for operators. */
+  /** A description of the problem for operators. */
   problem: string | undefined;
   readonly #context: Dependencies;
   readonly #beganEmpty: boolean;

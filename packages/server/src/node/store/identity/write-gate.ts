@@ -12,8 +12,8 @@ export class WriteGate {
   #isForRefill = false;
 
   /**
-   * Returns the promise that a write must await, or `undefined` while the gate is open. The promise rejects if the node stops first or its
-   * disk has no room for a new id, and nothing may be written then.
+   * Returns the promise that a write must await, or `undefined` while the gate is open. The promise rejects if the
+   * node stops first or its disk has no space for a new id, and nothing may be written then.
    */
   readonly wait = (): Promise<void> | undefined => {
     const held = this.#held;
@@ -26,8 +26,8 @@ export class WriteGate {
   };
 
   /**
-   * Whether a write could proceed without waiting for peers. That is so if the gate is open, or if the first write will make the store take
-   * a new id, which opens the gate.
+   * Whether a write could proceed without waiting for peers. True if the gate is open, or if the first
+   * write will make the store take a new id, which opens the gate.
    */
   get isReady(): boolean {
     return this.#held === undefined || this.#onFirstWait !== undefined;
@@ -37,7 +37,7 @@ export class WriteGate {
     return this.#held !== undefined;
   }
 
-  /** Whether the gate was open until a refill began, and the first attempt to save the new id is still running. */
+  /** Whether the gate was open until a refill started, and the first attempt to save the new id is still running. */
   get isHeldForRefill(): boolean {
     return this.isHeld && this.#isForRefill;
   }
@@ -60,7 +60,7 @@ export class WriteGate {
     this.#onFirstWait = undefined;
   }
 
-  /** Fails the writes that wait now. The gate stays closed, and later writes wait again. */
+  /** Fails the writes that are currently waiting. The gate stays closed, and later writes wait again. */
   failWaiting(error: Error): void {
     if (this.#held === undefined || this.#isRejected) return;
     this.#held.reject(error);
@@ -91,7 +91,7 @@ export class WriteGate {
 
 function newHold(): PromiseWithResolvers<void> {
   const hold = Promise.withResolvers<void>();
-  // Without a handler, refusing a gate at which no write waits would cause an unhandled rejection.
+  // Without a handler, rejecting the promise while no write is waiting would cause an unhandled rejection.
   hold.promise.catch(() => undefined);
   return hold;
 }

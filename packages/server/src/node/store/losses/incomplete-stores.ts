@@ -2,14 +2,13 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { INCOMPLETE_IDS_MAX } from '@meridian/core/protocol/extra-fields';
 import type { Store } from '../../../ports/store.ts';
 
-/** The ids, oldest first, separated by spaces. */
+/** The metadata entry with the ids, oldest first, separated by spaces. */
 const INCOMPLETE_STORES_ENTRY = 'incomplete-stores';
 
 /**
- * The store ids that are known to lack rows which their claims cover, as after a partial restore of a database. If such a store has no
- * record of a key, that proves no delete. Pings spread the ids, and each store keeps them on its disk.
- *
- * A refill gives the store a new id. The old one stays listed, because backups still contain its copies.
+ * The ids of stores that are known to lack rows that their claims (replication watermarks) cover, as after a partial restore of a
+ * database. A missing record in such a store does not prove a delete. Pings spread the ids, and each store keeps them on disk.
+ * A refill gives the store a new id. The old id stays listed, because backups still contain copies of that store.
  */
 export class IncompleteStores {
   readonly #store: Store;
@@ -20,7 +19,7 @@ export class IncompleteStores {
     this.#store = store;
   }
 
-  /** The note is read each time, because another node of a shared store may have written it. */
+  /** The metadata entry is read each time, because another node of a shared store may have written it. */
   ids(): readonly StoreId[] {
     const entry = this.#store.metadataEntry(INCOMPLETE_STORES_ENTRY);
     if (entry !== this.#entry) this.#ids = union(idsIn(entry), this.#ids);

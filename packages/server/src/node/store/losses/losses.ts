@@ -9,7 +9,7 @@ import type { Store } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 
 const LOSSES_ENTRY = 'losses';
-/** So many pings name all losses after one has changed. */
+/** After a loss has changed, this many pings list all losses. */
 const ANNOUNCEMENT_PINGS = 10;
 
 interface Dependencies {
@@ -21,17 +21,18 @@ interface Dependencies {
 }
 
 /**
- * The losses of a majority that this node knows of. Pings spread them, and each store keeps them on its disk.
- *
- * Invariant: a store that came back empty or older has the loss on its disk before it votes, and votes on no lost key until the loss is accepted.
- * Every majority of such a key includes one of these stores, so it does not matter how late the other nodes hear of it.
+ * The majority losses that this node knows of: cases where a majority of some keys' replicas lost
+ * their data. Pings spread the losses, and each store keeps them on disk.
+ * Invariant: a store that came back empty or rolled back has the loss on disk before it votes, and votes
+ * on no lost key until the loss is accepted. Every majority for such a key includes one of these stores,
+ * so it does not matter how late the other nodes learn of the loss.
  */
 export class Losses {
   readonly #dependencies: Dependencies;
   #known: readonly Loss[] = [];
   #entry: string | undefined;
   #open: readonly Loss[] = [];
-  /** What `#open` was computed from. Every strong request needs it. */
+  /** The inputs from which `#open` was computed. `#open` is cached because every strong request needs it. */
   #openFor: { readonly known: readonly Loss[]; readonly definitions: number } | undefined;
   #sent = { known: this.#known, pings: 0 };
 
@@ -39,7 +40,10 @@ export class Losses {
     this.#dependencies = dependencies;
   }
 
-  /** Includes the accepted ones. The note is read each time, because another node of a shared store may have written it. */
+  /**
+   * All known losses, including accepted ones. The metadata entry is read each time, because another
+   * node of a shared store may have written it.
+   */
   get known(): readonly Loss[] {
     const entry = this.#dependencies.store.metadataEntry(LOSSES_ENTRY);
     if (entry !== this.#entry) this.#known = withLosses(this.#known, lossesIn(entry));
@@ -47,7 +51,7 @@ export class Losses {
     return this.#known;
   }
 
-  /** The losses that wait for an operator, each with only the namespaces in which it does. */
+  /** The losses that an operator has yet to accept, each with only the namespaces in which it is not accepted. */
   get open(): readonly Loss[] {
     const { known } = this;
     if (known.length === 0) return known;
@@ -61,7 +65,7 @@ export class Losses {
     return this.#open;
   }
 
-  /** What the next pings tell: the open losses, and for a while the accepted ones too. Call it once in each tick. */
+  /** The losses to send in the next pings: the open ones, and for a while the accepted ones too. Call this once per tick. */
   lossesToSend(): readonly Loss[] {
     const { known } = this;
     if (this.#sent.known !== known) this.#sent = { known, pings: 0 };
@@ -79,7 +83,7 @@ export class Losses {
     return this.#dependencies.catalog.layout.epoch || this.#dependencies.layoutFingerprint;
   }
 
-  /** Whether this id belongs to a disk whose loss has been accepted. */
+  /** Whether this id is fenced, because it belongs to a disk whose loss has been accepted. */
   isStoreFenced(id: StoreId | undefined): boolean {
     return id !== undefined && this.known.some(({ shutOut: fenced }) => fenced?.includes(id));
   }
@@ -88,7 +92,10 @@ export class Losses {
     return this.known.length > 0 && this.isStoreFenced(this.#dependencies.store.id);
   }
 
-  /** The loss for which a register is refused. Definitions never are, because accepting a loss changes them. */
+  /**
+   * The open loss, if any, because of which requests for this register are rejected. Definitions are
+   * never rejected, because accepting a loss changes them.
+   */
   of(key: RecordKey): Loss | undefined {
     const { open } = this;
     if (open.length === 0) return undefined;
@@ -112,7 +119,7 @@ export class Losses {
     if (loss) throw notAccepted(loss);
   }
 
-  /** Records a loss that this node has found. It is durable when the promise resolves. */
+  /** Records a loss that this node has detected. It is durable when the promise resolves. */
   add(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback = false): Promise<void> {
     this.#dependencies.log.error(
       { event: 'loss.detected', stores, namespaces },
@@ -121,17 +128,17 @@ export class Losses {
     return this.learn([this.describe(stores, namespaces, isRollback)]);
   }
 
-  /** A loss as of now. This does not record it. */
+  /** Builds a `Loss` for the current time, without recording it. */
   describe(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback: boolean): Loss {
-    // The clock covers a base that was chosen, but that no surviving store knows to be chosen yet.
+    // The clock covers a version base that was chosen, but that no surviving store knows to be chosen yet.
     const bases = namespaces.map((id) => this.#acceptedBelow(id)).filter(Number.isFinite);
     const highest = Math.max(versionByClock(this.#dependencies.clusterClock.wallMs()), ...bases);
-    // Pings name a rollback by its mark, so that must differ from the mark of empty disks that are found at the same time.
+    // Pings identify a rollback by its mark, so the mark must differ from that of empty disks detected at the same time.
     const mark = isRollback ? highest + 1 : highest;
     return { stores: stores.toSorted(), namespaces, mark, placedBy: this.#placedBy, isRollback };
   }
 
-  /** The losses take effect at once, and are durable when the promise resolves. */
+  /** The losses take effect immediately, and are durable when the promise resolves. */
   learn(losses: readonly Loss[]): Promise<void> {
     this.#known = withLosses(this.known, losses);
     return this.save();
@@ -148,7 +155,7 @@ export class Losses {
   }
 }
 
-/** Like `Losses.isOwnDiskShutOut`, for a store that no node uses yet. */
+/** Like `Losses.isOwnDiskFenced`, for a store that no node uses yet. */
 export function isFenced(store: Store): boolean {
   return lossesIn(store.metadataEntry(LOSSES_ENTRY)).some(({ shutOut: fenced }) => fenced?.includes(store.id));
 }

@@ -14,10 +14,10 @@ interface Dependencies {
 }
 
 /**
- * Tracks the key ranges that a store may have lost when it was salvaged from damaged files.
- *
- * Invariant: the store never reports such a key as absent, and never shows what may be an older value of it. Most keys come back when the
- * store is bootstrapped from other replicas. Keys without another replica stay unavailable until the operator accepts their loss.
+ * Tracks the key ranges that a store may have lost when it was salvaged from corrupt files.
+ * Invariant: the store never reports such a key as absent, and never returns a possibly older value for
+ * it. Most keys are restored when the store is bootstrapped from other replicas. Keys without another
+ * replica stay unavailable until the operator accepts their loss.
  */
 export class LostKeys {
   readonly #dependencies: Dependencies;
@@ -28,7 +28,10 @@ export class LostKeys {
     this.#dependencies = dependencies;
   }
 
-  /** The record of the last salvage from damaged files: the lost key ranges, and how far recovery is. `undefined` if there was none. */
+  /**
+   * The record of the last salvage from corrupt files: the lost key ranges, and the stage of recovery.
+   * `undefined` if there was no salvage.
+   */
   get salvage(): Salvage | undefined {
     const entry = this.#dependencies.store.metadataEntry(SALVAGE_METADATA);
     if (entry !== this.#entry) this.#salvage = salvageIn(entry);
@@ -52,14 +55,14 @@ export class LostKeys {
       );
   }
 
-  /** The keys that this store cannot answer for at the moment. */
+  /** The keys that this store cannot serve at the moment. */
   #lost(): readonly KeySpan[] {
     const { lost = [], stage } = this.salvage ?? {};
     const isBootstrapped = stage === 'filled' || (stage === 'filling' && this.#dependencies.isBootstrapped());
     return isBootstrapped ? this.withoutReplica() : lost;
   }
 
-  /** Whether any keys that were lost with damaged files are still missing, so that a backup of the store would be incomplete. */
+  /** Whether any keys that were lost with corrupt files are still missing, so that a backup of the store would be incomplete. */
   get hasAny(): boolean {
     return this.#lost().length > 0;
   }
@@ -70,14 +73,14 @@ export class LostKeys {
   }
 
   /**
-   * Throws if any of these keys may be lost. Call it before this store answers for them without another replica.
+   * Throws if any of these keys may be lost. Call this before the store serves them without consulting another replica.
    * @throws REPLICA_UNAVAILABLE
    */
   rejectIfLost(from: RecordKey, to?: RecordKey): void {
     if (this.has(from, to)) throw lostToCorruption();
   }
 
-  /** Whether any of these keys is lost and has no other replica. The store refuses to read or update such keys. */
+  /** Whether any of these keys is lost and has no other replica. The store rejects reads and updates of such keys. */
   isWithoutReplica(from: RecordKey, to?: RecordKey): boolean {
     return isAmong(this.salvage?.lost ?? [], from, to) && isAmong(this.withoutReplica(), from, to);
   }

@@ -9,10 +9,10 @@ const MISSED_DELETES_ENTRY = 'missed-deletes';
 type StoredState = readonly [witnesses: readonly StoreName[], upTo: VectorEntries];
 
 /**
- * Records that this store counts in quorums, but may still hold values whose tombstones it never saw. That happens if a bootstrap has ended
- * while a peer could not vouch for its data.
- *
- * Such a peer is a *witness* until the next comparison with it: if it lacks one of the old values, that value was deleted.
+ * Records that this store counts towards quorums, but may still hold values whose tombstones it never saw.
+ * That happens if a bootstrap finished while a peer could not vouch for its data.
+ * Such a peer is a *witness* until the next anti-entropy comparison with it: if the peer lacks one of
+ * the old values, that value was deleted.
  */
 export class MissedDeletes {
   readonly #store: Store;
@@ -44,7 +44,7 @@ export class MissedDeletes {
     ]);
   }
 
-  /** Call it after a complete comparison with `store`, with the `state` from before that comparison. */
+  /** Call this after a complete comparison with `store`, with the `state` from before that comparison. */
   async settle(store: StoreName, before: string | undefined): Promise<void> {
     const [witnessesBefore, upToBefore] = parseState(before);
     if (!witnessesBefore.includes(store)) return;

@@ -14,10 +14,10 @@ import type { WallClock } from '../../../ports/clock.ts';
 import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts';
 
 /*
- * Holds keep a backup consistent across stores. While the stores are copied for a cut (`node/backup/snapshots.ts`), each store is held: it
- * accepts no commit marker and no resolved idempotency record, and removes no register. So no transaction can be resolved and lose its markers
- * between the copies of two stores. Holds are saved in the store's own metadata (`Store.note`),
- * so that they apply to all nodes that share the store.
+ * Holds keep a backup consistent across stores. While the stores are copied for a cut (a consistent snapshot, see
+ * `node/backup/snapshots.ts`), each store is held: it accepts no commit marker and no resolved idempotency record, and removes no
+ * register. So no transaction can be resolved and lose its markers between the copies of two stores. Holds are saved in the
+ * store's own metadata (`Store.metadataEntry`), so that they apply to all nodes that share the store.
  */
 
 export const HELD_RETRY_MS = 40;
@@ -35,7 +35,10 @@ export function wasEverHeld(store: Store): boolean {
   return store.metadataEntry(HOLDS_ENTRY) !== undefined;
 }
 
-/** Makes `wasEverHeld` true, without a hold. @throws StoreFullError, StoreFailedError */
+/**
+ * Makes `wasEverHeld` true, without placing a hold.
+ * @throws StoreFullError, StoreFailedError
+ */
 export function expectHolds(store: Store): Promise<void> {
   return store.update([], (view) => ({ writes: [], notes: new Map([entryOf(holdsIn(view))]), result: undefined }));
 }
@@ -58,8 +61,9 @@ export function release(store: Store, cut: string): Promise<boolean> {
 }
 
 /**
- * Applies the holds to a store update. Returns `undefined` if a hold blocks the update, and otherwise the decision to store. If only
- * expired holds would block the update, the returned decision also removes them, so that `release` can tell that they were broken.
+ * Applies the holds to a store update. Returns `undefined` if a hold blocks the update, and otherwise
+ * the decision to store. If only expired holds would block the update, the returned decision also
+ * removes them, so that `release` can detect that they were broken.
  */
 export function unlessHeld<Result>(
   decision: UpdateDecision<Result>,

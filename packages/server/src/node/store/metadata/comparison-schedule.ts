@@ -1,14 +1,14 @@
-// The durable list of the stores that this one has yet to be compared with. `repair/pending-comparisons.ts` works it off.
+// The durable list of the stores with which this store still needs an anti-entropy comparison.
+// `repair/pending-comparisons.ts` processes the list.
 
 import type { StoreName } from '@meridian/core/base/ids';
 import type { Store } from '../../../ports/store.ts';
 
 /**
- * The metadata key that lists the peers with which an anti-entropy comparison is pending, so that a restart forgets none. Earlier releases
- * listed regions instead.
- *
- * The value also has a counter, such as `#3`, that rises whenever comparisons are scheduled. If it rises during a comparison, that peer
- * stays listed, because the comparison may have begun too early for the new request.
+ * The metadata key that lists the peers with which an anti-entropy comparison is pending, so that the
+ * list survives a restart. Earlier releases listed regions instead.
+ * The value also has a counter, such as `#3`, that increases whenever comparisons are scheduled. If it increases during a
+ * comparison, that peer stays listed, because the comparison may have started too early for the new request.
  */
 export const PENDING_ENTRY = 'comparisons-owed';
 

@@ -1,15 +1,19 @@
 import type { Sequence } from '@meridian/core/base/ids';
 import type { Store } from '../../../ports/store.ts';
 
-/** The metadata entries (*notes*) by which a store detects, at its next start, that its disk is a copy or was rolled back. */
+/** The metadata entries by which a store detects, at its next start, that its disk is a copy or was rolled back. */
 
 /**
- * The name of the metadata entry that says which file the store runs on, so that a copy of the file can be recognized. It holds
- * `Store.birth`, and is written once the store is known to be up to date. Earlier releases wrote two such values while they moved a store.
+ * The name of the metadata entry that identifies the file that the store runs on, so that a copy of the
+ * file can be recognized. It holds `Store.birth`, and is written once the store is known to be up to
+ * date. Earlier releases wrote two such values while they moved a store.
  */
 const FILE_ENTRY = 'lies-in';
 const BETWEEN_FILES = ' ';
-/** The note that holds `<store id> <sequence>` as of the store's start. It exists only until the store knows that it has lost no writes. */
+/**
+ * The metadata entry that holds `<store id> <sequence>` as of the store's start. It exists only until
+ * the store is known to have lost no writes.
+ */
 const HELD_ENTRY = 'held-at-start';
 
 /**
@@ -43,7 +47,7 @@ export function heldAtStart(store: Store): Sequence {
   return id === store.id ? (Math.min(Number(held), store.sequence) as Sequence) : store.sequence;
 }
 
-/** Persists the result of `heldAtStart`. Call this before anything is merged, so that the note reaches the disk first. */
+/** Persists the result of `heldAtStart`. Call this before anything is merged, so that the metadata entry reaches the disk first. */
 export async function recordHeldAtStart(store: Store, held: Sequence): Promise<void> {
   const text = `${store.id} ${held}`;
   if (store.metadataEntry(HELD_ENTRY) !== text) await store.setMetadataEntry(HELD_ENTRY, text);

@@ -21,7 +21,7 @@ export function recordedPromise(metadata: Pick<UpdateView, 'metadataEntry'>): Ex
   return { pastMs, ahead: { pastMs: aheadPastMs, seen: new Map(seen) } };
 }
 
-/** Encodes the promise as a metadata entry, for `UpdateDecision.notes`. */
+/** Encodes the promise as a metadata entry, for `UpdateDecision.metadata`. */
 export function promiseEntry({ pastMs, ahead }: ExpiryPromise): ReadonlyMap<string, string> {
   const stored: StoredPromise = [pastMs, ahead.pastMs, [...ahead.seen]];
   return new Map([[EXPIRY_PROMISE_ENTRY, JSON.stringify(stored)]]);

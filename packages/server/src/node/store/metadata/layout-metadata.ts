@@ -2,13 +2,12 @@ import type { Store } from '../../../ports/store.ts';
 import type { LayoutProgress } from '../../cluster/peer.ts';
 
 /**
- * The metadata entries (*notes*) in which a store persists its progress through a layout change. All nodes of a shared store read the
- * same ones.
+ * The metadata entries in which a store persists its progress through a layout change. All nodes of a shared store read the same entries.
  */
 
 /**
- * The name of the metadata entry that says which phase (epoch) of a layout change the store has reached. Every write of an earlier phase
- * was committed before this entry.
+ * The name of the metadata entry with the phase (epoch) of a layout change that the store has reached.
+ * Every write of an earlier phase was committed before this entry.
  */
 const EPOCH_ENTRY = 'layout-epoch';
 /** The name of the metadata entry with the last layout epoch (phase of a layout change) whose work this store has completed. */
@@ -19,8 +18,8 @@ export function recordedEpoch(store: Pick<Store, 'metadataEntry'>): number {
 }
 
 /**
- * Reports this store's progress in a layout change, but no phase later than `known`, the one that this node follows. A shared store may be
- * further, because another of its nodes may have advanced it.
+ * Reports this store's progress in a layout change, capped at `known`, the phase that this node follows. A
+ * shared store may be further ahead, because another of its nodes may have advanced it.
  */
 export function layoutProgress(store: Pick<Store, 'metadataEntry'>, known: number): LayoutProgress {
   const epoch = recordedEpoch(store);

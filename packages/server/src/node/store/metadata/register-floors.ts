@@ -7,9 +7,9 @@ type MetadataView = Pick<UpdateView, 'metadataEntry'>;
 const PREFIX = 'register-floor/';
 
 /**
- * Reads the *floor* of a namespace, which is all that this store remembers of the deleted registers that it has removed: their highest
- * Paxos round and version. For a key without a row, the store acts as if it had promised that round. The floor is raised in the transaction
- * that removes the registers.
+ * Reads the *floor* of a namespace, which is all that this store keeps of the deleted registers that it has
+ * removed: their highest Paxos round and version. For a key without a row, the store acts as if it had promised
+ * that round. The floor is raised in the transaction that removes the registers.
  */
 export function floorOfNamespace(metadata: MetadataView, id: NamespaceId): Floor {
   const entry = metadata.metadataEntry(PREFIX + id);
@@ -23,8 +23,8 @@ export function floorOf(metadata: MetadataView, key: RecordKey): Floor {
 }
 
 /**
- * Returns the metadata entry that raises a namespace's floor (the highest Paxos round and version among its removed registers) to `floor`.
- * Returns no entry if the stored floor is already that high, because a floor never falls.
+ * Returns the metadata entry that raises a namespace's floor (the highest Paxos round and version among its removed registers)
+ * to `floor`. Returns no entry if the stored floor is already that high, because a floor never decreases.
  */
 export function raisedFloor(
   metadata: MetadataView,
@@ -39,8 +39,9 @@ export function raisedFloor(
 const COUNT_PREFIX = 'register-removals/';
 
 /**
- * How often this store has removed registers of a namespace, or has agreed to that. A snapshot needs it to know that a key without a row has
- * not come and gone. It is `undefined` until the first snapshot has begun the count.
+ * How many times this store has removed registers of a namespace, or has agreed to remove them. A
+ * snapshot read needs this count to know that a key without a row was not created and removed in
+ * between. `undefined` until the first snapshot has started the count.
  */
 export function removalCountOf(metadata: MetadataView, id: NamespaceId): number | undefined {
   const count = metadata.metadataEntry(COUNT_PREFIX + id);

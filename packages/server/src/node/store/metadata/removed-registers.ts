@@ -2,19 +2,23 @@ import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/
 import type { UpdateView } from '../../../ports/store.ts';
 import { floorOfNamespace } from './register-floors.ts';
 
-/** The first summary of each copy in a backup lists the keys, with about eight bytes each. */
+/** The limit on listed keys. The first summary of each copy in a backup lists them, at about eight bytes per key. */
 const KEYS_MAX = 2_000;
 
 /**
- * Remembers the registers that this process has last removed, or agreed to remove. The floor only says that any key up to its round may
- * have been removed, which is also true of a key that the store has missed. With this list, a restore can tell the two apart.
+ * Lists the registers that this process most recently removed, or agreed to remove. The floor
+ * (`register-floors.ts`) only shows that any key up to its round may have been removed, which is also true of a
+ * key that the store has missed. With this list, a restore can distinguish the two cases.
  */
 export class RemovedRegisters {
   /** The rounds of the tombstones, oldest first. */
   readonly #rounds = new Map<RecordKey, number>();
   readonly #unlistedRounds = new Map<NamespaceId, number>();
 
-  /** Call it in each update that raises the floor for these tombstones, or for rows without one. `view` has the floor before that. */
+  /**
+   * Call this in each update that raises the floor for these tombstones, or for rows without a
+   * tombstone. `view` has the floor from before the update.
+   */
   add(
     view: Pick<UpdateView, 'metadataEntry'>,
     id: NamespaceId,
@@ -34,12 +38,12 @@ export class RemovedRegisters {
     }
   }
 
-  /** Call it in each update that takes over what other stores have removed. */
+  /** Call this in each update that adopts the removals of other stores. */
   forget(id: NamespaceId): void {
     this.#unlistedRounds.delete(id);
   }
 
-  /** Each removed tombstone above `aboveRound` belongs to one of `keys`. `undefined` if only the floor is known. */
+  /** Every removed tombstone with a round above `aboveRound` belongs to one of `keys`. Returns `undefined` if only the floor is known. */
   of(id: NamespaceId): { readonly aboveRound: number; readonly keys: readonly RecordKey[] } | undefined {
     const aboveRound = this.#unlistedRounds.get(id);
     if (aboveRound === undefined) return undefined;

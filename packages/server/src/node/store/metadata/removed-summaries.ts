@@ -19,7 +19,7 @@ export interface Removed extends RemovedWrites {
   readonly upTo: Sequence;
   /** The latest time at which a removed row had expired. */
   readonly expiredUpToMs?: number | undefined;
-  /** When a register was last removed whose row still showed a value, because only the node's memory knew of its deletion. */
+  /** When the store last removed a register whose row still had a value, because its deletion was known only in the node's memory. */
   readonly unshownAtMs?: number | undefined;
 }
 
@@ -37,16 +37,17 @@ type Placing = Pick<Catalog, 'byId' | 'hasRegionOfSeveralStores' | 'partitionIn'
 const PREFIX = 'removed/';
 
 /**
- * Remembers enough about removed tombstones and expired records that a later write of the same key supersedes them. Each namespace has one
- * summary with a version vector, and a write to a key without a record starts from the part for its partition
- * (`replication/removed-writes.ts`). The summary is a metadata entry, which is updated in the transaction that removes the records.
+ * Keeps enough information about removed tombstones and expired records that a later write of the same key
+ * supersedes them. Each namespace has one summary with a version vector, and a write to a key without a record
+ * starts from the part of that vector for its partition (`replication/removed-writes.ts`). The summary is a
+ * metadata entry, which is updated in the transaction that removes the records.
  */
 export class RemovedSummaries {
-  /** The name of the last note is kept, because a string that was just built is slow to look up. */
+  /** Caches the name of the last metadata entry, because a newly built string is slow to look up. */
   #last = { id: '', name: PREFIX };
-  /** Caches the parsed notes, because every write to a new key reads one. */
+  /** Caches the parsed summaries, because every write to a new key reads one. */
   readonly #known = new Map<NamespaceId, ParsedSummary>();
-  /** The parts of the summary that was used last. Keeping them for every namespace would take much memory. */
+  /** The per-partition vectors of the most recently used summary. Caching them for every namespace would take a lot of memory. */
   #recent: { readonly removed?: Removed; readonly byPartition: Map<Partition, VersionVector> } = {
     byPartition: new Map(),
   };
@@ -86,7 +87,7 @@ export class RemovedSummaries {
       const before = this.of(view, id);
       const upTo = Math.max(now.upTo, before?.upTo ?? 0);
       const { seen, scope } = joinRemoved(before ? [before, now] : [now]);
-      // A time from a clock that was ahead must not hide all later ones.
+      // A timestamp from a clock that was ahead must not mask all later timestamps.
       const earlierMs = now.expiredUpToMs && (before?.expiredUpToMs ?? 0) > nowMs ? 0 : before?.expiredUpToMs;
       const expiredUpToMs = Math.max(earlierMs ?? 0, now.expiredUpToMs ?? 0) || undefined;
       const unshownAtMs = now.unshownAtMs ?? before?.unshownAtMs;

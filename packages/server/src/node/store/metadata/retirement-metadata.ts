@@ -1,14 +1,16 @@
-// Records with which stores this one has been compared since a store was retired. `repair/retirement-comparisons.ts` writes it.
+// Records which stores this store has been compared with (by anti-entropy) since a store was retired.
+// `repair/retirement-comparisons.ts` writes the entry.
 
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 
 /**
- * The value is, for example, `us-1.k3x9 2 eu-1:5 ap-1:5`: under this id, the store has been compared with all others since the retirement
- * in layout version 2, and with eu-1 and ap-1 since the one in version 5. A store with a new id may have lost what the comparisons brought.
+ * An example value is `us-1.k3x9 2 eu-1:5 ap-1:5`: under this id, the store has been compared with all others since
+ * the retirement in layout version 2, and with eu-1 and ap-1 since the retirement in version 5. The id is included
+ * because a store with a new id may have lost the data from those comparisons.
  */
 export const RETIREMENT_ENTRY = 'compared-since-retirement';
 
-/** The layout versions of the latest retirements that comparisons have followed. */
+/** The layout versions of the latest retirements after which comparisons have run. */
 export interface ComparedSince {
   readonly withAll: number;
   readonly withStore: ReadonlyMap<StoreName, number>;
@@ -29,8 +31,9 @@ export function isComparedSince({ withAll, withStore }: ComparedSince, store: St
 }
 
 /**
- * Adds a comparison with `store` that began after the retirement in `version`. Once all `survivors` are compared, their entries become one
- * number. That also covers stores that join later, because they get the retired store's writes only from the survivors.
+ * Adds a comparison with `store` that started after the retirement in `version`. Once all `survivors`
+ * are compared, their entries collapse into one number. That number also covers stores that join later,
+ * because they get the retired store's writes only from the survivors.
  */
 export function entryWithComparison(
   metadataEntry: string | undefined,

@@ -1,3 +1,5 @@
+// Merges rows received from other stores into this store's records, for replication, repair and bootstrap.
+
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -24,13 +26,16 @@ export interface RowToMerge {
 }
 
 export interface MergeResult {
-  /** The keys whose record the merge has changed. `isConflict` is true if it now has several live values, or rivals for a field. */
+  /**
+   * The keys whose record the merge changed. `isConflict` is true if the record now has several live
+   * values, or conflicting changes to a field.
+   */
   readonly changed: readonly { readonly key: RecordKey; readonly isConflict: boolean }[];
-  /** How many conflicts have arisen in this merge, and were in neither record before. */
+  /** How many conflicts this merge created that were in neither record before. */
   readonly newConflicts: number;
   /**
-   * Set if the merge shows that this store has lost writes that it once sent, so that it must take a new id. It is the highest of this
-   * store's sequences that an incoming record names, but that the store has not reached.
+   * Set if the merge shows that this store has lost writes that it once sent, so that it must take a new id. The value is the
+   * highest of this store's sequences that an incoming record names, but that the store has not reached.
    */
   readonly missingOwnSequence: Sequence | undefined;
 }
@@ -40,41 +45,42 @@ export type MergeView = Omit<UpdateView, 'applied'>;
 interface MergedRow {
   readonly key: RecordKey;
   readonly bytes: Uint8Array;
-  /** A register has none. */
+  /** `undefined` for a register. */
   readonly record: VersionedRecord | undefined;
   readonly isConflict: boolean;
 }
 
 /**
- * What it means that the store has no record of a key. Normally it has removed all writes of the key that its claims cover. But it may have
- * lost the row. If it then stored an incoming version vector without the values, that record would delete them on the other replicas.
+ * How to interpret a key for which the store has no record. Normally the store has removed all writes of the key that
+ * its claims (replication watermarks) cover. But it may have lost the row. If it then stored an incoming version
+ * vector without the values, that record would delete the values on the other replicas.
  */
 export interface MissingRecords {
-  /** Whether a bootstrap is copying records. It takes them whole, and its last step removes those that were deleted. */
+  /** Whether a bootstrap is copying records. A bootstrap stores them in full, and its last step removes those that were deleted. */
   isCopying(): boolean;
-  /** Covers all writes of the key that the store may have removed. */
+  /** Returns a version vector that covers all writes of the key that the store may have removed. */
   removedWrites(view: MergeView, key: RecordKey): VersionVector | undefined;
 }
 
-/** How rows are merged. Nothing here has a default, because a wrong answer loses data or brings deleted data back. */
+/** How rows are merged. No rule has a default, because a wrong value loses data or resurrects deleted data. */
 export interface MergeRules {
   readonly wallMs: number;
   /**
-   * Whether this store is being bootstrapped. If so, it accepts incoming registers regardless of its own Paxos promises. Otherwise it
-   * refuses proposals below the ballot that it has promised.
+   * Whether this store is being bootstrapped. If so, it accepts incoming registers regardless of its own
+   * Paxos promises. Otherwise it rejects proposals below the ballot that it has promised.
    */
   readonly isBootstrap: boolean;
   /**
-   * Turns off a check that keeps deleted registers from coming back. Normally an incoming register is skipped if it may be older than a
-   * tombstone that this store has removed. Set this only if the rows are known to be newer, for example because they were read after this
-   * store's bootstrap began.
+   * Turns off a check that keeps deleted registers from being resurrected. Normally an incoming register is skipped
+   * if it may be older than a tombstone that this store has removed. Set this only if the rows are known to be
+   * newer, for example because they were read after this store's bootstrap started.
    */
   readonly takesAll: boolean;
   readonly addChosen: AddChosen;
   /** Whether a layout change may have left this store without writes of the key. If so, no incoming version is dropped as already seen. */
   readonly isArriving: (key: RecordKey) => boolean;
   readonly missingRecords: MissingRecords;
-  /** Only a caller that counts `newConflicts` needs it. */
+  /** Needed only by a caller that counts `newConflicts`. */
   readonly decompress?: Decompress | undefined;
 }
 
@@ -90,7 +96,7 @@ export function mergeRows(
   const written = new Map<RecordKey, MergedRow>();
   let missingOwnSequence: Sequence | undefined;
   let newConflicts = 0;
-  // `view.applied` would copy the claims about all stores.
+  // Look up claims one by one, because `view.applied` would copy the claims about all stores.
   const applied: VectorLookup = {
     get: (id) => (id === view.store ? ((view.nextSequence - 1) as Sequence) : view.position(id)?.applied),
   };
@@ -117,7 +123,8 @@ export function mergeRows(
     let outcome = mergeRecords(local, incoming, claims);
     if (!outcome.changed) return;
     if (!local && !outcome.isIncoming && claims === applied) {
-      // The claims of a new disk may cover the TTL that has ended a record, but not its changes. Taking only those would revive the key.
+      // The claims of a new disk may cover the TTL write that expired a record, but not the record's
+      // changes. Storing only the changes would resurrect the key.
       const isEnded = incoming.changes && isDeadAt(incoming, wallMs);
       outcome = mergeRecords(undefined, incoming, isEnded ? EMPTY_VECTOR : removedOf(row.key));
     }
@@ -138,8 +145,8 @@ export function mergeRows(
     try {
       merge(row, at);
     } catch (error) {
-      // Skip the incoming row if the local record is damaged. The row is not lost, because `DamagedRecords` will replace the local record
-      // with the copies of all other replicas, which include this row.
+      // Skip the incoming row if the local record is corrupt. The row is not lost, because `CorruptRecords` will
+      // replace the local record with the copies of all other replicas, which include this row.
       const before = view.record(at);
       if (before === undefined || isReadable(before)) throw error;
     }

@@ -22,17 +22,21 @@ export interface ValueBytes {
 }
 
 /**
- * Values of registers that this node has in memory, so that no other node has to send them again. They serve only as the bases of deltas,
- * whose hashes prove that they fit. There are two kinds:
- * - A large value that has crossed a link, until the store has it. The store may refuse it at first, because of a higher promise or its floor.
- * - On a shared store, the values that were last read or written, because reading one would cost a request to the database.
+ * Caches register values in memory, so that no other node has to send them again. The values serve only as
+ * the bases of deltas, whose hashes verify that the base matches. There are two kinds:
+ * - A large value that was transferred over a link, until the store has it. The store may reject it at
+ * first, because of a higher promise or its floor.
+ * - On a shared store, the most recently read or written values, because reading one would cost a database request.
  */
 export class RecentValues {
-  /** The size from which stored values are kept. */
+  /** The minimum size at which stored values are cached. */
   readonly #storedFromBytes: number;
   readonly #values = new AgedMap<RecordKey, ValueBytes>();
   #bytes = 0;
-  /** The large rows that were last stored, the oldest first. On a busy key, a stream brings values that are already replaced here. */
+  /**
+   * The most recently stored large rows, oldest first. For a hot key, a replication stream delivers
+   * values that are already replaced here.
+   */
   readonly #rows: Pick<StoredRow, 'key' | 'record'>[] = [];
 
   constructor(storedFromBytes: number) {
@@ -79,7 +83,7 @@ export class RecentValues {
     const kept = this.#values.get(key);
     if (kept && compareBallots(ballot, kept.ballot) < 0) return;
     this.#forget(key);
-    // A view would keep all of its message in memory.
+    // Copy a small view of a large buffer, because the view would keep its whole message in memory.
     this.#values.put(key, {
       ballot,
       bytes: bytes.buffer.byteLength > 2 * bytes.length ? new Uint8Array(bytes) : bytes,

@@ -2,22 +2,22 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { KeyMap } from '@meridian/core/base/key-map';
 import type { StoredRow } from '../../../ports/store.ts';
 
-/** A write that fails leaves its entry behind. So all entries are dropped when they would take more than this. */
+/** A failed write leaves its entry behind, so all entries are dropped when their size would exceed this limit. */
 const BYTES_MAX = 32 * 1024 * 1024;
 
-/** The record that was committed last, and how many writes of its key have not been committed. */
+/** The most recently committed record of a key, and the number of uncommitted writes to that key. */
 interface Committed {
   readonly record: Uint8Array;
   writes: number;
 }
 
 /**
- * Remembers which large record a write has replaced, until replication has sent the new one as a delta on it. It is only a hint: with a
- * missing or wrong base, the whole record is sent.
+ * Tracks which large record a write has replaced, until replication has sent the new record as a delta
+ * against it. This is only a hint: with a missing or wrong base, the whole record is sent.
  */
 export class ReplacedRows {
   readonly #fromBytes: number;
-  /** The keys with a write under way. In a `Map`, their records would stay in memory until the next major collection. */
+  /** The keys with a write in flight. In a `Map`, their records would stay in memory until the next major garbage collection. */
   #committed = new KeyMap<Committed>();
   #bytes = 0;
   readonly #bases = new WeakMap<Uint8Array, Uint8Array>();
@@ -40,7 +40,7 @@ export class ReplacedRows {
       const known = this.#committed.get(key);
       if (!known) continue;
       this.#bases.set(record, known.record);
-      // Otherwise each version of a busy key would keep the one before it in memory.
+      // Otherwise each version of a hot key would keep the previous version in memory.
       this.#bases.delete(known.record);
       this.#committed.delete(key);
       this.#bytes -= known.record.length;
@@ -48,7 +48,7 @@ export class ReplacedRows {
     }
   }
 
-  /** The record that this one has replaced. Only the very array of a commit has one. */
+  /** The record that `record` replaced. The lookup is by identity, so it works only for the exact array from a commit. */
   baseOf(record: Uint8Array): Uint8Array | undefined {
     return this.#bases.get(record);
   }

@@ -17,7 +17,10 @@ export interface SentRows {
   readonly concurrent: number;
 }
 
-/** Sends rows to a peer, which merges them. They are on its disk when this resolves. @throws CallFailed, MeridianError */
+/**
+ * Sends rows to a peer, which merges them. They are on the peer's disk when this resolves.
+ * @throws CallFailed, MeridianError
+ */
 export async function sendRows(
   calls: Calls,
   to: NodeName,

@@ -2,7 +2,7 @@ import { appended } from '@meridian/core/base/appended';
 import type { Sequence } from '@meridian/core/base/ids';
 import type { RecordWrite, UpdateDecision, UpdateView } from '../../../ports/store.ts';
 
-/** Puts the decisions about several keys together, as that of one update. */
+/** Combines the write decisions for several keys into the decision of one store update. */
 export class CombinedDecision<Result> implements UpdateDecision<readonly Result[]> {
   writes: RecordWrite[] = [];
   result: Result[] = [];

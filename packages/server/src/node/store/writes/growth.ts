@@ -1,10 +1,12 @@
+// Computes how writes change the size of rows, for namespace quotas.
+
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { bytesOfRow } from '@meridian/core/replication/digests/chunk-scan';
 import { countedUntilMs } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateView } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 
-/** By how many bytes the row of a key grows; negative if it shrinks. */
+/** The number of bytes by which a key's row grows; negative if it shrinks. */
 export interface Growth {
   readonly key: RecordKey;
   readonly bytes: number;
@@ -25,7 +27,7 @@ export function growthOf(
   );
 }
 
-/** The same for one change of a row. */
+/** Like `growthOf`, for a single row change. */
 export function growthBy(
   key: RecordKey,
   before: Uint8Array | undefined,

@@ -1,3 +1,5 @@
+// Computes the next record of an eventual key from a client's write, inside the store's transaction.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { type Context, coveringVector, NOTHING_SEEN } from '@meridian/core/record/causality/context';
@@ -32,28 +34,31 @@ import type { UpdateDecision } from '../../../ports/store.ts';
 import type { WritePermit } from '../../runtime/deadline.ts';
 import { RECORD_BYTES_MAX } from '../../runtime/limits.ts';
 
-/** A change of one key, with what its writer had seen of this key (`context`) and of all keys (`session`). */
+/** A mutation of one key, with what its writer had seen of this key (`context`) and of all keys (`session`). */
 export interface KeyWrite<Made = Mutation> {
   readonly key: RecordKey;
   readonly mutation: Made;
   /**
-   * The versions of the key that the writer had seen, which a put or a delete replaces. Without a context, it replaces all that this replica
-   * holds.
+   * The versions of the key that the writer had seen, which a put or a delete replaces. Without a
+   * context, the write replaces all versions that this replica holds.
    */
   readonly context: Context | undefined;
   /** The writer's session token: the writes of all keys that it had seen. It is stored with the value, for causal order across keys. */
   readonly session: VersionVector;
-  /** Set if the write ends a read-modify-write. `context` is then that of its read. */
+  /** Set if the write completes a read-modify-write. `context` is then the context of its read. */
   readonly update?: UpdateSteps | undefined;
-  /** Further values that a put or create stores as concurrent with its own. The last one wins. */
+  /** Additional values that a put or create stores as concurrent with its own value. The last one wins. */
   readonly siblings?: readonly Pick<NewValue, 'body' | 'contentType' | 'expiresAtMs'>[] | undefined;
-  /** See `RequestOptions.refusesOverlap`. */
+  /** See `RequestOptions.rejectsOverlap`. */
   readonly rejectsOverlap?: RejectedOverlap | undefined;
   /** Set if another node has forwarded the write. */
   readonly permit?: WritePermit | undefined;
 }
 
-/** A write, or without a change, a read in the same transaction. With `update`, the read checks that the key is still as it was found. */
+/**
+ * A write or, without a mutation, a read in the same transaction. With `update`, the read checks that
+ * the key is unchanged since the update read it.
+ */
 export type KeyAccess = KeyWrite<Mutation | undefined>;
 
 export interface LocalWriteResult {
@@ -65,7 +70,7 @@ export interface LocalWriteResult {
   readonly context: Context;
   /** Whether the key had a live value before the write, or the client's context names one that has not arrived here. */
   readonly existed: boolean;
-  /** When the value expires that was written or edited. */
+  /** When the written or edited value expires. */
   readonly expiresAtMs: number | null;
   /** The numbers after an increment (`Edited.counter`). */
   readonly counter?: string | undefined;
@@ -78,23 +83,23 @@ export function hasEdits({ mutation, update }: KeyAccess): boolean {
   return mutation?.kind === 'edit' || (update !== undefined && update.edits.length > 0);
 }
 
-/** What a store has for a key. */
+/** A store's state for a key. */
 export interface StoredKey {
   readonly bytes: Uint8Array | undefined;
-  /** The decoded record. It is missing if there are no bytes, or if they are damaged. */
+  /** The decoded record. `undefined` if there are no bytes, or if they are corrupt. */
   readonly held: VersionedRecord | undefined;
   /** What the write builds on: the held record, or an empty one that covers the removed records. */
   readonly current: VersionedRecord | undefined;
 }
 
-/** A change of fields must decompress and scan the value. That costs about this many times as much as reading it. */
+/** A field update must decompress and scan the value. That costs about this many times as much as reading it. */
 const FIELDS_COST = 8;
-/** An update has normally read its key less than this long before it writes. */
+/** An update normally writes within this time after reading its key. */
 const READ_AGE_MS_MAX = 1_000;
 
 /**
- * Decides what one write of a client stores, inside the store's transaction. The TTL of a put counts from `clockMs`.
- * @throws CONDITION_FAILED if a read-modify-write has to begin again, REPLICA_UNAVAILABLE, WRONG_TYPE, VALUE_TOO_LARGE
+ * Decides what one client write stores, inside the store's transaction. The TTL of a put counts from `clockMs`.
+ * @throws CONDITION_FAILED if a read-modify-write has to restart, REPLICA_UNAVAILABLE, WRONG_TYPE, VALUE_TOO_LARGE
  */
 export function nextRecord(
   write: KeyAccess,
@@ -107,7 +112,7 @@ export function nextRecord(
   const { store, sequence: firstSequence } = setting.firstDot;
   const writer = new RecordWriter(current, setting);
   const hadValue = writer.hasValue;
-  // Reading again would not help, because reads go by the clock and keep showing the value.
+  // Reading again would not help, because reads use the unadjusted clock and keep returning the value.
   if (
     update?.hadValue &&
     !hadValue &&
@@ -121,7 +126,8 @@ export function nextRecord(
     throw changedSinceRead(key);
   // The context may name values that have not reached this replica. A tombstone must then be stored, or they would survive the delete.
   const deletesUnseen = context !== undefined && !descends(current?.vector ?? EMPTY_VECTOR, coveringVector(context));
-  // A delete also replaces an expired value, so that its bytes leave all replicas. The client is still told that there was no value.
+  // A delete also replaces an expired value, so that its bytes are removed from all replicas. The result
+  // still reports that there was no value.
   const isNeeded =
     mutation?.kind === 'delete'
       ? deletesUnseen || holdsValue(current) || (stored.bytes !== undefined && !held)
@@ -192,16 +198,16 @@ export function nextRecord(
 }
 
 /**
- * Whether this store has written the key since a read. Writes of other stores do not count. They are concurrent anyway, and waiting for a
- * pause in them could starve the update.
+ * Whether this store has written the key since a read. Writes of other stores do not count. They are
+ * concurrent anyway, and waiting for a gap between them could starve the update.
  */
 export function hasWrittenSince(held: VersionedRecord | undefined, read: Context | undefined, store: StoreId): boolean {
   return held !== undefined && sequenceIn(held.vector, store) > sequenceIn(read?.vector ?? EMPTY_VECTOR, store);
 }
 
 /**
- * An update chose its edits for the value that it read. If an edit is refused because this store has other writes than the read had, or
- * because that value may have expired and uncovered another, the update reads again.
+ * Applies an edit. An update chose its edits for the value that it read. If an edit is rejected because this store has different
+ * writes than the read saw, or because that value may have expired and exposed another, the update must read again.
  */
 function edited(
   writer: RecordWriter,
@@ -218,7 +224,7 @@ function edited(
   throw isOutdated ? changedSinceRead(key) : editRejectionError(outcome, plainKeyOf(key));
 }
 
-/** Whether a change writes anything. A create needs a key without a value, and a touch or a plain merge needs one with a value. */
+/** Whether a mutation writes anything. A create needs a key without a value, and a touch or a plain merge needs a key with a value. */
 function appliesTo(mutation: Mutation, hasValue: boolean): boolean {
   return !dependsOnPresence(mutation) || hasValue !== (mutation.kind === 'create');
 }
@@ -231,8 +237,9 @@ function newValue(value: ValueToStore | undefined, session: VersionVector, wallM
 }
 
 /**
- * A put of one version of an object stores the losers of its fields as siblings. Readers had those values before, so they do not count
- * as added. Otherwise no whole update could follow a conflict of fields on a key that is at the limit.
+ * A put of one version of an object stores the losing values of its conflicting fields as siblings.
+ * Readers already saw those values, so they do not count as added. Otherwise a field conflict on a key
+ * at the sibling limit would block every whole-value update.
  */
 function storesOnlyLosers(
   before: VersionedRecord | undefined,

@@ -27,7 +27,8 @@ export class ValueCompressor {
   }
 
   /**
-   * Returns the form in which a value is stored: compressed if that pays, and unchanged if it does not or if the compressor is too busy.
+   * Returns the form in which a value is stored: compressed if that saves enough, and unchanged if it
+   * does not or if the compressor is too busy.
    */
   compress(value: TypedBytes): TypedBytes | Promise<TypedBytes> {
     if (!this.#isWorthTrying(value)) return value;
@@ -49,8 +50,8 @@ export class ValueCompressor {
   }
 
   /**
-   * Decompresses values to the bytes that their writers sent. `onDecompress` is first called with the total decompressed size, and may
-   * refuse by throwing.
+   * Decompresses values to the bytes that their writers sent. `onDecompress` is first called with the
+   * total decompressed size, and may abort by throwing.
    */
   decompress(
     values: readonly SeenValue[],

@@ -21,24 +21,27 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'self' | '
 type ReservationQueue = Pick<Reservations, 'nodesInQueue' | 'vacate'>;
 
 const HOT_MS = 5_000;
-/** While a key stays hot, the other nodes hear of it again after this time. */
+/** While a key stays hot, the other nodes are notified again at this interval. */
 const RENOTIFY_MS = 1_000;
-/** A key that turns hot by a loss to another region counts as shared for this long. By then the winner has said whether it goes on using it. */
+/**
+ * A key that becomes hot by losing a conflict to another region counts as shared for this long. By
+ * then the winner has reported whether it still uses the key.
+ */
 const RIVAL_MS = 1_000;
 const KEYS_MAX = 10_000;
 /** Round-trip times are compared in buckets of this width, so that jitter rarely changes which node is the meeting node. */
 const DISTANCE_STEP_MS = 20;
-/** This is more than any real distance, and less than a bad link adds to one. */
+/** Larger than any real distance, and smaller than the penalty that a bad link adds to a distance. */
 const BAD_STEP_MS = 5_000;
 const NEVER = Number.NEGATIVE_INFINITY;
 
-/** How nodes tell each other of hot keys. */
+/** How nodes notify each other of hot keys. */
 export interface HotNotices {
-  /** The distance from the replicas of a namespace that a node, which may be this one, has last reported. */
+  /** The distance to a namespace's replicas that a node (possibly this one) last reported. */
   distanceMs(namespace: NamespaceId, node: NodeName): number | undefined;
   announceDistance(key: RecordKey): unknown;
   announceHot(key: RecordKey, isChanging: boolean): void;
-  /** See `KeyUsers.onTold`. */
+  /** See `KeyUsers.onAnnounced`. */
   announceUsed(key: RecordKey, sharedMs: number): void;
 }
 
@@ -48,15 +51,15 @@ interface HotKeyState {
   notifiedAtMs: number;
   askedBy: NodeName | undefined;
   readonly users: KeyUsers;
-  /** The sole region of its users, when they were last looked at. */
+  /** The only region that used the key, as of the last check. */
   meetsIn: RegionName | undefined;
-  /** What this node has last said about its use of the key. */
+  /** What this node last reported about its use of the key. */
   sentUse: { readonly atMs: number; readonly isShared: boolean } | undefined;
 }
 
 /**
- * Tracks hot keys, on which requests conflict, and chooses the *meeting node*, to which their writes are sent. Nodes need not agree on the
- * hot keys or on the meeting node, because these affect only speed and fairness.
+ * Tracks hot keys, on which requests conflict, and chooses each key's *meeting node*, to which its writes are routed. Nodes
+ * need not agree on the hot keys or on the meeting node, because these affect only speed and fairness.
  */
 export class HotKeys {
   readonly #context: Dependencies;
@@ -70,7 +73,7 @@ export class HotKeys {
     this.#reservations = reservations;
   }
 
-  /** Notes a conflict, and tells the other nodes. Transactions also conflict on a key that they only read, which is not `isChanging`. */
+  /** Records a conflict, and notifies the other nodes. `isChanging` is false if transactions conflict on a key that they only read. */
   mark(key: RecordKey, isChanging = false): void {
     if (isIdempotencyRecordKey(key) || isInCatalog(key)) return;
     const isNews = isChanging && !this.isChanging(key);
@@ -80,7 +83,7 @@ export class HotKeys {
     this.#notices.announceHot(key, isChanging);
   }
 
-  /** Like `mark`, for a conflict with another proposer. A `rival` that is unknown counts as one of another region. */
+  /** Like `mark`, for a conflict with another proposer. An unknown `rival` counts as being in another region. */
   onLost(key: RecordKey, rival: ProposerId | undefined, isChanging = false): void {
     const wasHot = this.isHot(key);
     this.mark(key, isChanging);
@@ -93,7 +96,9 @@ export class HotKeys {
     return store === self.store || peers.ofStore(store)?.region === self.region;
   }
 
-  /** Notes what another node has said. It is not passed on, or nodes would keep a key hot by telling each other. */
+  /**
+   * Records another node's notice that a key is hot. The notice is not forwarded, or nodes would keep a key hot by notifying each other.
+   */
   onHotNotice(key: RecordKey, isChanging: boolean): void {
     this.#heated(key, isChanging);
     // A node outside the placement is never the meeting node, so nobody needs its distance.
@@ -102,8 +107,9 @@ export class HotKeys {
   }
 
   /**
-   * Notes that a request of this region uses those of `keys` that are hot, and tells the other nodes. If one is shared, the request takes
-   * the others along to its meeting node, so they are shared for as long. They are so for at least `sharedMsMin`.
+   * Records that a request in this region uses the hot keys among `keys`, and notifies the other nodes. If
+   * one key is shared by several regions, the request takes the others to that key's meeting node, so they
+   * count as shared for the same time, and for at least `sharedMsMin`.
    */
   onUsed(keys: readonly RecordKey[], sharedMsMin = 0): void {
     const { catalog, clock, self, upgrade } = this.#context;
@@ -118,7 +124,7 @@ export class HotKeys {
     const isShared = sharedMs > 0;
     for (const { key, heat } of hot) {
       heat.users.shareUntil(nowMs + sharedMs);
-      // The former meeting node may have let the key cool down, and would not note where it has gone.
+      // At the former meeting node the key may no longer be hot, and that node would then not record where the key has moved.
       if (heat.sentUse?.isShared && !isShared) this.mark(key);
       if (heat.sentUse?.isShared !== isShared || nowMs - heat.sentUse.atMs >= RENOTIFY_MS) {
         heat.sentUse = { atMs: nowMs, isShared };
@@ -128,24 +134,27 @@ export class HotKeys {
     }
   }
 
-  /** Marks a lock that has waiters. It counts as shared, because its line would lose its order if it moved when a region joins. */
+  /**
+   * Marks a lock that has waiters as hot. It counts as shared, because its queue would lose its order if
+   * it moved when another region joins.
+   */
   onWaitedFor(key: RecordKey): void {
     this.mark(key, true);
     this.onUsed([key], USED_MS);
   }
 
-  /** Notes that a node of `region` uses a key. If that node has not heard of another user, the two would compete, so it is told. */
+  /** Records that a node in `region` uses a key. If that node is unaware of another user, the two would compete, so it is notified. */
   onUsedNotice(key: RecordKey, region: RegionName, sharedMs: number): void {
     const [heat, nowMs] = [this.#heatOf(key), this.#context.clock.monotonicMs()];
     if (!heat) return;
-    // A region whose only request waits here says nothing meanwhile. It would lose its place if the key moved.
+    // A region whose only request is queued here sends no notices meanwhile. It would lose its queue position if the key moved.
     for (const node of new Set(this.#reservations.nodesInQueue(key)))
       heat.users.onUse(this.#context.peers.get(node)?.region ?? this.#context.self.region, nowMs);
     if (heat.users.onUsedNotice(region, sharedMs, nowMs)) this.#notices.announceUsed(key, heat.users.sharedMs(nowMs));
     this.#handleMove(key, heat);
   }
 
-  /** Ends the turns at this node when the key moves to another region. */
+  /** Ends the key's reservations at this node when its meeting node moves to another region. */
   #handleMove(key: RecordKey, heat: HotKeyState): void {
     const { clock, self } = this.#context;
     const region = heat.users.soleRegion(clock.monotonicMs());
@@ -155,7 +164,7 @@ export class HotKeys {
     if (peer && peer.region !== self.region) this.#reservations.vacate(key);
   }
 
-  /** The one region that uses all those of `keys` that are hot. */
+  /** The only region that uses all the hot keys among `keys`, if there is one. */
   #soleRegionOf(keys: readonly RecordKey[]): RegionName | undefined {
     const nowMs = this.#context.clock.monotonicMs();
     const regions = keys.flatMap((key) => this.#heatOf(key) ?? []).map(({ users }) => users.soleRegion(nowMs));
@@ -190,7 +199,7 @@ export class HotKeys {
     return this.#keys.size > 0 && this.#isRecent(this.#keys.get(key)?.hotAtMs);
   }
 
-  /** Whether a hot key has been written lately. Only then is a turn on it worth the wait of the others. */
+  /** Whether a hot key has been written recently. Only then is a reservation worth making other requests wait. */
   isChanging(key: RecordKey): boolean {
     return this.#isRecent(this.#keys.get(key)?.changedAtMs);
   }
@@ -207,7 +216,7 @@ export class HotKeys {
     if (heat && isWrite) heat.changedAtMs = this.#context.clock.monotonicMs();
   }
 
-  /** How long it takes until all nodes at which a key that was just marked may meet have reported their distance. It is 0 once they have. */
+  /** How long until all candidate meeting nodes of a newly marked key have reported their distance. 0 once they have. */
   msUntilKnown(key: RecordKey): number {
     const { catalog, peers } = this.#context;
     const sole = this.#soleRegionOf([key]);
@@ -223,22 +232,23 @@ export class HotKeys {
   }
 
   /**
-   * Returns the meeting node, or `undefined` if this node is it. Of those with the best grade, it is in the only region that uses the
-   * key, or else nearest to all replicas. It is chosen among the replicas of the key. It gets the values of other nodes' clients, so it
-   * always lies in a region of the namespace. A node outside these regions gets `undefined` only if it knows no such node.
+   * Returns the meeting node, or `undefined` if that is this node. It is chosen among the key's replicas with the
+   * best grade: a node in the only region that uses the key, or else the node nearest to all replicas. The meeting
+   * node receives the values of other nodes' clients, so it is always in one of the namespace's regions. A node
+   * outside these regions gets `undefined` only if it knows no candidate.
    */
   meetingPeer(namespace: NamespaceId, key: RecordKey): Peer | undefined {
     return this.#bestPeer(namespace, this.#soleRegionOf([key]), key);
   }
 
-  /** Like `meetingPeer`, for transactions on these keys. It need not be a replica of them. */
+  /** Like `meetingPeer`, for transactions on these keys. The node need not be a replica of them. */
   meetingPeerOfAll(namespace: NamespaceId, keys: readonly RecordKey[]): Peer | undefined {
     return this.#bestPeer(namespace, this.#soleRegionOf(keys));
   }
 
   #bestPeer(namespace: NamespaceId, preferred: RegionName | undefined, key?: RecordKey): Peer | undefined {
     const { catalog, peers, self, status } = this.#context;
-    // The others pass over a node whose disk fails, so it must do so too.
+    // The other nodes skip a node whose disk is failing, so that node must skip itself too.
     const isUnfit = !status.isStoreFit || !catalog.isPlacedIn(namespace, self.region);
     const distanceOf = (node: NodeName): number | undefined => this.#notices.distanceMs(namespace, node);
     const stepOf = ({ node, region }: Pick<Peer, 'node' | 'region'>): number =>
@@ -257,20 +267,20 @@ export class HotKeys {
     return best;
   }
 
-  /** Whether to put off the clean-up of a key. A slow node or disk has an old view of a hot one, and would interrupt its writers. */
+  /** Whether to postpone the clean-up of a key. A slow node or disk has a stale view of a hot key, and would interrupt its writers. */
   isLeftToOthers(key: RecordKey): boolean {
     if (this.#context.peers.own.grade === WELL || !this.isHot(key)) return false;
     return this.meetingPeer(namespaceIdOf(key), key)?.reportedGrades.links === WELL;
   }
 
-  /** Whether a key meets in the only region that uses it, and that is another one. */
+  /** Whether the key's meeting node is in the only region that uses the key, and that is not this node's region. */
   belongsElsewhere(key: RecordKey): boolean {
     const sole = this.isHot(key) ? this.#soleRegionOf([key]) : undefined;
     if (sole === undefined || sole === this.#context.self.region) return false;
     return this.meetingPeer(namespaceIdOf(key), key)?.region === sole;
   }
 
-  /** Two meeting nodes compete, which is worse than one that is a little slow. So this leaves out most of what only this node sees. */
+  /** Two competing meeting nodes are worse than one that is a little slow. So this grade ignores most of what only this node observes. */
   #gradeOf(peer: Peer): Grade {
     const { peers } = this.#context;
     const isUnheard = peer.isUp ? peers.isQuiet(peer) : this.#isRecent(peer.lastMessageAtMs);
@@ -280,7 +290,10 @@ export class HotKeys {
   }
 }
 
-/** The nodes of a key's only region come before all others. Among them only a bad link counts, or jitter would move the key about. */
+/**
+ * Ranks a node by distance. Nodes in the only region that uses a key rank before all others. Among
+ * them only a bad link counts, or jitter would keep moving the key.
+ */
 function stepsIn(distanceMs: number, isPreferred: boolean): number {
   return isPreferred ? Math.floor(distanceMs / BAD_STEP_MS) - 1 : Math.floor(distanceMs / DISTANCE_STEP_MS);
 }

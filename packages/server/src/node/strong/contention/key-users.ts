@@ -2,12 +2,12 @@ import type { RegionName } from '@meridian/core/base/ids';
 
 /** A region counts as a user of a key for this long after its last request. */
 export const USED_MS = 5_000;
-/** Nodes hear of each other's requests once a second, so their views of how long a key stays shared differ by less than this. */
+/** Nodes notify each other of their requests once per second, so their views of how long a key stays shared differ by less than this. */
 const DISAGREEMENT_MS_MAX = 2_000;
 
 /**
- * Which regions use a hot key, as far as this node knows. A key that several use is *shared*, and meets at the node that is nearest to
- * all. Times are those of this node's monotonic clock.
+ * Tracks which regions use a hot key, as far as this node knows. A key that several regions use is *shared*, and its
+ * writes are routed to the node that is nearest to all. Times are from this node's monotonic clock.
  */
 export class KeyUsers {
   #latest: RegionName | undefined;
@@ -21,13 +21,13 @@ export class KeyUsers {
   }
 
   /**
-   * Notes that a node of `region` uses the key, and takes it to be shared for `sharedMs` more. Returns whether that node must be
-   * corrected, because it has not heard of another user.
+   * Records that a node in `region` uses the key, and considers it shared for another `sharedMs`. Returns
+   * whether that node must be corrected, because it is unaware of another user.
    */
   onUsedNotice(region: RegionName, sharedMs: number, nowMs: number): boolean {
     this.onUse(region, nowMs);
     if (this.sharedMs(nowMs) > sharedMs + DISAGREEMENT_MS_MAX) return true;
-    // A region that has taken the key home sends no further requests, so nobody may go on waiting for them.
+    // A region that has moved the key to a local meeting node sends no further requests, so no node may keep waiting for them.
     if (sharedMs === 0) this.#sharedUntilMs = nowMs;
     else this.shareUntil(nowMs + sharedMs);
     return false;
@@ -37,12 +37,12 @@ export class KeyUsers {
     this.#sharedUntilMs = Math.max(this.#sharedUntilMs, atMs);
   }
 
-  /** For how long the key stays shared if nothing more happens. */
+  /** How long the key stays shared if there are no further requests. */
   sharedMs(nowMs: number): number {
     return Math.max(0, this.#sharedUntilMs - nowMs);
   }
 
-  /** The one region that uses the key, or `undefined` if none or several do. */
+  /** The only region that uses the key, or `undefined` if none or several do. */
   soleRegion(nowMs: number): RegionName | undefined {
     return nowMs >= this.#sharedUntilMs && nowMs - this.#usedAtMs < USED_MS ? this.#latest : undefined;
   }

@@ -5,41 +5,46 @@ import { sleep } from '../../runtime/timing.ts';
 import type { HotKeys } from './hot-keys.ts';
 import type { Reservations } from './reservations.ts';
 
-/** How often a key with waiters is looked at. That finds an expiry, and a delete that did not come through this node. */
+/** How often a key with waiters is polled. Polling detects an expiry, and a delete that did not go through this node. */
 const POLL_MS = 250;
-/** A waiter keeps its place for this long between two of its requests. */
+/** A waiter keeps its queue position for this long between two of its requests. */
 const AWAY_MS_MAX = 2_000;
-/** The time that a waiter has to take the lock, besides the round trip to its node. One that has died holds up the next for as long. */
+/**
+ * The time that a waiter has to take the lock, in addition to the round trip to its node. A dead waiter delays the next one by this long.
+ */
 const TAKE_MS = 500;
 
 interface Dependencies {
   readonly clock: Clock;
   readonly turns: Reservations;
   readonly hotKeys: HotKeys;
-  /** Whether the key seems to have no value. It never rejects. */
+  /** Whether the key appears to have no value. Never rejects. */
   isFree(key: RecordKey): Promise<boolean>;
 }
 
 interface QueueEntry {
   readonly reservationMs: number;
-  /** Until when its request waits here, or when it was last heard of. */
+  /** Until when the waiter's request waits here, or when the waiter was last seen. */
   seenUntilMs: number;
   readonly wake: () => void;
-  /** Whether it was given a turn, and has not used it yet. */
+  /** Whether the waiter was given a reservation, and has not used it yet. */
   isCalled: boolean;
 }
 
-/** Those who wait until a key has no value, in order to create it. A delete wakes only the one that has waited longest, and gives it a turn. */
+/**
+ * Queues the callers that wait until a key has no value in order to create it, as for a lock. A delete
+ * wakes only the caller that has waited longest, and gives it a reservation.
+ */
 export class LockWaiters {
   readonly #dependencies: Dependencies;
-  /** For each key, the places by the names of their callers, in the order of arrival. */
+  /** For each key, the queue entries by caller name, in arrival order. */
   readonly #queues = new Map<RecordKey, Map<string, QueueEntry>>();
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
   }
 
-  /** Resolves when the caller has a turn, or after `waitMs`. `rttMs` is the round trip to its node. */
+  /** Resolves when the caller has a reservation, or after `waitMs`. `rttMs` is the round trip to the caller's node. */
   wait(key: RecordKey, name: string, waitMs: number, rttMs: number): Promise<void> {
     const { clock, turns: reservations } = this.#dependencies;
     if (reservations.has(name)) return Promise.resolve();
@@ -62,27 +67,31 @@ export class LockWaiters {
     });
   }
 
-  /** The caller has got the lock, or wants it no longer. */
+  /** Removes a caller that has acquired the lock, or no longer wants it. */
   leave(key: RecordKey, name: string): void {
     const queue = this.#queues.get(key);
     queue?.get(name)?.wake();
     queue?.delete(name);
   }
 
-  /** The caller's create was refused, so it keeps its place. */
+  /** The caller's create was rejected, so it keeps its queue position. */
   onRejected(key: RecordKey, name: string): void {
     const place = this.#queues.get(key)?.get(name);
     if (place) [place.isCalled, place.seenUntilMs] = [false, this.#dependencies.clock.monotonicMs()];
   }
 
-  /** Called as soon as a delete is queued, so that the waiter's create travels during its round. */
+  /**
+   * Gives the next waiter a reservation. Called as soon as a delete is queued, so that the waiter's
+   * create is in transit during the delete's Paxos round.
+   */
   callNext(key: RecordKey): void {
     const { clock, turns: reservations } = this.#dependencies;
     if (reservations.isHeld(key)) return;
     for (const [name, place] of this.#queues.get(key) ?? []) {
       if (place.isCalled) continue;
       place.isCalled = true;
-      // One that is between two requests has had its time since it left. So several that have gone hold up the line no longer than one.
+      // For a waiter that is between two requests, the reservation time counts from when it left. So several
+      // departed waiters delay the queue no longer than one does.
       const reservationMs = place.reservationMs - Math.max(0, clock.monotonicMs() - place.seenUntilMs);
       if (reservationMs <= 0) continue;
       reservations.give(name, [key], reservationMs, () => this.callNext(key));
@@ -91,7 +100,7 @@ export class LockWaiters {
     }
   }
 
-  /** Wakes all waiters. They then line up at another node. */
+  /** Wakes all waiters. They then queue at another node. */
   stop(): void {
     for (const [key, queue] of this.#queues) for (const name of queue.keys()) this.leave(key, name);
   }
@@ -100,7 +109,7 @@ export class LockWaiters {
     const { clock, hotKeys } = this.#dependencies;
     this.#queues.set(key, queue);
     while (queue.size > 0) {
-      // So the release comes here, and so does anybody who might jump the line.
+      // Keep the key hot, so that the lock's release is routed here, as is any request that might jump the queue.
       hotKeys.onWaitedFor(key);
       if (await this.#dependencies.isFree(key)) this.callNext(key);
       await sleep(clock, POLL_MS);

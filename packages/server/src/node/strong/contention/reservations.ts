@@ -8,35 +8,38 @@ import { RESERVATION_LIMITS } from '../../runtime/limits.ts';
 
 const CALLERS_MAX = 10_000;
 
-/** The values of some keys at one moment during a write that was applied. */
+/** The values of some keys at one moment during an applied write. */
 export type ValuesAfter = ReadonlyMap<RecordKey, RegisterValue>;
 
-/** A request that may have to wait for the turns of others. */
+/** A request that may have to wait for other callers' reservations. */
 export interface ReservationRequest {
-  /** Stands for one caller in all its tries. Writes without a turn may have none. */
+  /** Identifies one caller across all its attempts. Writes without a reservation may have no name. */
   readonly name: string | undefined;
-  /** The node that has sent it here, or this one. */
+  /** The node that forwarded the request here, or this node. */
   readonly from?: NodeName | undefined;
   readonly keys: readonly RecordKey[];
-  /** After this time the request goes ahead anyway (`waitMsOf`). */
+  /** After this time the request proceeds anyway (`waitMsOf`). */
   readonly waitMs: number;
 }
 
 export interface ReservedWrite<Result> extends ReservationRequest {
   run(): Promise<Result>;
-  /** `undefined` if the write was refused. */
+  /** `undefined` if the write was rejected. */
   valuesAfter(result: Result): ValuesAfter | undefined;
-  /** If given, it takes the place of `run` once another write has changed a key during the wait. */
+  /** If given, this runs instead of `run` once another write has changed a key during the wait. */
   readonly ifOvertaken?: (() => Promise<Result>) | undefined;
 }
 
 interface Caller {
-  /** The number of its first request. It keeps this place until it has written, so the oldest caller wins in the end. */
+  /**
+   * The arrival number of the caller's first request. The caller keeps this queue position until it has
+   * written, so the oldest caller eventually wins.
+   */
   readonly place: number;
   reservationMs: number;
-  /** How much of that it has used since its last write. So a caller that only reads holds up the others only once. */
+  /** How much of `reservationMs` the caller has used since its last write. So a caller that only reads delays the others only once. */
   usedMs: number;
-  /** When its first turn since then began. */
+  /** When the caller's first reservation since its last write started. */
   beganAtMs: number | undefined;
 }
 
@@ -45,7 +48,7 @@ interface Waiter {
   readonly keys: readonly RecordKey[];
   readonly place: number;
   readonly arrival: number;
-  /** The caller's name if it waits for a turn, and not to write. */
+  /** The caller's name if it is waiting for a reservation, rather than waiting to write. */
   readonly wants: string | undefined;
   readonly leavesIfOvertaken: boolean;
   readonly end: (why: 'free' | 'late' | 'overtaken', values?: ValuesAfter) => void;
@@ -58,23 +61,24 @@ interface Reservation {
   readonly cancelTimer: CancelTimer;
 }
 
-/** How long a request may wait for turns, and still have the time for its rounds and the way back. */
+/** How long a request may wait for reservations, and still have time for its Paxos rounds and the response. */
 export function waitMsOf({ leftMs }: Deadline, roundMs: number): number {
   return Math.max(leftMs / 4, leftMs - 250 - 6 * roundMs);
 }
 
 /**
- * A *turn* keeps other writes off some keys between a caller's read and its write. Without turns, the caller nearest to a majority would win
- * every conflict. Callers get them in the order of their first request, and writes without a turn take their place in the same line.
- *
- * Turns only decide the order of work. Conditions are still checked by consensus, so nothing breaks if a turn runs out, or a write passes one.
+ * A *reservation* keeps other writes off some keys between a caller's read and its write. Without
+ * reservations, the caller nearest to a majority would win every conflict. Callers get reservations in the
+ * order of their first request, and writes without a reservation join the same queue.
+ * Reservations only decide the order of work. Consensus still checks conditions, so nothing breaks if
+ * a reservation expires, or a write bypasses one.
  */
 export class Reservations {
   readonly #clock: Clock;
   readonly #callers = new BoundedMap<string, Caller>(CALLERS_MAX);
   readonly #reservations = new Map<string, Reservation>();
   readonly #held = new Set<RecordKey>();
-  /** How many writes of each key are under way. A turn begins only after them. */
+  /** How many writes are in flight per key. A reservation starts only after they finish. */
   readonly #writes = new Map<RecordKey, number>();
   readonly #line = new KeyQueue<Waiter>();
   #arrivals = 0;
@@ -91,7 +95,7 @@ export class Reservations {
     return this.#held.has(key);
   }
 
-  /** The nodes whose requests wait for the key, or have a turn on it. */
+  /** The nodes whose requests are waiting for the key, or have reserved it. */
   nodesInQueue(key: RecordKey): readonly NodeName[] {
     return [...this.#reservations.values(), ...this.#line.waiters].flatMap(({ from, keys }) =>
       from && keys.includes(key) ? from : [],
@@ -99,8 +103,9 @@ export class Reservations {
   }
 
   /**
-   * Waits for a turn, in place of any that the caller has. So no two callers wait for each other. `has` then says whether it came in time.
-   * The result may have the values that the write before it has left. They were current during the wait, so they can answer a read.
+   * Waits for a reservation, first dropping any that the caller holds, so that no two callers wait for each
+   * other. Afterwards, `has` returns whether the reservation was granted in time.
+   * The result may contain the values left by the preceding write. They were current during the wait, so they can serve a read.
    */
   take({ name, from, keys, waitMs }: ReservationRequest & { readonly name: string }): Promise<ValuesAfter | undefined> {
     this.#drop(name);
@@ -127,7 +132,7 @@ export class Reservations {
     });
   }
 
-  /** Begins a turn at once. No other turn may hold one of the keys. If it runs out, `onUnused` can pass it on. */
+  /** Starts a reservation immediately. No other reservation may hold one of the keys. If it expires, `onUnused` can pass it on. */
   give(name: string, keys: readonly RecordKey[], reservationMs: number, onUnused?: () => void): void {
     this.#begin(name, undefined, keys, reservationMs, onUnused);
   }
@@ -148,20 +153,20 @@ export class Reservations {
     for (const key of keys) this.#held.add(key);
   }
 
-  /** Ends all turns, and lets everybody go ahead who waits. */
+  /** Ends all reservations, and lets all waiters proceed. */
   stop(): void {
     for (const waiter of this.#line.waiters) this.#dismiss(waiter);
     for (const name of this.#reservations.keys()) this.#release(name);
   }
 
-  /** Like `stop`, for one key. Its writes go to another node now, so each turn here would only run out. */
+  /** Like `stop`, for one key whose writes have moved to another node, so that its reservations here would only expire. */
   vacate(key: RecordKey): void {
     for (const waiter of this.#line.waiters.filter(({ keys }) => keys.includes(key))) this.#dismiss(waiter);
     for (const [name, { keys }] of this.#reservations) if (keys.includes(key)) this.#release(name);
     this.#admit();
   }
 
-  /** The caller will not write after all. */
+  /** Cancels the reservation of a caller that will not write after all. */
   cancel(name: string | undefined): void {
     if (name === undefined) return;
     this.#drop(name);
@@ -169,7 +174,10 @@ export class Reservations {
     this.#admit();
   }
 
-  /** Runs a write at once if its caller has a turn, which ends with it, and otherwise after those who came earlier. */
+  /**
+   * Runs a write immediately if its caller has a reservation, which ends with the write. Otherwise runs
+   * it after the requests that arrived earlier.
+   */
   write<Result>(write: ReservedWrite<Result>): Promise<Result> {
     const { name, keys, waitMs, ifOvertaken } = write;
     if (this.has(name)) return this.#run(write);
@@ -206,12 +214,15 @@ export class Reservations {
     }
   }
 
-  /** Called if a write was refused without coming here. */
+  /** Called if a write was rejected before it reached this queue. */
   onRejected(name: string): void {
     this.#afterWrite(name);
   }
 
-  /** A caller that has come to write gets a whole turn for its next try. If it came too late, that is twice the time that it has needed. */
+  /**
+   * A caller that has attempted a write gets a full reservation for its next attempt. If the write came
+   * too late, the next reservation lasts twice as long as the caller needed.
+   */
   #afterWrite(name: string | undefined): Caller | undefined {
     const caller = name === undefined ? undefined : this.#callers.get(name);
     if (caller?.beganAtMs === undefined) return caller;
@@ -249,7 +260,10 @@ export class Reservations {
     waiter.end('late');
   }
 
-  /** Lets those go ahead whose keys are free. `values` come from a write that has just ended, and that began after `arrivedBefore`. */
+  /**
+   * Admits the waiters whose keys are free. `values` come from a write that has just finished, and that
+   * started after arrival number `arrivedBefore`.
+   */
   #admit(values?: ValuesAfter, arrivedBefore = 0): void {
     this.#line.advance(({ keys, wants, arrival, leavesIfOvertaken, end }, isFirst) => {
       const isTaken = (key: RecordKey): boolean =>
@@ -261,7 +275,7 @@ export class Reservations {
     });
   }
 
-  /** Ends the caller's turn, and its wait for one. */
+  /** Ends the caller's reservation, and its wait for one. */
   #drop(name: string): void {
     this.#release(name);
     const earlier = this.#line.waiters.find(({ wants }) => wants === name);

@@ -1,4 +1,4 @@
-// A change of a strong key and its answer, as one node sends them to another.
+// Encodes and decodes a forwarded change of a strong key, and its response.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey } from '@meridian/core/base/ids';
@@ -14,7 +14,7 @@ import { mutationEntries, mutationOf } from '@meridian/core/protocol/mutation-en
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import type { RegisterOutcome } from './proposer.ts';
 
-/** How a request was decided. */
+/** Where a request was decided, and how many rounds and replicas that took. */
 export type DecisionCounts = Pick<RegisterOutcome, 'store' | 'rounds' | 'asked' | 'answered'>;
 
 export function changeCall(

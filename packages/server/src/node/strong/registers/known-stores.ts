@@ -4,7 +4,7 @@ import type { Peers } from '../../cluster/peers.ts';
 
 const ENTRY_PREFIX = 'known-store/';
 
-/** What this node has learned of another store. */
+/** What this node knows about another store. */
 interface KnownStore {
   readonly note: string;
   /** The other store's id, as it was last read from this store's disk. */
@@ -20,12 +20,11 @@ interface KnownStore {
 type Meet = (id: StoreId, write: (() => Promise<void>) | undefined) => Promise<void>;
 
 /**
- * Remembers the current id of every peer store, so that the votes of lost disks are not counted. A store gets a new id when its disk is
- * replaced.
- *
- * Invariant: once this store has learned of a replaced disk, its acceptor never again joins a quorum that counts promises of the lost
- * disk. The ids are saved on disk, so that this holds after a restart too. If several nodes share this store, it also holds for those
- * that have not heard from the replacement themselves.
+ * Tracks the current id of every peer store, so that the votes of lost disks are not counted. A store
+ * gets a new id when its disk is replaced.
+ * Invariant: once this store has learned of a replaced disk, its acceptor never again joins a quorum that counts promises
+ * of the lost disk. The ids are saved on disk, so that this holds after a restart too. If several nodes share this store,
+ * it also holds for the nodes that have had no contact with the replacement themselves.
  */
 export class KnownStores {
   readonly #store: Store;
@@ -83,9 +82,9 @@ export class KnownStores {
   }
 
   /**
-   * Whether this process is sure to use the latest id of every peer store. Another node that shares this database may have saved a newer
-   * id. So a saved id that differs from the one in use makes this `false`, unless the saved id is known to be older. It is older if the
-   * peer reports having merged writes made under that id.
+   * Whether this process is certain to use the latest id of every peer store. Another node that shares this database may
+   * have saved a newer id. So a saved id that differs from the id in use makes this `false`, unless the saved id is known
+   * to be older. It is older if the peer reports having merged writes made under that id.
    */
   get areIdsCurrent(): boolean {
     return this.#peers.otherStores().every(([name]) => {

@@ -1,6 +1,3 @@
-// Keeps large values of registers off the links between regions. Replicas nearly always hold the same value, so a proposer names the one
-// that it has, by its hash. A reply then leaves that value out, and an accept carries only its difference from it.
-
 import { sameBytes } from '@meridian/core/base/bytes';
 import type { RecordKey } from '@meridian/core/base/ids';
 import { decodeEncodedValue, decodeRegister } from '@meridian/core/consensus/codec/register-codec';
@@ -17,16 +14,16 @@ import { bytesOf, type ValueBytes, valueBytesOf } from '../../store/rows/recent-
 
 type Dependencies = Pick<NodeContext, 'hashes' | 'links' | 'localStore'>;
 
-/** A batch of questions as it is sent. */
+/** A batch of Paxos messages in the shortened form that is sent. */
 export interface ShortenedBatch {
-  /** An accept that travels as a delta has a query in its place here, so that it can never be taken for an accept of another value. */
+  /** An accept that is sent as a delta is replaced here by a query, so that it can never be mistaken for an accept of another value. */
   readonly questions: readonly Question[];
   readonly known: KnownValues;
   /** The values that `known` refers to, by the index of their question. */
   readonly bases: ReadonlyMap<number, Uint8Array>;
 }
 
-/** Returns `undefined` if nothing can be saved. */
+/** Shortens a batch with hashes and deltas. Returns `undefined` if that saves nothing. */
 export function shortened(
   context: Dependencies,
   keys: readonly RecordKey[],
@@ -38,7 +35,8 @@ export function shortened(
     const isAccept = question.kind === 'accept';
     if (isAccept && bytesOf(question).length < links.limits.deltasFromBytes) return;
     const base = valueAtHand(context, keys[at] as RecordKey);
-    // A read writes a proposal back to replicas that seem to lack it. Only for a large one is it worth a round trip to find out.
+    // A read writes a proposal back to replicas that seem to lack it. Only for a large proposal is it
+    // worth a round trip to find out whether they do.
     if (!base || (isAccept && sameBallot(base.ballot, question.ballot) && base.bytes.length < LARGE_BYTES)) return;
     const sent = isAccept
       ? deltaOf(base.bytes, encodeQuestions([question]), hashes.bytes)
@@ -52,7 +50,7 @@ export function shortened(
   return short;
 }
 
-/** The latest value of a key that this node has without waiting for a disk, unless it is small. */
+/** The latest value of a key that this node can get without waiting for a disk. Small values are ignored. */
 export function valueAtHand(
   { links, localStore }: Omit<Dependencies, 'hashes'>,
   key: RecordKey,
@@ -63,18 +61,18 @@ export function valueAtHand(
     const stored = row && row.length >= links.limits.deltasFromBytes && valueBytesOf(decodeRegister(row).accepted);
     return stored && (!recent || compareBallots(stored.ballot, recent.ballot) >= 0) ? stored : recent;
   } catch {
-    // The acceptor reports the damage when it reads the row.
+    // The acceptor reports the corruption when it reads the row.
     return undefined;
   }
 }
 
-/** Puts the value back that a replica has left out of its reply. */
+/** Restores the value that a replica has omitted from its reply. */
 export function withKnownValue(reply: PaxosReply | undefined, base: Uint8Array | undefined): PaxosReply | undefined {
   if (!base || !reply || !('accepted' in reply) || !reply.accepted) return undefined;
   return { ...reply, accepted: { ballot: reply.accepted.ballot, value: decodeEncodedValue(base) } };
 }
 
-/** The questions that were meant. An accept is `undefined` if this node lacks the value that its delta builds on. */
+/** Reconstructs the original messages from their deltas. An accept is `undefined` if this node lacks the base value of its delta. */
 export async function expanded(
   { hashes, localStore }: Dependencies,
   keys: readonly RecordKey[],
@@ -98,7 +96,7 @@ export async function expanded(
   return questions;
 }
 
-/** Leaves those values out of the replies that the proposer has, and returns the indexes of these replies. */
+/** Removes the values that the proposer already has from the replies, and returns the indexes of those replies. */
 export function omitKnownValues(
   { hashes }: Dependencies,
   replies: (PaxosReply | undefined)[],

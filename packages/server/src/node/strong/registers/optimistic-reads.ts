@@ -33,18 +33,19 @@ export interface OptimisticRead {
   readonly served: Served;
 }
 
-/** After a new connection, replication needs about this long to bring what a short outage has kept from a store. */
+/** After a new connection, replication needs about this long to deliver what a store missed during a short outage. */
 const STEADY_MS = 2_000;
-/** A round trip up to this long is too cheap to risk an outdated value for. It covers the data centers of one city. */
+/** A round trip up to this long is too cheap to justify the risk of a stale value. It covers the data centers of one city. */
 const NEAR_RTT_MS = 5;
-/** Another replica gets this share of a read's time for a guess. The rest is for a linearizable read. */
+/** The fraction of a read's timeout that another replica gets for an optimistic read. The rest is for a linearizable read. */
 const FORWARDED_SHARE = 1 / 4;
-/** So many keys are guessed at once, so that large values are given up before they are all in memory. */
+/** This many keys are read concurrently, so that a read of large values is abandoned before they are all in memory. */
 const KEYS_AT_ONCE = 16;
 
 /**
- * Answers reads that a commit will check with the nearest chosen value, without asking a majority. Such a *guess* may be outdated. A wrong
- * one costs a round trip and a run of the caller's function, so none is made if there is a sign that it would be wrong.
+ * Serves *optimistic reads*: a read that a later commit will validate gets the nearest chosen value, without
+ * contacting a majority. That value may be stale. A stale value costs a round trip and a run of the caller's
+ * function, so no optimistic read is made if there is a sign that it would be stale.
  */
 export class OptimisticReads {
   readonly #context: Dependencies;
@@ -61,7 +62,7 @@ export class OptimisticReads {
     return this.#isContended(key) ? undefined : this.#elsewhere(key, request).catch(() => undefined);
   }
 
-  /** The values of all keys, which need not be of one moment, or `undefined` unless each has a guess. */
+  /** Reads all keys optimistically, not necessarily as one snapshot. Returns `undefined` unless every key can be read that way. */
   async ofAll(keys: readonly RecordKey[], request: RunningRequest): Promise<readonly OptimisticRead[] | undefined> {
     if (keys.some((key) => this.#isContended(key))) return undefined;
     const all: OptimisticRead[] = [];
@@ -77,13 +78,13 @@ export class OptimisticReads {
     return all;
   }
 
-  /** The guess of this node's own store, which must be a replica of the key. */
+  /** An optimistic read from this node's own store, which must be a replica of the key. */
   async here(key: RecordKey, hasReservation = false): Promise<OptimisticRead | undefined> {
     if ((!hasReservation && this.#isContended(key)) || !this.#isSteadilyConnected(key) || this.#isMajorityNear(key))
       return undefined;
     const [chosen, accepted = null] = await this.#collaborators.localRequests.latestValues(key);
     if (chosen === undefined || isChanging(chosen, accepted)) return undefined;
-    // Only a majority decides that a value has expired.
+    // Only a majority can decide that a value has expired.
     if (!isAbsent(chosen) && !isLive(chosen, this.#context.clusterClock.wallMs())) return undefined;
     const value = unlessBlank(chosen);
     const served = {
@@ -97,7 +98,10 @@ export class OptimisticReads {
     return { value: value && withMarkers(value, undefined), served };
   }
 
-  /** A replica that makes no guess reads linearizably instead, which takes it at least one round unless it has a lease. */
+  /**
+   * Forwards the read to a replica. A replica that declines an optimistic read does a linearizable read
+   * instead, which takes at least one round unless it has a lease.
+   */
   async #elsewhere(key: RecordKey, request: RunningRequest): Promise<OptimisticRead> {
     const soon = { ...request, deadline: request.deadline.share(FORWARDED_SHARE) };
     const extras = [[EXTRA.allowsOptimisticRead, true]] as const;
@@ -115,14 +119,15 @@ export class OptimisticReads {
     return { value: decodeRegisterValue(value), served: rounds > 0 ? served : { ...served, isGuess: true } };
   }
 
-  /** The reads of a busy key wait for their turns, which a guess would jump. */
+  /** Reads of a hot key queue for reservations, and an optimistic read would jump that queue. */
   #isContended(key: RecordKey): boolean {
     return this.#collaborators.hotKeys.isHot(key) || this.#collaborators.turns.isHeld(key);
   }
 
   /**
-   * Whether this store has its data, and has been connected to a majority for long enough to get what it had missed. Its bound on
-   * staleness would be the wrong measure, because that rises while writes keep coming, although their notices arrive.
+   * Whether this store has its data, and has been connected to a majority for long enough to receive what it had missed. The
+   * store's staleness bound would be the wrong measure, because it rises under continuous writes, even though their notices
+   * arrive.
    */
   #isSteadilyConnected(key: RecordKey): boolean {
     const { catalog, clock, status } = this.#context;
@@ -131,7 +136,7 @@ export class OptimisticReads {
     return this.#hasMajority(key, ({ isUp, upAtMs }) => isUp && nowMs - upAtMs >= STEADY_MS);
   }
 
-  /** The node's own region counts as near whatever was measured, so that load does not change what callers see. */
+  /** The node's own region counts as near regardless of the measured round trip, so that load does not change what callers see. */
   #isMajorityNear(key: RecordKey): boolean {
     return this.#hasMajority(
       key,
@@ -140,7 +145,7 @@ export class OptimisticReads {
     );
   }
 
-  /** Whether this store and those with a matching node form a majority of the key's replicas. */
+  /** Whether this store and the stores with a matching node form a majority of the key's replicas. */
   #hasMajority(key: RecordKey, matches: (peer: Peer) => boolean): boolean {
     const { catalog, peers, self } = this.#context;
     const replicas = catalog.replicas(key);
@@ -151,7 +156,7 @@ export class OptimisticReads {
   }
 }
 
-/** Whether a write or a transaction is under way. A proposal that only resolves markers keeps the version. */
+/** Whether a write or a transaction is in progress. A proposal that only resolves markers keeps the version. */
 function isChanging(chosen: RegisterValue | null, accepted: RegisterValue | null): boolean {
   return chosen?.version !== accepted?.version || (chosen?.markers?.intent ?? accepted?.markers?.intent) !== undefined;
 }

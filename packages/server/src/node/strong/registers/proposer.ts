@@ -56,11 +56,11 @@ type Dependencies = ClusterView &
   >;
 
 /**
- * Before it picks a ballot, a write reads which round the local replica has promised. It waits at most this long for that read, because
- * the round is only a hint that avoids a refused ballot.
+ * Before it picks a ballot, a write reads which round the local replica has promised. It waits at most this
+ * long for that read, because the round is only a hint that avoids a rejected ballot.
  */
 export const HINT_MS_MAX = 100;
-/** Each change of a shared proposal may have to go through the whole value. Together they should go through no more than this. */
+/** Each change in a shared proposal may have to scan the whole value. This limits the bytes that they scan in total. */
 const EDITED_BYTES_MAX = 1024 * 1024;
 
 interface Collaborators {
@@ -112,7 +112,7 @@ export class Proposer {
   readonly #identity: ProposerIdentity;
   readonly #distances: Distances;
   readonly #replicas = new WeakMap<readonly Replica[], ReplicaSet>();
-  /** The same for the namespaces with `localReads: home`, whose proposals say more. */
+  /** Like `#replicas`, for the namespaces with `localReads: home`, whose proposals carry more information. */
   readonly #replicasWithHomes = new WeakMap<readonly Replica[], ReplicaSet>();
   readonly #winners = new Winners();
   readonly #runContext: RunContext;
@@ -186,8 +186,8 @@ export class Proposer {
   }
 
   /**
-   * Sends the query of a finished read to those replicas in `stores` that have not answered it yet. Returns the earlier replies
-   * (`queries`) together with the new ones. Does not throw.
+   * Sends the query of a finished read to the replicas in `stores` that have not replied yet. Returns
+   * the earlier replies (`queries`) together with the new ones. Does not throw.
    */
   async queryRemaining(
     key: RecordKey,
@@ -216,31 +216,31 @@ export class Proposer {
     return this.#run(replicas, call, startRead(replicas.proposer, replicas.attempt(0)));
   }
 
-  /** Runs one operation to its end, and notifies the other replicas of the ballot that was chosen. */
+  /** Runs one operation to completion, and notifies the other replicas of the ballot that was chosen. */
   async #run(replicas: ReplicaSet, call: OperationCall, first: Transition): Promise<RunOutcome> {
     const { catalog } = this.#context;
     const leases = this.#confirmed.leasesFor(call.key);
     const outcome = this.#concluded(call, leases, await OperationRun.run(this.#runContext, replicas, call, first));
     if (catalog.isInForce(call.key, replicas.replicas, replicas.quorum)) return outcome;
-    // The layout changed during the operation. The result must also hold among the new replicas before the client is answered.
+    // The layout changed during the operation. The result must also hold among the new replicas before it is returned to the client.
     return this.#repeat(call, outcome);
   }
 
-  /** Announces what is chosen. A write also confirms its key, under the `leases` that this store held before it was sent. */
+  /** Announces the chosen ballot. A write also confirms its key, under the `leases` that this store held before the write was sent. */
   #concluded({ key }: OperationCall, leases: readonly Lease[], outcome: RunOutcome): RunOutcome {
     const { done, chosenButNotHere } = outcome;
     const chosen = done.chosen ?? chosenButNotHere;
     if (!chosen) return outcome;
     if (done.accepts && leases.length > 0)
       this.#confirmed.confirm(key, { ballot: chosen, leases }, witnessesOfWrite(done.accepts));
-    // This store replies first, so its reply may be outdated: the value often arrives before the other replicas have replied.
+    // This store replies first, so its reply may be stale: the value often arrives before the other replicas have replied.
     const wasMissing =
       chosenButNotHere !== undefined || done.behind.includes(this.#context.self.store) || this.#hasGivenUp(key);
     this.#notices.announce(key, chosen, wasMissing && !this.#acceptor.isKnownToHave(key, chosen));
     return outcome;
   }
 
-  /** Whether a change of the layout has taken this key from this store, which then accepts none of its own proposals. */
+  /** Whether a layout change has moved this key away from this store, which then accepts none of its own proposals. */
   #hasGivenUp(key: RecordKey): boolean {
     const { catalog } = this.#context;
     return catalog.layout.isChanging && !isInCatalog(key) && !catalog.isReplicaHere(key);
@@ -279,16 +279,17 @@ export class Proposer {
   }
 
   /**
-   * Proposes a register's value again from a store that is no replica of it any more. The replicas are not told that it is chosen, so one of
-   * them settles it, and replicates it to the others. @throws QUORUM_UNAVAILABLE
+   * Proposes a register's value again from a store that is no longer a replica of it. The replicas are not notified
+   * that the value is chosen, so one of them settles it, and replicates it to the others.
+   * @throws QUORUM_UNAVAILABLE
    */
   async handOver(key: RecordKey, requestId: string, deadline: Deadline): Promise<void> {
     await this.#queues.run(key, deadline, () => this.#proposeAgain({ key, requestId, deadline }));
   }
 
   /**
-   * Drops a cached ballot when another proposer gets a higher ballot chosen. The replicas would refuse the cached one, and the write would
-   * then have to back off and retry.
+   * Drops a cached ballot when another proposer gets a higher ballot chosen. The replicas would reject
+   * the cached ballot, and the write would then have to back off and retry.
    */
   onChosenElsewhere(key: RecordKey, ballot: Ballot, rttMs: number): void {
     this.#cache.dropBelow(key, ballot);
@@ -305,14 +306,12 @@ export class Proposer {
   }
 
   /**
-   * Resolves the unfinished proposal with ballot `noted`. Afterwards the proposal is either chosen or can never be, and all replicas
-   * learn which.
-   *
-   * Lagging replicas get a chosen value by replication from its proposer's store, even after a long absence. But that store may be gone,
-   * or may lack the value itself. So this node proposes the value again if necessary, which makes its own store the one that replicates
-   * it.
-   *
-   * Returns the state of this store's row afterwards. Its chosen flag is written at once, because replication waits for that.
+   * Resolves the unfinished proposal with ballot `unfinishedBallot`. Afterwards the proposal is either
+   * chosen or can never be, and all replicas learn which.
+   * Lagging replicas get a chosen value by replication from its proposer's store, even after a long
+   * absence. But that store may be gone, or may lack the value itself. So this node proposes the value
+   * again if necessary, which makes its own store the one that replicates it.
+   * Returns the state of this store's row afterwards. Its chosen flag is written immediately, because replication waits for that.
    * @throws QUORUM_UNAVAILABLE
    */
   async settle(
@@ -321,7 +320,7 @@ export class Proposer {
     requestId: string,
     deadline: Deadline,
   ): Promise<RegisterState> {
-    // This brings the row to hand, so that the other replicas need not send a value that this store has.
+    // This loads the row into memory, so that the other replicas need not send a value that this store has.
     if (this.#context.store.shared) await this.#acceptor.held(key);
     await this.#settle(key, unfinishedBallot, requestId, deadline);
     const state = await this.#acceptor.held(key);
@@ -333,8 +332,8 @@ export class Proposer {
     const { chosen, result } = (await this.#read({ key, requestId, deadline })).done;
     const isGone = result.kind === 'read' && isAbsent(result.value) && !hasMarkers(result.value);
     const { accepted, committed } = await this.#acceptor.held(key);
-    // Propose nothing for an absent key. Its rows may have been removed, and the replicas would create them again to store their
-    // promises. A new tombstone would also begin the removal anew at all replicas.
+    // Propose nothing for an absent key. Its rows may have been removed, and the replicas would create them again to
+    // store their promises. A new tombstone would also restart the removal at all replicas.
     if (isGone && !accepted) return this.#acceptor.forgetMissed(key, unfinishedBallot);
     const ballot = chosen ?? unfinishedBallot;
     const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
@@ -347,14 +346,14 @@ export class Proposer {
   }
 
   /**
-   * Applies one change to a register, after this node's earlier changes of the same key. The answer is linearizable, even if the
-   * condition fails. Queued changes share one proposal, because otherwise a busy key could take only one for each round trip.
+   * Applies one change to a register, after this node's earlier changes of the same key. The result is linearizable, even if the
+   * condition fails. Queued changes share one proposal, because otherwise a hot key could accept only one change per round trip.
    * @throws QUORUM_UNAVAILABLE if nothing can have happened, OUTCOME_UNKNOWN, RATE_LIMITED
    */
   change(call: OperationCall, request: ChangeRequest): Promise<RegisterChangeOutcome> {
     const { key, deadline } = call;
     const bytes = bytesOf(request);
-    // Whoever changes a definition needs the very value that it has made.
+    // A change of a definition never shares a proposal, because its caller needs exactly the value that it produced.
     const mayShare = this.#queues.isBusy(key) && bytes < LARGE_BYTES && !request.past && !isInCatalog(key);
     const work = () => (mayShare ? this.#changeWithOthers(call, request) : this.#change(call, [request]).then(firstOf));
     return this.#queues.run(key, deadline, work, { bytes, change: mayShare ? request : undefined });
@@ -375,7 +374,7 @@ export class Proposer {
     return outcomes.then(firstOf);
   }
 
-  /** Proposes a batch of changes of one key as a single value, and returns one answer for each request. */
+  /** Proposes a batch of changes of one key as a single value, and returns one result per request. */
   async #change(call: OperationCall, requests: readonly ChangeRequest[]): Promise<readonly RegisterChangeOutcome[]> {
     const { key, deadline } = call;
     const replicas = this.#replicasOf(key);
@@ -384,12 +383,12 @@ export class Proposer {
     const entry = this.#cache.take(key);
     const floor = floorOf(this.#context.store, key);
     const isAboveFloor = entry !== undefined && entry.ballot.round > floor.round;
-    // Without a usable cached ballot, start above the round that the local replica has promised. Reading that round from the local
-    // store is cheaper than having a ballot refused.
+    // Without a usable cached ballot, start above the round that the local replica has promised. Reading
+    // that round from the local store is cheaper than having a ballot rejected.
     const promised = isAboveFloor ? 0 : await this.#promisedRound(key, deadline);
     const cached = isAboveFloor || (entry && cannotBeRemoved(entry, promised)) ? entry : undefined;
     const aboveRound = Math.max(promised === 0 ? 0 : promised + ROUNDS_AHEAD, floor.round);
-    // A large value takes several round trips to cross, and the prepare phase makes sure that it does not cross in vain.
+    // A large value takes several round trips to transfer, and the prepare phase ensures that the transfer is not wasted.
     const mayOffer = bytesOf(requests[0] as ChangeRequest) < LARGE_BYTES && !isInCatalog(key);
     const first = startChanges(
       replicas.proposer,
@@ -428,8 +427,8 @@ export class Proposer {
     const known = hasHome ? this.#replicasWithHomes : this.#replicas;
     let replicas = known.get(places);
     if (!replicas) {
-      // Retired stores may still vote on the keys of the catalog (the cluster's definitions, such as namespaces). This is safe because
-      // the tombstones of those keys are never removed, so a stale store cannot bring a deleted value back.
+      // Retired stores may still vote on the keys of the catalog (the cluster's definitions, such as namespaces). This is safe
+      // because the tombstones of those keys are never removed, so a stale store cannot resurrect a deleted value.
       const isOfCatalog = isInCatalog(key);
       const mayAsk = (id: StoreId) => isOfCatalog || !catalog.layout.isRetired(id);
       const quorum = catalog.quorum(places);

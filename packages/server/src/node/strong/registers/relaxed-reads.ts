@@ -61,8 +61,8 @@ export class RelaxedReads {
     const { catalog, localStore, bootstrap } = this.#context;
     const read = { key, token: null, request };
     const isHeldHere = catalog.isReplicaHere(key);
-    // A store that is still being bootstrapped may lack the key. So it asks the complete replicas first, and answers itself only if none
-    // does.
+    // A store that is still being bootstrapped may lack the key. So it asks the complete replicas first,
+    // and serves the read itself only if none responds.
     const elsewhere = !isHeldHere
       ? await readNearest(this.#context, read)
       : bootstrap.isBootstrapped()
@@ -126,7 +126,7 @@ export class RelaxedReads {
   }
 }
 
-/** Converts the answer of another replica, which sends the chosen value as a record with one sibling. */
+/** Converts the response of another replica, which sends the chosen value as a record with one sibling. */
 function relaxedResultOf({ record, stalenessMs: behindMs, ...served }: ReadOutcome): RelaxedReadResult {
   const sibling = record?.siblings[0];
   const value = sibling ? { ...sibling, version: sibling.dot.sequence, writer: sibling.dot.store, requests: [] } : null;

@@ -1,3 +1,5 @@
+// Types and helpers shared by the transaction components.
+
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { recordKey } from '@meridian/core/base/ids';
 import type { Deadline } from '../../runtime/deadline.ts';
@@ -8,7 +10,7 @@ import type { IntentReads } from '../registers/intents/intent-reads.ts';
 import type { StatusCache } from '../registers/intents/status-cache.ts';
 import type { OperationCall } from '../registers/proposing/operation-run.ts';
 
-/** What transactions need from the registers. */
+/** The register components that transactions depend on. */
 export interface IntentDependencies {
   readonly intentProposer: IntentProposer;
   readonly decisions: Decisions;
@@ -22,7 +24,7 @@ export interface NamespaceCall {
   readonly namespace: NamespaceId;
   readonly requestId: string;
   readonly deadline: Deadline;
-  /** For a batch of transactions: whether `Deadline.isGivenUp` holds for any of them. */
+  /** For a batch of transactions: whether `Deadline.isPermitExpired` holds for any of them. */
   readonly hasGivenUp?: () => boolean;
 }
 
@@ -30,7 +32,7 @@ export function callFor({ namespace, requestId, deadline }: NamespaceCall, key: 
   return { key: recordKey(namespace, key), requestId, deadline };
 }
 
-/** The room that an attempt of so many keys takes in the `LoadWindow`. */
+/** The number of `LoadWindow` slots that an attempt on this many keys occupies. */
 export function windowSlotsFor(keys: number): number {
   return keys === 1 ? 1 : keys >> 1;
 }

@@ -1,3 +1,5 @@
+// Encodes and decodes a transaction that one node forwards to another, and its outcome.
+
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { decodeResults, encodeResults } from '@meridian/core/consensus/codec/transaction-codec';
 import type { VerdictKind } from '@meridian/core/consensus/paxos/verdict';
@@ -24,7 +26,7 @@ import { conditionFromWire, versionsToWire } from '../registers/forwarded-change
 
 export interface Routed {
   readonly outcome: TransactionOutcome;
-  /** Whether other transactions on these keys now wait for this client's next transaction. */
+  /** Whether the keys are reserved: other transactions on them wait for this client's next transaction. */
   readonly hasTurn: boolean;
 }
 

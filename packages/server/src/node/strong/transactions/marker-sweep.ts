@@ -16,7 +16,10 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'log'>
 
 /** The interval at which a row with an intent is inspected. An attempt that is found in two consecutive inspections is resolved. */
 const INSPECT_INTERVAL_MS = 2_000;
-/** A row that has only commit markers skips this many intervals before each inspection, as coordinators keep commit markers for some seconds on purpose. */
+/**
+ * A row that has only commit markers skips this many intervals before each inspection, because
+ * coordinators deliberately keep commit markers for a few seconds.
+ */
 const PASSES_MAX = 2;
 const CONCURRENCY = 256;
 /** At most this many rows are tracked in memory. Further rows with markers are found later, by a scan of the store. */
@@ -30,7 +33,10 @@ interface Marked {
   hasIntent: boolean;
 }
 
-/** Cleans up after coordinators that may have died, by resolving the markers that have stayed in this store for several seconds. */
+/**
+ * Cleans up after transaction coordinators that may have died, by resolving the markers that have
+ * stayed in this store for several seconds.
+ */
 export class MarkerSweep {
   readonly job: Job;
   readonly #context: Dependencies;
@@ -64,12 +70,15 @@ export class MarkerSweep {
     return this.#marked.size;
   }
 
-  /** Whether it tracks all rows with markers, as far as the store has been scanned. */
+  /** Whether the sweep tracks all rows with markers, as far as the store has been scanned. */
   get knowsAll(): boolean {
     return !this.#hasMore;
   }
 
-  /** Returns a check of whether each row that has markers now has been without them at some call since. */
+  /**
+   * Returns a function that checks whether every row that currently has markers has been seen without
+   * them, in this or an earlier call of the function.
+   */
   watchPresent(): () => boolean {
     let keys = [...this.#marked.keys()];
     return () => {
@@ -135,7 +144,10 @@ export class MarkerSweep {
   }
 }
 
-/** Tells which markers a row has. A damaged row counts as having none, because repair will replace it, and the sweep then sees it again. */
+/**
+ * Returns which kind of markers a row has. A corrupt row counts as having none, because repair will
+ * replace it, and the sweep then sees it again.
+ */
 function markersIn(record: Uint8Array): 'intent' | 'notes' | undefined {
   try {
     if (!isRegisterBytes(record) || !hasMarkersInRegister(record)) return undefined;

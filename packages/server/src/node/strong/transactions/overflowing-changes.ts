@@ -15,10 +15,13 @@ import type { TransactionRouting } from './transaction-routing.ts';
 type Dependencies = Pick<NodeContext, 'clock' | 'hashes' | 'self'>;
 
 const KEYS_MAX = 10_000;
-/** For this long after a key was found full, its changes do not try the register first. */
+/** For this long after a key's list of idempotency keys was found full, its changes skip the register and go straight to a transaction. */
 const FULL_MS = 60_000;
 
-/** Changes single keys, by a transaction if the key has no room for another idempotency key (`consensus/paxos/overflowed-requests.ts`). */
+/**
+ * Applies single-key changes. Falls back to a transaction if the key's register has no room for
+ * another idempotency key (`consensus/paxos/overflowed-requests.ts`).
+ */
 export class OverflowingChanges {
   readonly #context: Dependencies;
   readonly #requests: RegisterRequests;
@@ -47,7 +50,10 @@ export class OverflowingChanges {
     return (await this.#transact(key, proposed, request)) ?? this.#requests.change(key, proposed, request);
   }
 
-  /** Returns `undefined` if the register has to answer: it lists this idempotency key itself, or its value is too large for a transaction. */
+  /**
+   * Returns `undefined` if the register must handle the change: the register already lists this
+   * idempotency key, or its value is too large for a transaction.
+   */
   async #transact(
     key: RecordKey,
     proposed: Idempotent,

@@ -26,7 +26,12 @@ const TOO_MANY = 'Too many transactions are queued at this node. Nothing was wri
 export interface Queued {
   readonly transaction: Transaction;
   readonly call: NamespaceCall;
-  /** Whether it runs on this node. That is so unless its keys are hot; for one that was forwarded, unless this node is slow or has lost to a new meeting node; and once forwarding has failed, always. */
+  /**
+   * When the transaction runs on this node:
+   * - `unless-hot`: unless its keys are hot (the default).
+   * - `unless-slow`: unless this node is slow or was replaced by a new meeting node (for a forwarded transaction).
+   * - `always`: once forwarding has failed.
+   */
   readonly stays: 'unless-hot' | 'unless-slow' | 'always';
 }
 
@@ -64,7 +69,7 @@ export class TransactionQueue {
   #bytes = 0;
   #isDue = false;
   #wasWindowFull = false;
-  /** Whether an attempt has ended since the last start. */
+  /** Whether an attempt has ended since `#start` last ran. */
   #hasEnded = false;
 
   constructor(clock: Clock, window: LoadWindow, run: Run) {
@@ -74,7 +79,7 @@ export class TransactionQueue {
     window.onRoom = () => this.#wasWindowFull && this.#startSoon();
   }
 
-  /** @throws RATE_LIMITED, and what `run` throws */
+  /** @throws RATE_LIMITED, or any error that `run` throws */
   async add(queued: Queued): Promise<QueuedResult | undefined> {
     const { transaction, call } = queued;
     const bytes = transaction.steps.reduce((sum, step) => sum + bytesOfStep(step), 0);
@@ -118,7 +123,7 @@ export class TransactionQueue {
     let { room } = this.#window;
     const joinsBatch = (job: Job, isFirst: boolean): boolean => {
       if (!isFirst) return false;
-      // A batch that has begun is filled up, because a busy key has only one attempt for each round trip.
+      // An existing batch is filled even without room in the window, because a hot key gets only one attempt per round trip.
       if (room <= 0 && !job.keys.some((key) => groupOf.has(key))) return false;
       const [group = { jobs: [], keys: new Set<RecordKey>(), bytes: 0 }, another] = new Set(
         job.keys.flatMap((key) => groupOf.get(key) ?? []),
@@ -149,7 +154,7 @@ export class TransactionQueue {
     if (!this.#line.waiters.some(({ cancelTimer }) => cancelTimer)) return;
     const lastOf = new Map(this.#line.waiters.flatMap((job) => job.keys.map((key) => [key, job] as const)));
     this.#line.keepOnly((job) => {
-      // On an overloaded node, an attempt that begins so late would end with an unknown outcome.
+      // On an overloaded node, an attempt that starts this late would end with an unknown outcome.
       const isLate = this.#wasWindowFull && 3 * job.deadline.leftMs < job.hadMs;
       if (!isLate && !job.keys.some((key) => hasWaitedTooLong(job, lastOf.get(key) as Job))) return true;
       job.cancelTimer?.();
@@ -164,7 +169,7 @@ export class TransactionQueue {
     this.#startSoon();
   }
 
-  /** Those that were given up fail, and the rest of their batch is the next to run. */
+  /** Fails the abandoned jobs, and returns the rest of the batch to the front of the queue. */
   #requeue(jobs: readonly Job[]): void {
     for (const job of jobs.toReversed()) {
       job.cancelTimer = undefined;

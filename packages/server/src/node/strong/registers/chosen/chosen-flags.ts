@@ -22,13 +22,13 @@ const OVERDUE_MS = KEPT_MS + 1_000;
 /** With more flags than this in memory, the oldest are written without waiting for `KEPT_MS`. */
 const KEYS_MAX = 32_768;
 /**
- * With more chosen flags than this in memory, the oldest are dropped unwritten. That happens only if the store takes no writes. Reads
- * at level `eventual` may then return older values, which that level allows.
+ * With more chosen flags than this in memory, the oldest are dropped unwritten. That happens only if the store accepts
+ * no writes. Reads at level `eventual` may then return older values, which that level allows.
  */
 const KEYS_HELD_MAX = 2 * KEYS_MAX;
 const WRITTEN_AT_ONCE = 512;
 
-/** The in-memory note that a ballot of a register is chosen, kept until the register's row says so too. */
+/** The in-memory record that a ballot of a register is chosen, kept until the register's row records that too. */
 export interface ChosenFlag {
   readonly ballot: Ballot;
   /**
@@ -39,8 +39,8 @@ export interface ChosenFlag {
   /** When the flag was queued for writing to its row. */
   readonly queuedAtMs: number;
   /**
-   * The value of the counter `ChosenFlags.#missedNotices` when the flag was created. If the counter has risen since, a replica may have
-   * missed the message that this ballot is chosen.
+   * The value of the counter `ChosenFlags.#missedNotices` when the flag was created. If the counter has
+   * increased since, a replica may have missed the notice that this ballot is chosen.
    */
   readonly missedNotices: number;
   /** Whether all replicas are known to have accepted the ballot. */
@@ -67,8 +67,8 @@ export class ChosenFlags {
   /** The flags that are not yet in their rows, oldest first. */
   readonly #flags = new AgedMap<RecordKey, ChosenFlag>();
   /**
-   * The rows that replication can skip while they are being marked as chosen. Every replica has already accepted their ballots, and was
-   * told that they are chosen.
+   * The rows that replication can skip while they are being marked as chosen. Every replica has already
+   * accepted their ballots, and was notified that they are chosen.
    */
   readonly #heldByAll = new Map<RecordKey, Ballot>();
   /** Counts the events after which a replica may lack a notice that a ballot is chosen: failed sends and reconnects. */
@@ -119,7 +119,10 @@ export class ChosenFlags {
     return (flag !== undefined && flag.queuedAtMs < dueMs) || this.#failedAtMs > dueMs;
   }
 
-  /** Returns a check of whether each flag that is in memory now has been written to its row, or overtaken by a later one. */
+  /**
+   * Returns a function that checks whether every flag that is currently in memory has been written to
+   * its row, or superseded by a later flag.
+   */
   watchPresent(): () => boolean {
     const present = [...this.#flags].map(([key, { ballot }]) => ({ key, ballot }));
     return () => !present.some(({ key, ballot }) => this.#isLatest(key, ballot));
@@ -157,8 +160,8 @@ export class ChosenFlags {
       isHeldByAll: false,
       isAcceptedHere,
     });
-    // Write the flag at once for the cluster's definitions, such as namespaces. Nodes apply a definition only when its stored row says
-    // that it is chosen.
+    // Write the flag immediately for the cluster's definitions, such as namespaces. Nodes apply a
+    // definition only when its stored row is marked as chosen.
     if (namespaceIdOf(key) === CATALOG_NAMESPACE) this.#write(new Map([[key, ballot]]));
     else if (this.#flags.size > KEYS_MAX) this.#writeDue();
     if (this.#flags.size > KEYS_HELD_MAX) this.#evictOldest();
@@ -174,9 +177,9 @@ export class ChosenFlags {
   }
 
   /**
-   * Call this when a replica may have missed notices that ballots are chosen, or forgotten them in a restart. Replication normally skips
-   * rows whose value all replicas have. For the ballots now flagged in memory it will send the rows anyway, so that the replica learns
-   * that they are chosen.
+   * Call this when a replica may have missed notices that ballots are chosen, or lost them in a restart.
+   * Replication normally skips rows whose value all replicas have. For the ballots currently flagged in memory
+   * it will send the rows anyway, so that the replica learns that they are chosen.
    */
   onNoticeMissed(): void {
     this.#missedNotices += 1;
@@ -190,9 +193,9 @@ export class ChosenFlags {
   }
 
   /**
-   * Filters the rows of a commit down to those that replication must send. A row is left out if the commit only marked its value as
-   * chosen, and all replicas have already accepted that value and were told that it is chosen. A replica that was disconnected still
-   * gets the row, when it catches up from the store's index of changes.
+   * Filters the rows of a commit down to those that replication must send. A row is omitted if the commit only marked its
+   * value as chosen, and all replicas have already accepted that value and were notified that it is chosen. A replica that
+   * was disconnected still gets the row, when it catches up from the store's change index.
    */
   rowsToReplicate(rows: readonly StoredRow[]): readonly StoredRow[] {
     if (this.#heldByAll.size === 0) return rows;
@@ -245,7 +248,7 @@ export class ChosenFlags {
       this.#flags.take(key);
       return;
     }
-    // The notice has overtaken the value.
+    // The notice arrived before the value.
     if (sameBallot(accepted, ballot)) {
       flag.isAcceptedHere = true;
       this.#onUnwritten(key);
@@ -283,8 +286,8 @@ export class ChosenFlags {
     try {
       const missed = await this.#acceptor.flagAsChosen(taken);
       for (const [key, ballot] of taken) if (this.#isLatest(key, ballot)) this.#flags.take(key);
-      // If this store had accepted the value, another of its nodes has removed the row since. Proposing the tombstone again would
-      // restart its removal at the other replicas, and so for ever.
+      // If this store had accepted the value, another of its nodes has removed the row since. Proposing the
+      // tombstone again would restart its removal at the other replicas, in an endless cycle.
       for (const key of missed) if (!acceptedHere.has(key)) this.#onMissed(key, taken.get(key) as Ballot);
     } catch (error) {
       this.#failedAtMs = this.#clock.monotonicMs();

@@ -10,7 +10,7 @@ import type { ChosenFlags } from './chosen-flags.ts';
 
 type Dependencies = Pick<NodeContext, 'links' | 'catalog' | 'clock' | 'peers' | 'store'>;
 
-/** Messages that tell other replicas which ballots are chosen are collected for this long, and then sent in one batch. */
+/** Notices to other replicas that ballots are chosen are collected for this long, and then sent in one batch. */
 const BATCH_DELAY_MS = 5;
 const ENTRIES_MAX = 2_048;
 
@@ -53,8 +53,9 @@ export class ChosenNotices {
     const { catalog, peers } = this.#context;
     const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
     if (!isMissingHere || catalog.isReplicaHere(key)) this.#flags.add(key, ballot, isOwn && !isMissingHere);
-    // If this store proposed the value but has not accepted it, do not tell the replicas that it is chosen. They would rely on this
-    // store to replicate the value, which it cannot do. Left untold, one of them proposes the value again (`UnfinishedProposals`).
+    // If this store proposed the value but has not accepted it, do not notify the replicas that it is
+    // chosen. They would rely on this store to replicate the value, which it cannot do. Without a notice,
+    // one of them proposes the value again (`UnfinishedProposals`).
     if (isOwn && isMissingHere) {
       peers.onUnannounced();
       return;
@@ -93,14 +94,17 @@ export class ChosenNotices {
   }
 
   /**
-   * Called when a peer reconnects, or subscribes to this store's changes again. The peer may have missed messages that ballots are
-   * chosen, or forgotten them in a restart.
+   * Called when a peer reconnects, or subscribes to this store's changes again. The peer may have missed
+   * notices that ballots are chosen, or lost them in a restart.
    */
   onPeerReconnected(): void {
     this.#flags.onNoticeMissed();
   }
 
-  /** Called when all replicas have accepted the ballot. They are also told that it is chosen, so replication need not send them the row. */
+  /**
+   * Called when all replicas have accepted the ballot. They are also notified that it is chosen, so
+   * replication need not send them the row.
+   */
   onHeldByAll(key: RecordKey, ballot: Ballot): void {
     this.#flags.onHeldByAll(key, ballot);
   }

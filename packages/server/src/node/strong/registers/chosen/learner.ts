@@ -14,9 +14,9 @@ type Dependencies = Pick<
 >;
 
 /**
- * The Paxos learner of this node: it finds out which accepted values are chosen. A proposal is `unfinished` from the moment that this store
- * accepts it. Once this node's proposer or one of the `notices` says that it is chosen, it is among the `flags`, until its row says so too.
- * A flag whose value this store lacks is unfinished again.
+ * This node's Paxos learner, which finds out which accepted values are chosen. A proposal is tracked in `unfinished` from the
+ * moment that this store accepts it. Once this node's proposer or one of the `notices` reports it as chosen, it is tracked in
+ * `flags`, until its row is marked as chosen too. A flag whose value this store lacks moves back to `unfinished`.
  */
 export class Learner {
   readonly flags: ChosenFlags;
@@ -48,7 +48,7 @@ export class Learner {
     return this.flags.isOverdue || this.unfinished.isOverdue;
   }
 
-  /** Writes the key's flag to its row without the usual delay. Returns `undefined` if it has none in memory. */
+  /** Writes the key's flag to its row without the usual delay. Returns `undefined` if the key has no flag in memory. */
   saveNow(key: RecordKey): Promise<unknown> | undefined {
     const flag = this.flags.of(key);
     return flag && this.#acceptor.flagAsChosen(new Map([[key, flag.ballot]]));

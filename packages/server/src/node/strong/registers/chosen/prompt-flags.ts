@@ -5,20 +5,20 @@ import { yieldToOthers } from '../../../runtime/timing.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 
-/** A namespace counts as watched for this long after a watcher has asked. Watchers ask at least once a second. */
+/** A namespace counts as watched for this long after a watcher's request. Watchers send a request at least once per second. */
 const WATCHED_MS = 10_000;
 const WRITTEN_AT_ONCE = 512;
 
 /**
- * Writes the chosen flags of watched namespaces to their rows at once, because watchers see only what the rows say. If that fails, or the
- * value has not arrived yet, the flag stays in `ChosenFlags`, which deals with it as with any other.
+ * Immediately writes the chosen flags of watched namespaces to their rows, because watchers see only the rows. If that fails, or
+ * the value has not arrived yet, the flag stays in `ChosenFlags`, which handles it like any other flag.
  */
 export class PromptFlags {
   readonly #flags: ChosenFlags;
   readonly #acceptor: DurableAcceptor;
   readonly #clock: Clock;
   readonly #watchedUntilMs = new Map<NamespaceId, number>();
-  /** The keys of this turn of the event loop. */
+  /** The keys collected in this iteration of the event loop. */
   #due: Set<RecordKey> | undefined;
   #written: Promise<unknown> = Promise.resolve();
 
@@ -28,7 +28,7 @@ export class PromptFlags {
     this.#clock = clock;
   }
 
-  /** Resolves once the rows show what this node knows to be chosen now, or writing them has failed. */
+  /** Resolves once the rows reflect everything that this node currently knows to be chosen, or writing them has failed. */
   watch(id: NamespaceId): Promise<unknown> {
     const wasWatched = this.#isWatched(id);
     this.#watchedUntilMs.set(id, this.#clock.monotonicMs() + WATCHED_MS);

@@ -8,13 +8,10 @@ const ENTRIES_MAX = 8_192;
 const BYTES_MAX = 8 * 1024 * 1024;
 
 /**
- * Keeps reads of a register from going back to an older value. It remembers each value that this node returned to a reader before the row
- * on disk marked it as chosen.
- *
- * A new proposal can overwrite such a value in the row, which then names only an older value as chosen. This happens in two cases:
+ * Keeps reads of a register monotonic. Caches each value that this node returned to a reader before the row on disk marked it as chosen.
+ * A new proposal can overwrite such a value in the row, which then marks only an older value as chosen. This happens in two cases:
  * - The node learned that the value was chosen while the new proposal was already being written.
  * - Another node that shares the store wrote the new proposal, and had not learned that the value was chosen.
- *
  * The cache consists of two maps. When the newer one is full, the older one is dropped.
  */
 export class ShownValues {

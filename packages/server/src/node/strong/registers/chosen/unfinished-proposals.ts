@@ -28,41 +28,50 @@ const CHECK_INTERVAL_MS = 1_000;
 const IN_TIME_MS = UNFLAGGED_MS - 1_000;
 /** How many unfinished proposals are resolved concurrently. The number is low, so that client requests are not slowed down. */
 const CONCURRENCY = 64;
-/** How many unfinished proposals are tracked in memory. Any beyond that are found later, by a scan of the store. */
+/** How many unfinished proposals are tracked in memory. Any beyond this limit are found later, by a scan of the store. */
 const KEYS_MAX = 20_000;
 const PAGE = { rowsMax: 512, bytesMax: 1024 * 1024 };
-/** The time for finishing a proposal. A large or missed value may have to cross a thin link, and a timeout would have it sent again. */
+/**
+ * The timeout for finishing a proposal. A large or missed value may have to cross a low-bandwidth
+ * link, and a timeout would cause it to be sent again.
+ */
 const TIMEOUT_MS = { small: 5_000, large: 320_000 };
-/** How long a large or missed value is left alone while large calls cross this node's links. One of them probably carries it. */
+/**
+ * How long to postpone finishing a large or missed value while large calls are in flight on this
+ * node's links. One of those calls probably carries the value.
+ */
 const ARRIVAL_MS_MAX = 60_000;
 
-/** What it takes to find and finish proposals. */
+/** The collaborators needed to find and finish proposals. */
 export interface FinishingCollaborators {
   readonly random: Random;
-  /** The proposer reports to the learner, and so is built after it. */
+  /** A getter, because the proposer reports to the learner and is therefore built after it. */
   readonly proposer: () => Pick<Proposer, 'handOver' | 'isProposerOf' | 'settle'>;
   /** See `HotKeys.isLeftToOthers`. */
   readonly isLeftToOthers: (key: RecordKey) => boolean;
-  /** Called with each page of a scan, so that others need no scan of their own. */
+  /** Called with each page of a scan, so that other components need no scan of their own. */
   readonly onScanned: (rows: readonly StoredRow[]) => void;
 }
 
 interface Unsettled {
   readonly ballot: Ballot;
   /**
-   * Whether the row notes that this store may have missed the value (`RegisterState.missed`). Such an entry is resolved only by a
-   * quorum read, and not by a message that the ballot is chosen.
+   * Whether the row records that this store may have missed the value (`RegisterState.missed`). Such an entry
+   * is resolved only by a quorum read, and not by a notice that the ballot is chosen.
    */
   readonly isMissed: boolean;
   readonly seenAtMs: number;
-  /** Whether this store accepted the proposal at `seenAtMs`. If it was found later, its value may have been chosen long before. */
+  /**
+   * Whether this store accepted the proposal at `seenAtMs`. If the proposal was instead discovered
+   * later, its value may have been chosen long before.
+   */
   readonly isNew: boolean;
 }
 
 /**
- * Finishes Paxos proposals whose proposer died, or whose notice of being chosen was lost. A read through consensus finds out whether the
- * value was chosen, or gets it chosen, and then all replicas learn the result. Without this, reads at level `eventual` would show the
- * previous value until a client writes the key or reads it at a stronger level.
+ * Finishes Paxos proposals whose proposer died, or whose "chosen" notice was lost. A read through consensus finds out whether
+ * the value was chosen, or gets it chosen, and then all replicas learn the result. Without this, reads at level `eventual`
+ * would return the previous value until a client writes the key or reads it at a stronger level.
  */
 export class UnfinishedProposals {
   readonly job: Job;
@@ -76,7 +85,7 @@ export class UnfinishedProposals {
   #hasMore = true;
   /** The proposals that are being finished. */
   readonly #running = new Map<RecordKey, Unsettled>();
-  /** When an attempt to finish a proposal last failed, or ended late. */
+  /** When an attempt to finish a proposal last failed, or completed late. */
   #lateAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: Dependencies, flags: ChosenFlags, finishing: FinishingCollaborators) {
@@ -87,7 +96,7 @@ export class UnfinishedProposals {
     this.scanJob = new Job(context, { name: 'proposal-search', behindAfterMs: WHOLE_STORE_MS });
     this.job = new Job(context, {
       name: 'proposals',
-      // The pause is random, so that one replica usually checks first and finishes the proposals for all.
+      // The interval is random, so that one replica usually checks first and finishes the proposals for all.
       everyMs: () => CHECK_INTERVAL_MS + (finishing.random.uint32() % CHECK_INTERVAL_MS),
       onCheck: () => this.#check(),
       isDue: () => this.#hasOld(),
@@ -99,7 +108,10 @@ export class UnfinishedProposals {
     return this.#unsettled.size;
   }
 
-  /** Whether a value may have been chosen long ago, although no store replicates it yet. That holds until after the retry of a failure. */
+  /**
+   * Whether a value may have been chosen long ago, although no store replicates it yet. After a failed
+   * attempt, this stays true until after the retry.
+   */
   get isOverdue(): boolean {
     const wasJustLate = this.#context.clock.monotonicMs() - this.#lateAtMs < UNSETTLED_MS + 2 * CHECK_INTERVAL_MS;
     return !this.knowsAll || wasJustLate || [...this.#running.values()].some((unsettled) => this.#isLate(unsettled));
@@ -114,7 +126,10 @@ export class UnfinishedProposals {
     return !this.#hasMore && this.scanJob.running === 0;
   }
 
-  /** Whether a change of the layout may let this store go. Until then, it may have a chosen value that no other store would replicate. */
+  /**
+   * Whether this store has handed over its proposals, so that a layout change may release it. Until
+   * then, it may have a chosen value that no other store would replicate.
+   */
   get hasHandedOver(): boolean {
     return this.knowsAll && ![...this.#unsettled, ...this.#running].some((entry) => this.#mustHandOver(...entry));
   }
@@ -138,7 +153,7 @@ export class UnfinishedProposals {
     return this.#unsettled.has(key) || this.#running.has(key) || this.#hasMore;
   }
 
-  /** Whether this store may have missed a chosen value with a higher ballot. */
+  /** Whether this store may have missed a chosen value with a higher ballot than `shown`. */
   mayLackLater(key: RecordKey, shown: Ballot | undefined): boolean {
     const isLater = (one: Unsettled | undefined): boolean =>
       one?.isMissed === true && (!shown || compareBallots(one.ballot, shown) > 0);
@@ -158,8 +173,9 @@ export class UnfinishedProposals {
   }
 
   /**
-   * Stops tracking a proposal whose ballot is now known to be chosen. The key stays tracked if its entry is for another ballot, or for a
-   * value that this store may have missed. Returns whether it was tracked, which means that this store has accepted it.
+   * Stops tracking a proposal whose ballot is now known to be chosen. The key stays tracked if its entry
+   * is for another ballot, or for a value that this store may have missed. Returns whether the proposal
+   * was tracked, which means that this store has accepted it.
    */
   forget(key: RecordKey, chosen: Ballot): boolean {
     const tracked = this.#unsettled.get(key);
@@ -167,11 +183,10 @@ export class UnfinishedProposals {
   }
 
   /**
-   * Called with the rows of every commit. Starts tracking accepted proposals that are not known to be chosen, and stops tracking those
-   * that a later proposal has replaced.
-   *
-   * A proposal stays tracked even if its row now marks it as chosen. Its proposer's store may lack the value, and then nobody would
-   * replicate the value to the replicas that missed it.
+   * Called with the rows of every commit. Starts tracking accepted proposals that are not known to be
+   * chosen, and stops tracking those that a later proposal has replaced.
+   * A proposal stays tracked even if its row now marks it as chosen. Its proposer's store may lack the
+   * value, and then no store would replicate the value to the replicas that missed it.
    */
   onRows(rows: readonly StoredRow[]): void {
     for (const { key, record } of rows) {
@@ -181,7 +196,7 @@ export class UnfinishedProposals {
       else if (accepted && accepted !== committed && !this.#flags.has(key, accepted))
         this.#track(key, accepted, false, !this.#running.has(key));
       else if (!sameBallot(this.#unsettled.get(key)?.ballot, accepted)) this.#unsettled.delete(key);
-      // A node that may have missed a definition asks for it by itself.
+      // Definitions are skipped, because a node that may have missed one fetches it itself.
       if (committed && this.#isOthersAndTracked(key, committed) && !isInCatalog(key)) this.#unreplicated.add(key);
       this.#flags.onRow(key, accepted, committed);
     }
@@ -201,7 +216,10 @@ export class UnfinishedProposals {
     this.#settleDue();
   }
 
-  /** Whether a proposal waits that was found late, or has been tried before. A busy store always has new ones. */
+  /**
+   * Whether any pending proposal was discovered late, or has been attempted before. New proposals do not
+   * count, because a busy store always has some.
+   */
   #hasOld(): boolean {
     for (const { isNew } of this.#unsettled.values()) if (!isNew) return true;
     return false;
@@ -221,7 +239,7 @@ export class UnfinishedProposals {
     }
   }
 
-  /** Whether another node of this store has made the proposal, and is still up. Only that node knows whether the value is on its way. */
+  /** Whether another node of this store made the proposal, and is still up. Only that node knows whether the value is in transit. */
   #isOfLiveSibling({ ballot, isNew, seenAtMs }: Unsettled): boolean {
     const { store, peers } = this.#context;
     if (!store.shared || !isNew || proposerStoreOf(ballot.proposer) !== store.id) return false;
@@ -230,7 +248,7 @@ export class UnfinishedProposals {
     return haveStayed && !this.#finishing.proposer().isProposerOf(ballot);
   }
 
-  /** The same for another store of this region, whose value arrives here long before it has crossed to the other regions. */
+  /** Like `#isOfLiveSibling`, for another store in this region, whose value arrives here long before it reaches the other regions. */
   #isOfLiveNeighbour(key: RecordKey, { ballot, isNew, seenAtMs }: Unsettled): boolean {
     const { catalog, peers, self } = this.#context;
     const store = storeNameOf(proposerStoreOf(ballot.proposer));
@@ -273,7 +291,7 @@ export class UnfinishedProposals {
     void this.job.track(async () => ({ isUnfinished: !(await finishing) }));
     void finishing
       .catch(() => {
-        // If no majority answers, the proposal is tracked again and retried later.
+        // If no majority responds, the proposal is tracked again and retried later.
         this.note(key, ballot, isMissed);
         return false;
       })

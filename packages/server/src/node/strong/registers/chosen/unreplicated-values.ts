@@ -9,13 +9,13 @@ const ENTRY_PREFIX = 'unreplicated-values';
 const [SOME, NONE] = ['some', 'none'];
 
 /**
- * Notes on disk whether rows are marked as chosen although no store may replicate them. Only this node's memory says that it must propose
- * their values again, and a scan would take them for finished. So if the node stops before it has done that, it compares its store with
- * the others after its restart.
+ * Records on disk whether some rows are marked as chosen although possibly no store replicates them. Only this node's memory
+ * records that it must propose their values again, and a scan would treat the rows as finished. So if the node stops before
+ * it has proposed them, it runs anti-entropy with the other stores after its restart.
  */
 export class UnreplicatedValues {
   readonly #context: Dependencies;
-  /** Nodes that share a store each have their own note. */
+  /** Nodes that share a store each have their own metadata entry. */
   readonly #entryName: string;
   readonly #keys = new Set<RecordKey>();
   #needsComparisons: boolean;
@@ -32,7 +32,7 @@ export class UnreplicatedValues {
     this.#updateEntry();
   }
 
-  /** Call it regularly. It also repeats a write of the note that has failed. */
+  /** Call this regularly. It also retries a failed write of the metadata entry. */
   keepOnly(isUnfinished: (key: RecordKey) => boolean): void {
     for (const key of this.#keys) if (!isUnfinished(key)) this.#keys.delete(key);
     this.#updateEntry();

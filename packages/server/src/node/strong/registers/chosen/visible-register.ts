@@ -68,7 +68,7 @@ export class VisibleRegister {
       if (isSettledRegister(bytes)) return mayBeLeftOut(bytes);
       return isAbsentInRegister(bytes) && this.#flags.has(key, decodeBallots(bytes).accepted as Ballot);
     } catch (error) {
-      // A damaged row does not count as deleted. The damage is reported when its value is decoded.
+      // A corrupt row does not count as deleted. The corruption is reported when its value is decoded.
       if (error instanceof MalformedBytes) return false;
       throw error;
     }

@@ -11,8 +11,9 @@ import type { IntentProposer } from './intent-proposer.ts';
 import type { StatusCache } from './status-cache.ts';
 
 /**
- * Determines whether an attempt has committed, and fences its keys so that the outcome can no longer change. Any node may do this at any
- * time, without the attempt's coordinator and without waiting for a timeout (rule 4 in docs/internals/transactions.md).
+ * Determines whether a transaction attempt has committed, and fences its keys so that the outcome can
+ * no longer change. Any node may do this at any time, without the attempt's coordinator and without
+ * waiting for a timeout (rule 4 in docs/internals/transactions.md).
  */
 export class Decisions {
   readonly #intentProposer: IntentProposer;
@@ -44,7 +45,8 @@ export class Decisions {
         this.#intentProposer.fenced({ ...call, key: recordKey(namespace, key) }, ballotOf(attempt, at)),
       ),
     );
-    // After an interrupted cleanup, only some commit markers are left. Nobody would remove those of a dropped attempt.
+    // After an interrupted cleanup, only some commit markers are left, so one marker proves the commit. If
+    // the attempt counted as dropped, nothing would remove those markers.
     const isProven = values.some((value) => hasCommitMarker(value, attempt.id));
     const status = isProven || values.every((value) => hasMarker(value, attempt.id)) ? 'committed' : 'dropped';
     this.#statusCache.learn(attempt.id, status);

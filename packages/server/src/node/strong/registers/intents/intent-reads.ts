@@ -48,13 +48,13 @@ export interface Peeked {
   readonly value: RegisterValue | null;
   readonly promisedRound: number;
   /**
-   * Set for a key without a value. The text changes whenever the replica agrees to remove a row of the namespace, so two equal texts prove
-   * that the key was not created and removed in between. It is `null` if the replica cannot tell.
+   * Set for a key without a value. The text changes whenever the replica agrees to remove a row of the namespace, so two equal
+   * texts prove that the key was not created and removed in between. `null` if the replica cannot determine that.
    */
   readonly removals: string | null;
 }
 
-/** With the last value that the replica has accepted, which may have the intent of an attempt that is committed by now. */
+/** Adds the last value that the replica has accepted, which may have the intent of an attempt that has since committed. */
 type PeekedHere = Peeked & { readonly accepted: RegisterValue | null };
 
 const WANTS_OUTCOMES = [[EXTRA.wantsOutcomes, true]] as const;
@@ -68,8 +68,9 @@ interface Collaborators {
 }
 
 /**
- * Reads registers with their markers, locally or at the nearest replica, and works out which value a reader sees if there is an intent.
- * Only the stores of an attempt's keys are notified of its outcome, so a replica's response includes the outcomes that it knows.
+ * Reads registers with their transaction markers, locally or at the nearest replica, and determines which
+ * value a reader sees if there is an intent. Only the stores of an attempt's keys are notified of its
+ * outcome, so a replica's response includes the outcomes that it knows.
  */
 export class IntentReads {
   readonly #context: Dependencies;
@@ -81,8 +82,9 @@ export class IntentReads {
   }
 
   /**
-   * A linearizable read of the value that clients see, which takes the outcome of any intent into account. `droppedId` names an attempt
-   * that was known to be dropped before the read began. If the read still finds its intent, it cannot have been resolved and forgotten.
+   * A linearizable read of the value that clients see, which takes the outcome of any intent into account.
+   * `droppedId` names an attempt that was known to be dropped before the read started. If the read still finds
+   * that attempt's intent, the attempt cannot have been resolved and forgotten.
    */
   async read(call: OperationCall, droppedId?: string): Promise<RegisterValue | null> {
     const stored = await this.stored(call);
@@ -102,7 +104,8 @@ export class IntentReads {
     const value = hasCommitted ? resolved(first) : stored;
     const open = stored?.markers?.intent;
     if (!open || !this.#hasExpired(value)) return value;
-    // An expiry takes effect only once its tombstone is chosen, and no change may pass an undecided intent. So decide the attempt first.
+    // An expiry takes effect only once its tombstone is chosen, and no change may bypass an undecided
+    // intent. So decide the attempt first.
     await this.#collaborators.decisions.decide(open.attempt, call);
     return this.shown(await this.#collaborators.intentProposer.rewrite(call), call);
   }
@@ -134,7 +137,7 @@ export class IntentReads {
     return (await this.#inspect(call, true)).value;
   }
 
-  /** Asks only the nearest replica, so the result may be stale. Returns `undefined` if no replica answers by the deadline. */
+  /** Asks only the nearest replica, so the result may be stale. Returns `undefined` if no replica responds by the deadline. */
   peek(call: OperationCall, withRemovals: boolean): Promise<Peeked | undefined> {
     const peeking = this.#context.catalog.isReplicaHere(call.key)
       ? storeWithin(this.#context, call.deadline.leftMs, this.#peekHere(call.key, withRemovals))
@@ -188,7 +191,7 @@ export class IntentReads {
       ? { value: await this.stored(call), promisedRound: 0, removals: null, accepted: null }
       : await this.#peekHere(key, true);
     const result = [encodeRegisterValue(value), promisedRound, removals] as const;
-    // A node of 0.9.0 would reject a longer result.
+    // Add outcomes only on request, because a node running 0.9.0 would reject a longer result.
     const outcomes = extraOf(request, EXTRA.wantsOutcomes, flag) ? this.#outcomesIn([accepted, value]) : [];
     return outcomes.length > 0 ? [...result, outcomes] : result;
   }

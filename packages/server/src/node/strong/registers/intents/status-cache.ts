@@ -6,7 +6,7 @@ import { CACHE_LIMITS } from '../../../runtime/limits.ts';
 export class StatusCache {
   #newer = new Map<string, AttemptStatus>();
   #older = new Map<string, AttemptStatus>();
-  /** When the newer map reaches this size, it replaces the older map, and a new one begins. */
+  /** When the newer map reaches this size, it replaces the older map, and a new map is started. */
   readonly #statusesMax: number;
 
   constructor(statusesMax = CACHE_LIMITS.statusesMax) {

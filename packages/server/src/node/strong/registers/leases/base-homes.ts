@@ -4,17 +4,17 @@ import { sameBallot } from '@meridian/core/consensus/paxos/ballot';
 import type { Home } from '@meridian/core/consensus/paxos/lease-scope';
 import type { Accept, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 
-/** An entry is needed until its proposal is known to be chosen, so this is more than the writes that are under way at once. */
+/** An entry is needed until its proposal is known to be chosen, so this limit exceeds the number of concurrent writes. */
 const KEYS_MAX = 10_000;
 
 /**
- * Remembers the `baseHome` of the proposals that an acceptor has accepted lately. Without it, a read that meets a write would wait for all
- * readers. Forgetting is safe, for the same reason.
+ * Caches the `baseHome` (the home of the value being replaced) of the proposals that an acceptor has recently accepted. Without
+ * it, a read that is concurrent with a write would wait for all lease holders. For the same reason, evicting an entry is safe.
  */
 export class BaseHomes {
   readonly #latest = new BoundedMap<RecordKey, Pick<Accept, 'ballot' | 'baseHome'>>(KEYS_MAX);
 
-  /** The `baseHome` of the proposal that the reply accepts or reports, if this question or an earlier one has told it. */
+  /** The `baseHome` of the proposal that the reply accepts or reports, if this message or an earlier one carried it. */
   after(key: RecordKey, question: Question | undefined, reply: PaxosReply): Home | undefined {
     if (reply.kind === 'refused' || reply.kind === 'stale-member') return undefined;
     if (question?.kind === 'accept' && question.baseHome !== undefined)

@@ -34,14 +34,14 @@ export class ConfirmedKeys {
   }
 
   /**
-   * The leases under which an operation on the key begins now. Call it before anything is read or sent, because a lease guarantees nothing
-   * about values that were accepted before it began or after it ended.
+   * The leases under which an operation on the key starts. Call this before anything is read or sent, because a lease
+   * guarantees nothing about values that were accepted before it started or after it ended.
    */
   leasesFor(key: RecordKey): readonly Lease[] {
     return this.#held.isReader ? this.#held.in(namespaceIdOf(key)) : NO_LEASES;
   }
 
-  /** The key's confirmation with those of its leases that are among the present `leases`, if they are enough. */
+  /** The key's confirmation, reduced to the leases that are still among the current `leases`. `undefined` if those do not form a quorum. */
   under(key: RecordKey, leases: readonly Lease[]): Confirmation | undefined {
     const confirmation = this.#newer.get(key) ?? this.#older.get(key);
     if (!confirmation) return undefined;
@@ -56,7 +56,7 @@ export class ConfirmedKeys {
     return this.#areEnough(key, covering);
   }
 
-  /** Confirms the key by those of the leases that `witnesses` have granted, and returns whether they are enough. */
+  /** Confirms the key under the leases that `witnesses` have granted, and returns whether those leases form a quorum. */
   confirm(key: RecordKey, { ballot, leases }: Confirmation, witnesses: readonly Member[]): boolean {
     const confirming = leases.filter(({ grantor }) => witnesses.some(({ name }) => name === grantor));
     if (!this.#areEnough(key, confirming)) return false;
@@ -64,7 +64,7 @@ export class ConfirmedKeys {
     return true;
   }
 
-  /** Keeps the confirmation of a key that is in use. */
+  /** Protects the confirmation of a key that is in use from eviction. */
   keep(key: RecordKey): void {
     const confirmation = this.#newer.has(key) ? undefined : this.#older.get(key);
     if (confirmation) this.#remember(key, confirmation);

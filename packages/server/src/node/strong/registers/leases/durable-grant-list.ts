@@ -11,9 +11,8 @@ const KEPT_MS = 60_000;
 
 /**
  * The durable list of (namespace, reader) pairs that may hold a read lease from this store.
- *
- * Invariant: a lease is granted only if its pair is on disk. So after a restart the store knows who may still hold a lease, even if the
- * namespace's settings have changed meanwhile.
+ * Invariant: a lease is granted only if its pair is on disk. So after a restart the store knows which
+ * readers may still hold a lease, even if the namespace's settings have changed meanwhile.
  */
 export class DurableGrantList {
   readonly #context: Pick<NodeContext, 'store' | 'clock' | 'log'>;
@@ -34,8 +33,8 @@ export class DurableGrantList {
   }
 
   /**
-   * Records that the store `reader` wants a read lease in the namespace. Returns whether the pair is already in the list on disk, which
-   * it must be before the lease is granted. If it is not, a later `update` writes it.
+   * Records that the store `reader` requests a read lease in the namespace. Returns whether the pair is already in the list
+   * on disk, which it must be before the lease is granted. If it is not, a later `update` writes it.
    */
   keep(namespace: NamespaceId, reader: StoreId): boolean {
     const pair = `${namespace} ${reader}`;

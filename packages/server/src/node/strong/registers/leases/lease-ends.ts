@@ -17,16 +17,16 @@ const CALLS_MAX = 64;
 interface Calls {
   running: number;
   /**
-   * The result of one shared call to end the lease, for all operations that found `CALLS_MAX` calls in flight. It is sent when one of
-   * those returns. The operations cannot share a call already in flight, because the call must be sent after their values were accepted:
-   * an earlier call could be about an earlier lease.
+   * The result of one shared call to end the lease, for all operations that found `CALLS_MAX` calls in flight. The shared call
+   * is sent when one of those calls returns. The operations cannot share a call already in flight, because the call must be
+   * sent after their values were accepted: an earlier call could refer to an earlier lease.
    */
   next: PromiseWithResolvers<boolean> | undefined;
 }
 
 /**
- * Lets a proposer get past a holder of a read lease that does not answer. The proposer asks the store that granted the lease (the
- * *grantor*) to stop renewing it, and waits until the lease has expired.
+ * Lets a proposer proceed although the holder of a read lease does not respond. The proposer asks the store that
+ * granted the lease (the *grantor*) to stop renewing it, and waits until the lease has expired.
  */
 export class LeaseEnds {
   readonly #context: Dependencies;
@@ -66,7 +66,7 @@ export class LeaseEnds {
     try {
       if (grantor.name === self.store) return (await this.#grants.onEnd(call)) === grantor.id;
     } catch (error) {
-      // A shared store keeps its leases in the database, which can fail like a call.
+      // A shared store keeps its leases in the database, so this local call can fail like a remote one.
       if (error instanceof MeridianError) return false;
       throw error;
     }

@@ -12,9 +12,9 @@ import type { Clock } from '../../../../ports/clock.ts';
 import type { Random } from '../../../../ports/random.ts';
 import type { Grantor } from './grantor.ts';
 
-/** These are 60 random bits. An id is only compared with the latest one of the same two nodes. */
+/** This length gives 60 random bits. An id is only compared with the latest id between the same two nodes. */
 export const RENEWAL_ID_LENGTH = 12;
-/** A list outlasts a short outage of its reader, whose first call after it then gets leases at once. */
+/** A list outlasts a short outage of its reader, so that the reader's first call afterwards gets leases immediately. */
 const LIST_KEPT_MS = 60_000;
 
 export interface LeaseResponse {
@@ -30,10 +30,10 @@ interface KeptList {
 }
 
 /**
- * The grantor's side of renewals: the list of leases that each node has last asked for, and the last answer to it. A renewal names both
- * by their ids. This only shortens the messages: the `Grantor` still decides each lease of the list, at each renewal.
- *
- * Invariant: an id stands for one list, or for one answer, and is never used for another, even after a restart.
+ * The grantor's side of lease renewals: the list of leases that each node last requested, and the last
+ * response to it. A renewal refers to both by their ids. This only shortens the messages: the
+ * `Grantor` still decides on each lease of the list, at each renewal.
+ * Invariant: an id identifies one list, or one response, and is never reused, even after a restart.
  */
 export class LeaseLists {
   readonly #clock: Clock;
@@ -65,7 +65,7 @@ export class LeaseLists {
   }
 }
 
-/** Makes a LEASE call for each scope of the list, and returns an entry for each of its namespaces. */
+/** Makes one LEASE call per scope in the list, and returns one entry per namespace. */
 export async function numbersFor(
   [reader, run, view, groups]: LeaseList,
   ask: (call: LeaseCall, scope: LeaseScope) => LeaseResult | Promise<LeaseResult>,

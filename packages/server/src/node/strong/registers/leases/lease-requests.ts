@@ -18,11 +18,11 @@ import { areEqual, type LeaseResponse, numbersFor, RENEWAL_ID_LENGTH } from './l
 interface Sent {
   readonly id: string;
   readonly list: LeaseList;
-  /** The grantor's latest answer to this list. Until there is one, each call carries the list. */
+  /** The grantor's latest response to this list. Until there is a response, each call carries the full list. */
   answer: LeaseResponse | undefined;
 }
 
-/** The reader's side of asking for leases. While nothing changes, a call and its result have a constant size (see `LeaseLists`). */
+/** The reader's side of requesting leases. While nothing changes, a call and its result have a constant size (see `LeaseLists`). */
 export class LeaseRequests {
   readonly #context: Pick<NodeContext, 'calls'>;
   readonly #random: Random;
@@ -33,7 +33,7 @@ export class LeaseRequests {
     this.#random = random;
   }
 
-  /** Asks a node for the leases of `list`. Resolves with their numbers in its order, or with none if the call fails. */
+  /** Requests the leases of `list` from a node. Resolves with their numbers in list order, or with an empty array if the call fails. */
   ask({ node, protocol = 0 }: Peer, list: LeaseList): Promise<LeaseResult> {
     const asking = protocol >= SHORT_RENEWALS_SINCE ? this.#renew(node, list) : this.#askInFull(node, list);
     return asking.catch(() => []);
@@ -45,7 +45,7 @@ export class LeaseRequests {
       sent = { id: this.#random.id(RENEWAL_ID_LENGTH), list, answer: undefined };
       this.#sent.set(node, sent);
     }
-    // "Unchanged" refers to the answer that this call names. Another may arrive while it is on its way.
+    // An "unchanged" result refers to the response that this call names. Another response may arrive while the call is in flight.
     const named = sent.answer;
     const call: RenewLeasesCall = [RENEW_LEASES, sent.id, named?.id ?? null, named ? null : list];
     const result = await this.#context.calls.call(node, 'lease', LEASE_HELD_MS, call, renewLeasesResult);

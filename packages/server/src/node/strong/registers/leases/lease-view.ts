@@ -47,7 +47,8 @@ export class LeaseView {
     if (fingerprint !== this.fingerprint() || !reader || peers.isRetired(reader)) return false;
     // Every write would have to wait for a slow reader.
     if (peers.gradeOf(reader) > peers.own.grade) return false;
-    // Nor may a live peer have a broken or slow link to the reader. Each write from that peer would wait, at worst until the lease expires.
+    // Also deny the lease if a live peer has a broken or slow link to the reader. Each write from that
+    // peer would wait, at worst until the lease expires.
     const isHeldUp = ({ layout, slowLinks }: Peer) =>
       layout?.unreachable.includes(reader.storeName) || slowLinks.includes(node);
     return ![...peers.all()].some((peer) => peers.isLive(peer) && isHeldUp(peer));

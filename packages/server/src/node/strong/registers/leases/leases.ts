@@ -27,8 +27,9 @@ type Dependencies = Pick<
 >;
 
 /**
- * Builds the read leases that this store grants and holds, and its list of the other stores' ids. They have one owner because each needs
- * the other: a lease holds only among the ids that its grantor knew, and a new id counts only once the earlier leases are over.
+ * Builds the read leases that this store grants and holds, and its list of the other stores' ids. They are
+ * built together because they depend on each other: a lease is valid only among the ids that its grantor
+ * knew, and a new id counts only once the earlier leases have expired.
  */
 export function buildLeases(context: Dependencies, random: Random) {
   const knownStores = new KnownStores(context.store, context.peers, (id, write) => {

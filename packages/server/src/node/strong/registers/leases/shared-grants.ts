@@ -14,7 +14,7 @@ type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'store'>;
 interface StoredLease {
   readonly namespace: NamespaceId;
   readonly reader: StoreId;
-  /** Release 0.7.0 has noted none, and its leases cover all keys. */
+  /** Release 0.7.0 stored no scope, and its leases cover all keys. */
   readonly scope?: LeaseScope;
   readonly number: string;
   readonly renewals: number;
@@ -25,13 +25,12 @@ interface StoredLease {
 type Leases = readonly StoredLease[];
 
 /**
- * The read leases that a shared store (one database behind several nodes) has granted. Any number of processes may answer for the store,
- * even two under one node name, so the list of leases is kept in the database. The list holds no times, because the processes share no
- * clock. Instead, each process measures from when it first saw a lease or a renewal.
- *
+ * The read leases that a shared store (one database behind several nodes) has granted. Any number of processes may act for the
+ * store, even two under one node name, so the list of leases is kept in the database. The list holds no times, because the
+ * processes share no clock. Instead, each process measures from when it first saw a lease or a renewal.
  * Invariants:
- * 1. Every process reports a lease holder to proposers before the lease takes effect. Processes cache the list for up to `LEASE_HELD_MS`,
- *    so a new lease is granted only after it has been in the list for `LEASE_KEPT_MS`.
+ * 1. Every process reports a lease holder to proposers before the lease takes effect. Processes cache the list for up to
+ * `LEASE_HELD_MS`, so a new lease is granted only after it has been in the list for `LEASE_KEPT_MS`.
  * 2. Each renewal is a transaction. A lease has expired once it has not been renewed for `LEASE_KEPT_MS`.
  */
 export class SharedGrants implements Grantor {
@@ -43,7 +42,7 @@ export class SharedGrants implements Grantor {
   readonly #leasesSeenAtMs = new Map<string, number>();
   /** When this process first saw each id of another store, and each epoch of the layout. */
   readonly #changesSeenAtMs = new Map<string, number>();
-  /** Until when a reader gets no lease in a namespace, by `pairOf`. */
+  /** Until when a reader gets no lease in a namespace, keyed by `pairOf`. */
   readonly #pausedUntilMs = new Map<string, number>();
   #isRemoving = false;
 

@@ -28,7 +28,7 @@ type Dependencies = Pick<
 
 type Replies = readonly (PaxosReply | undefined)[];
 
-/** One batch of questions, which may go to several replicas. */
+/** One batch of Paxos messages, which may be sent to several replicas. */
 export interface QuestionBatch {
   readonly keys: readonly RecordKey[];
   readonly questions: readonly Question[];
@@ -37,18 +37,18 @@ export interface QuestionBatch {
 }
 
 /**
- * Sends a proposer's questions (prepare, accept or query) to the acceptor of a replica: by a direct call for this store, and over the
- * network for the others.
+ * Sends a proposer's messages (*questions*: prepare, accept or query) to the acceptor of a replica: by
+ * a direct call for this store, and over the network for the others.
  */
 export class AskReplicas {
   readonly #context: Dependencies;
   readonly #acceptor: DurableAcceptor;
-  /** How many Paxos messages to other nodes are unanswered, counting one for each key. */
+  /** How many Paxos messages to other nodes await a reply, counting one per key. */
   #pending = 0;
-  /** These cache the forms of a batch of questions, because the same batch goes to several replicas. */
+  /** These two fields cache the encoded and the shortened form of a batch, because the same batch goes to several replicas. */
   readonly #bytesOf = new WeakMap<readonly Question[], Uint8Array>();
   #lastShortened: { readonly of: readonly Question[]; readonly short: ShortenedBatch | undefined } | undefined;
-  /** The accepts of large values that are on their way, by key and replica. */
+  /** The accepts of large values that are in flight, by key and replica. */
   readonly #largeInFlight = new Map<RecordKey, Map<StoreName, Promise<unknown>>>();
 
   constructor(context: Dependencies, acceptor: DurableAcceptor) {
@@ -56,14 +56,14 @@ export class AskReplicas {
     this.#acceptor = acceptor;
   }
 
-  /** Whether this question may have to wait for the link, and so must not share a batch with others. */
+  /** Whether this message may have to wait for the link, and so must not share a batch with others. */
   isSlow(key: RecordKey, question: Question): boolean {
     return isLarge(question) || (this.#largeInFlight.size > 0 && this.#largeInFlight.has(key));
   }
 
   /**
-   * Sends one replica a question for each key, in one call. Returns the replies in the same order, or `undefined` if the call failed.
-   * Does not throw.
+   * Sends one replica a message per key, in one call. Returns the replies in the same order, or
+   * `undefined` if the call failed. Does not throw.
    */
   async ask(to: StoreName, batch: QuestionBatch): Promise<Replies | undefined> {
     const { keys, questions, timeout } = batch;
@@ -88,8 +88,8 @@ export class AskReplicas {
   }
 
   /**
-   * Asks only after a large value of the key has arrived. A question that overtook it would find the replica without the value, and have
-   * the value sent again, or make the replica refuse it.
+   * Sends the message only after any large value in flight for the key has arrived. A message that overtook the value would find
+   * the replica without it, and would cause the value to be sent again, or make the replica reject it.
    */
   async #askAfterTransfer(to: StoreName, batch: QuestionBatch): Promise<Replies | undefined> {
     const key = batch.keys[0] as RecordKey;
@@ -146,7 +146,8 @@ export class AskReplicas {
     const pick = <Item>(items: readonly Item[]): Item[] => lacking.map((at) => items[at] as Item);
     const whole = { ...batch, keys: pick(keys), questions: pick(questions) };
     const more = await this.#askPeer(to, whole, undefined).catch((): Replies => []);
-    // A refusal would prove that an offer was never accepted only if the replica had got it once.
+    // Ignore the rejection of a resent offer. A rejection proves that an offer was never accepted only if
+    // the replica received the offer just once.
     for (const [index, at] of lacking.entries())
       if (more[index]?.kind !== 'refused' || !(questions[at] as Accept).base) all[at] = more[index];
     return all;

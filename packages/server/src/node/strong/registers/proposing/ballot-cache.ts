@@ -37,7 +37,7 @@ export class BallotCache {
     return held?.entry;
   }
 
-  /** Drops the key's cached ballot if it is below `ballot`, because the replicas would refuse it. */
+  /** Drops the key's cached ballot if it is below `ballot`, because the replicas would reject it. */
   dropBelow(key: RecordKey, ballot: Ballot): void {
     const held = this.#held.get(key);
     if (held && compareBallots(held.entry.ballot, ballot) < 0) this.take(key);
@@ -54,7 +54,7 @@ export class BallotCache {
     return this.#held.get(key)?.entry.proposal;
   }
 
-  /** About the size of the key's last value, if that is cached. */
+  /** The approximate size of the key's last value, if that is cached. */
   bytesOf(key: RecordKey): number {
     return this.#held.get(key)?.bytes ?? ENTRY_BYTES;
   }

@@ -1,23 +1,30 @@
 import type { Clock } from '../../../../ports/clock.ts';
 
-/** Questions wait for at most this many further turns of the event loop. */
+/** Messages wait for at most this many further iterations of the event loop. */
 const ITERATIONS_MAX = 8;
-/** They wait for no further turn after this time. Under overload turns are long, and each brings enough for a round. */
+/**
+ * After this time, messages wait for no further iteration. Under overload iterations are long, and
+ * each one collects enough messages for a round.
+ */
 const WAIT_MS_MAX = 50;
 
 /**
- * Decides when the questions that a proposer has collected are sent. Each round of writes costs every replica a sync, so they wait as long as
- * each turn of the event loop brings further writes. A turn that brings none takes only microseconds, where a timer would take a millisecond.
+ * Decides when to send the Paxos messages that a proposer has collected. Each round of writes costs every replica a
+ * disk sync, so the messages wait as long as each iteration of the event loop adds further writes. An iteration that
+ * adds none takes only microseconds, whereas a timer would take a millisecond.
  */
 export class BatchTrigger {
   readonly #clock: Pick<Clock, 'soon' | 'monotonicMs'>;
   readonly #send: () => void;
-  /** The request of the first question that waits. It is `undefined` if none does. */
+  /** The request id of the first waiting message. `undefined` if no message is waiting. */
   #firstRequestId: string | undefined;
   #sinceMs = 0;
   #iterations = 0;
   #hasNewWrites = false;
-  /** Whether several requests share this batch, and whether several shared the last. Otherwise there is probably nobody to wait for. */
+  /**
+   * Whether several requests share this batch, and whether several shared the previous batch. If
+   * neither, there is probably no other request to wait for.
+   */
   #isShared = false;
   #wasShared = false;
 

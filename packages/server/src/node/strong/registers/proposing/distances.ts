@@ -11,8 +11,8 @@ type Dependencies = Pick<NodeContext, 'clock' | 'peers' | 'self'>;
  */
 const NEAR_MS = 5;
 /**
- * How long an estimate of round-trip times is cached. Thousands of operations can use it in that time, and an outdated estimate can
- * only delay an operation.
+ * How long an estimate of round-trip times is cached. Thousands of operations can use it in that time,
+ * and a stale estimate can only delay an operation.
  */
 const KEPT_MS = 10;
 
@@ -24,7 +24,7 @@ interface Cached<Value> {
 interface Rtts {
   /** The shortest round trip ever measured to each replica, in ascending order. */
   readonly shortest: readonly number[];
-  /** What the replicas that are there take for an answer and a commit, in ascending order. */
+  /** The latest round-trip time plus commit latency of each available replica, in ascending order. */
   readonly latest: readonly number[];
   readonly slowestWellMs: number;
 }
@@ -47,12 +47,15 @@ export class Distances {
     return this.#rttsTo(places).shortest.at(-1) ?? 0;
   }
 
-  /** The best-case time to hear from `required` replicas, by the shortest round trips ever measured. */
+  /** The best-case time to get replies from `required` replicas, by the shortest round trips ever measured. */
   nearestMs(places: readonly Replica[], required: number): number {
     return this.#rttsTo(places).shortest[required - 1] ?? 0;
   }
 
-  /** The time for an answer of the slowest replica that is well or needed, by the latest measurements. A round's timeout follows from it. */
+  /**
+   * The reply time of the slowest replica that is healthy or needed for a quorum, by the latest
+   * measurements. A round's timeout is derived from it.
+   */
   slowestMs(places: readonly Replica[], required: number): number {
     const { latest, slowestWellMs } = this.#rttsTo(places);
     return Math.max(slowestWellMs, latest[required - 1] ?? this.farthestMs(places));

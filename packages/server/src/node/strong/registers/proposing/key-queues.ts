@@ -19,7 +19,7 @@ interface Waiting extends QueuedRequest {
   readonly begin: () => void;
   /** The change, if it may be batched with an earlier one. `undefined` if it must run alone. */
   readonly change: unknown;
-  /** Completes this queued change with the answer of the batch that it has joined. */
+  /** Completes this queued change with the result of the batch that it has joined. */
   readonly settle: (batchResult: Promise<unknown>) => void;
 }
 
@@ -28,7 +28,7 @@ interface KeyReplicas {
   /** The shortest time that a round can take. */
   readonly roundMs: number;
   /**
-   * Checks that a quorum can be reached. `outcome` is a sentence for the error, which tells the client that nothing was done.
+   * Checks that a quorum can be reached. `outcome` is a sentence for the error message, stating that nothing was done.
    * @throws QUORUM_UNAVAILABLE
    */
   ensureReachable(outcome: string): void;
@@ -47,8 +47,8 @@ interface WorkOptions {
 const EMPTY_QUEUE: Waiting[] = [];
 
 /**
- * Runs this node's changes of one key one after another, in the order of their arrival. If they ran concurrently, they would compete as
- * Paxos proposers and interrupt each other, so each would take longer. The queues are bounded in number of changes and in bytes.
+ * Runs this node's changes of one key sequentially, in arrival order. If they ran concurrently, they would compete as Paxos
+ * proposers and interrupt each other, so each would take longer. The queues are bounded in number of changes and in bytes.
  */
 export class KeyQueues {
   readonly #clock: Clock;
@@ -92,8 +92,8 @@ export class KeyQueues {
   }
 
   /**
-   * Runs `work` once it is first in the queues of all `keys`. It joins them all at once, so two calls never wait for each other.
-   * @throws like `run`
+   * Runs `work` once it is first in the queues of all `keys`. It joins all the queues atomically, so two calls never wait for each other.
+   * @throws the same as `run`
    */
   async runOnAll<Result>(keys: readonly RecordKey[], deadline: Deadline, work: Work<Result>): Promise<Result> {
     const end = Promise.withResolvers<void>();
@@ -178,8 +178,8 @@ export class KeyQueues {
   }
 
   /**
-   * The error for a change that ran out of time in its queue. It is QUORUM_UNAVAILABLE if no quorum can be reached, because that is
-   * then why the queue was slow. Otherwise it is RATE_LIMITED.
+   * The error for a change that timed out in its queue. It is QUORUM_UNAVAILABLE if no quorum can be
+   * reached, because that is then why the queue was slow. Otherwise it is RATE_LIMITED.
    */
   #lateness(key: RecordKey, timeoutMs: number): unknown {
     try {

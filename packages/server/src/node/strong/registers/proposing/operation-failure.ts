@@ -16,8 +16,8 @@ interface FailedOperation {
 }
 
 /**
- * Builds the error for a register operation that ended without a result: OUTCOME_UNKNOWN if a change may have been applied, RATE_LIMITED
- * if competing changes kept winning, and QUORUM_UNAVAILABLE if too few replicas answered.
+ * Builds the error for a register operation that ended without a result: OUTCOME_UNKNOWN if a change may have been applied,
+ * RATE_LIMITED if competing changes kept winning, and QUORUM_UNAVAILABLE if too few replicas responded.
  */
 export function operationFailure(operation: FailedOperation): MeridianError {
   const { replicas, answered: responded, isRead, isDoubtful, isWritableHere } = operation;

@@ -32,7 +32,7 @@ export class ProposerIdentity {
     return this.#own.proposer;
   }
 
-  /** The highest floor of the key's namespace for which another replica has refused. */
+  /** The highest floor (see `floorOf`) of the key's namespace because of which another replica has rejected a proposal. */
   floorElsewhere(key: RecordKey): Floor {
     return (this.#floors.size > 0 && this.#floors.get(namespaceIdOf(key))) || NO_FLOOR;
   }
