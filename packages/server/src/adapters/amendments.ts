@@ -1,12 +1,14 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { type CommitDraft, extended } from './commit-batch.ts';
 
-/** A change to a store's metadata (id, replication positions, notes). It is queued and committed in order with the updates of records. */
+/**
+ * A change to a store's metadata (id, replication positions, metadata entries). It is queued and committed in order with record updates.
+ */
 export type Amendment<Result = unknown> = (draft: CommitDraft) => Result;
 
 /**
- * Gives the store a new id, and records a replication position which says that it has all writes made under the old id. It does nothing if
- * the store's id is no longer `former`.
+ * Gives the store a new id, and records a replication position stating that the store has all writes
+ * made under the old id. Does nothing if the store's id is no longer `former`.
  */
 export function withRenewedId(former: StoreId, id: StoreId): Amendment<void> {
   return (draft) => {
@@ -27,7 +29,7 @@ export function withMetadataEntry(name: string, text: string): Amendment<void> {
   };
 }
 
-/** Compare-and-set for a note. The amendment returns whether the note had the expected text and was replaced. */
+/** Compare-and-set for a metadata entry. The amendment returns whether the entry had the expected text and was replaced. */
 export function withMetadataEntryReplaced(
   name: string,
   expected: string | undefined,

@@ -14,7 +14,7 @@ export class BackgroundSteps {
     this.#step = step;
   }
 
-  /** Begins the work if it is not under way. It ends when there is nothing more to do, or when a step fails. */
+  /** Starts the work unless it is already in progress. The work ends when there is nothing more to do, or when a step fails. */
   start(): void {
     if (this.#isStopped) return;
     this.#running ??= this.#run().then(
@@ -46,7 +46,7 @@ export class BackgroundSteps {
     });
   }
 
-  /** Stops the work for good. Resolves once the current step has finished. */
+  /** Stops the work permanently. Resolves once the current step has finished. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#endPause();

@@ -3,11 +3,13 @@ import type { Clock } from '../ports/clock.ts';
 
 export interface BatcherOptions<Item, Result> {
   readonly clock: Pick<Clock, 'soon'>;
-  /** Sends a batch, and resolves with one answer for each item, in order. Resolving with `undefined` gives every item that answer. */
+  /**
+   * Sends a batch, and resolves with one result per item, in order. If it resolves with `undefined`, every item's result is `undefined`.
+   */
   readonly send: (items: readonly Item[]) => Promise<readonly Result[] | undefined>;
-  /** How many items one batch may have. Called when batches are sent. */
+  /** The maximum number of items per batch. Called when batches are sent. */
   readonly itemsMax: () => number;
-  /** The most bytes in one batch. A single item that is larger is sent in a batch of its own. */
+  /** The maximum bytes per batch. A larger item is sent in a batch of its own. */
   readonly bytesMax?: number;
 }
 
@@ -18,7 +20,7 @@ interface Waiting<Item, Result> {
   readonly reject: (failure: unknown) => void;
 }
 
-/** Sends the requests of one turn of the event loop together, so that they share the cost of a round trip. */
+/** Batches the requests of one event loop iteration, so that they share the cost of a round trip. */
 export class Batcher<Item, Result> {
   readonly #options: BatcherOptions<Item, Result>;
   readonly #waiting = new PendingBatch<Waiting<Item, Result>[]>({
@@ -31,7 +33,7 @@ export class Batcher<Item, Result> {
     this.#options = options;
   }
 
-  /** Adds an item to the next batch, and resolves with its answer. Rejects if that batch fails. */
+  /** Adds an item to the next batch, and resolves with the item's result. Rejects if that batch fails. */
   ask(item: Item, bytes = 0): Promise<Result | undefined> {
     return new Promise((resolve, reject) => {
       this.#waiting.open().push({ item, bytes, resolve, reject });

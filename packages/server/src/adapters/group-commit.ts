@@ -24,14 +24,14 @@ export interface CommitTarget extends RowSource {
    * @throws StoreFullError, StoreFailedError; none of the changes is visible then
    */
   commit(changes: CommitChanges): Promise<void>;
-  /** If `read` would have to wait for the disk, this brings the rows into memory in the background. It never rejects. */
+  /** Loads the rows into memory in the background if `read` would have to wait for the disk. Never rejects. */
   prefetch?(keys: readonly RecordKey[]): Promise<unknown> | undefined;
 }
 
 export interface GroupCommitOptions {
   readonly target: CommitTarget;
   readonly state: StoreState;
-  /** Schedules a function to run after the current turn of the event loop, so that the updates of that turn share a commit. */
+  /** Schedules a function to run after the current event loop iteration, so that the updates of that iteration share a commit. */
   readonly soon: (fire: () => void) => void;
   readonly onError: (error: unknown) => void;
 }
@@ -64,7 +64,7 @@ export class GroupCommit implements UpdateQueue {
   readonly #rowListeners: ((changes: readonly RowChange[]) => void)[] = [];
   #state: StoreState;
   #queue: Request[] = [];
-  /** Whether a commit is scheduled or on its way to disk. */
+  /** Whether a commit is scheduled or in flight. */
   #isBusy = false;
   #isPaused = false;
   #isClosed = false;
@@ -113,7 +113,7 @@ export class GroupCommit implements UpdateQueue {
     return this.#enqueue(NO_KEYS, undefined, amendment);
   }
 
-  /** Refuses new updates, and resolves once all earlier ones have succeeded or failed. */
+  /** Rejects new updates, and resolves once all earlier updates have succeeded or failed. */
   close(): Promise<void> {
     this.#isClosed = true;
     if (this.#isPaused) this.setPaused(false);
@@ -213,7 +213,7 @@ export class GroupCommit implements UpdateQueue {
       batch.run(request);
       requests = appended(requests, request);
     }
-    // Drop the taken requests from the queue at once, or it would keep their values and records in memory.
+    // Drop the taken requests from the queue immediately, or it would keep their values and records in memory.
     this.#queue = queue.slice(requests.length);
     return requests;
   }
@@ -222,7 +222,7 @@ export class GroupCommit implements UpdateQueue {
     if (this.#isHalted) return;
     if (failure instanceof StoreFullError) requests = this.#withoutRemovals(requests);
     if (changes && !failure) this.#state = changes.after;
-    // Start the next commit before answering the callers of this one, so that the disk works while they are answered.
+    // Start the next commit before settling this commit's requests, so that the disk works in the meantime.
     const next = this.#hasReady ? this.#begin() : undefined;
     for (const request of requests) {
       if (failure) request.reject(failure);

@@ -1,21 +1,21 @@
-/** A figure of an adapter for monitoring. Names have no `meridian_` in front. */
+/** A metric that an adapter exposes for monitoring. Names omit the `meridian_` prefix. */
 export interface AdapterMetric {
-  /** The name of its gauge. Counters have one too, because older dashboards and alerts use it. */
+  /** The gauge's name. Counters have a gauge too, because older dashboards and alerts use it. */
   readonly gauge: string;
   /**
-   * The name of its counter, if it only grows. It ends in `_total` and begins differently from the gauge, because OpenMetrics
-   * takes `x` and `x_total` for the same name.
+   * The counter's name, if the value only grows. It ends in `_total` and has a different stem from the
+   * gauge, because OpenMetrics treats `x` and `x_total` as the same name.
    */
   readonly counter?: string;
-  /** Labels of the counter. Counters of one name have the same labels with different values. */
+  /** The counter's labels. Counters with the same name have the same labels with different values. */
   readonly labels?: Readonly<Record<string, string>>;
   readonly help: string;
   readonly read: () => number;
 }
 
-/** A figure with one value for each of several things that come and go, such as certificates. */
+/** A labeled metric with one value per member of a changing set, such as certificates. */
 export interface LabeledMetric {
-  /** It is a counter if this ends in `_total`, and a gauge otherwise. */
+  /** The metric is a counter if its name ends in `_total`, and a gauge otherwise. */
   readonly name: string;
   readonly help: string;
   readonly labels: readonly string[];

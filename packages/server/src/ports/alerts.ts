@@ -1,15 +1,15 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { AnnouncedAlerts } from '@meridian/core/protocol/extra-fields';
 
-/** What the nodes tell each other about alerts, with their pings. */
+/** The alert state that nodes exchange in their pings. */
 export interface AlertNews {
-  /** `undefined` if there is nothing new. */
+  /** Returns the state to send with the next ping, or `undefined` if there is nothing new. */
   announce(): AnnouncedAlerts | undefined;
   onAnnounced(node: NodeName, news: AnnouncedAlerts): void;
 }
 
 /**
- * Sends JSON to a receiver of alerts. Without a message, it only calls the receiver. `signal` ends the call.
- * @throws Error, whose message is logged. So it never has the URL of the receiver, which may hold a secret
+ * Sends JSON to an alert receiver. Without a message, it only calls the receiver. `signal` aborts the call.
+ * @throws Error, whose message is logged and so never includes the receiver's URL, which may contain a secret
  */
 export type CallReceiver = (signal: AbortSignal, message?: object) => Promise<void>;

@@ -1,12 +1,12 @@
 import type { StoreId } from '@meridian/core/base/ids';
 
-/** An object in a target. Its name is a path with `/`, of letters, digits, `.`, `-` and `_`. */
+/** An object in a backup target. Its name is a `/`-separated path of letters, digits, `.`, `-` and `_`. */
 export interface BackupObject {
   readonly name: string;
   readonly bytes: number;
 }
 
-/** `LOCKED`: it needs a key, or another one. `DAMAGED`: it is not what was written. */
+/** `LOCKED`: the decryption key is missing or wrong. `DAMAGED`: the object is corrupt. */
 export type BackupTargetProblem = 'NOT_FOUND' | 'DENIED' | 'FULL' | 'UNREACHABLE' | 'INVALID' | 'LOCKED' | 'DAMAGED';
 
 /** The message is one line for the operator. It names the target, never a credential. */
@@ -20,30 +20,45 @@ export class BackupTargetError extends Error {
   }
 }
 
-/** Where backups are kept: a folder, or a bucket. Objects are written once, and never changed. */
+/** Where backups are kept: a directory or a bucket. Objects are written once, and never changed. */
 export interface BackupTarget {
-  /** The object is durable, and whole, when it resolves. Writing it again does nothing. @throws BackupTargetError */
+  /**
+   * Resolves once the object is complete and durable. Writing it again does nothing.
+   * @throws BackupTargetError
+   */
   write(name: string, bytes: Uint8Array): Promise<void>;
   /** @throws BackupTargetError */
   read(name: string): Promise<Uint8Array>;
-  /** Whether the object is there. @throws BackupTargetError */
+  /**
+   * Whether the object exists.
+   * @throws BackupTargetError
+   */
   has(name: string): Promise<boolean>;
-  /** Objects whose names begin with `prefix`, in the order of their names. Leaves out what is not written to its end. @throws BackupTargetError */
+  /**
+   * Lists the objects whose names start with `prefix`, in name order. Omits partially written objects.
+   * @throws BackupTargetError
+   */
   list(prefix: string): AsyncIterable<BackupObject>;
-  /** An object that is not there counts as removed. @throws BackupTargetError */
+  /**
+   * Removing a missing object succeeds.
+   * @throws BackupTargetError
+   */
   remove(name: string): Promise<void>;
 }
 
-/** A target, and the way in which its segments are compressed and encrypted. Packs and notes are stored as they are. */
+/** A target, plus the compression and encryption of its segments. Packs and metadata objects are stored unencoded. */
 export interface Backup {
   readonly target: BackupTarget;
-  /** Turns a segment into the bytes that are stored. */
+  /** Encodes a segment into the bytes to store. */
   encode(segment: Uint8Array): Promise<Uint8Array>;
-  /** `name` is for the message of an error. @throws BackupTargetError LOCKED, DAMAGED */
+  /**
+   * `name` is used in error messages.
+   * @throws BackupTargetError LOCKED, DAMAGED
+   */
   decode(name: string, stored: Uint8Array): Promise<Uint8Array>;
 }
 
-/** Where a target is, and how to log in there. */
+/** A target's location, and how to authenticate to it. */
 export interface BackupAddress {
   readonly url: string;
   readonly endpoint?: string;
@@ -53,39 +68,42 @@ export interface BackupAddress {
   readonly credentialsCommand?: string;
 }
 
-/** Names a target, and for whom what is written there is encrypted. */
+/** Identifies a target, and the public key with which its contents are encrypted. */
 export interface BackupPlace {
   /** `file:///backups`, `s3://bucket/prefix`, or the name of a target in the cluster file. */
   readonly target: string;
-  /** Of the format of `age`: `age1...`. `undefined`: the backup is not encrypted. */
+  /** In `age` format: `age1...`. If `undefined`, the backup is not encrypted. */
   readonly publicKey?: string | undefined;
 }
 
-/** A target to which the stores are copied all the time. */
+/** A target to which the stores are backed up continuously. */
 export interface BackupSchedule {
   readonly name: string;
   readonly publicKey?: string | undefined;
   readonly everyMs: number;
-  /** How far back it must be possible to go. */
+  /** The retention: how far back a restore must be possible. */
   readonly keepMs: number;
-  /** It gets only namespaces that have replicas in this region. */
+  /** The target gets only namespaces that have replicas in this region. */
   readonly region?: string | undefined;
   readonly bytesPerSecond?: number | undefined;
 }
 
-/** Who wants to write to a target. */
+/** The store that opens a target for writing. */
 export interface BackupWriter {
   readonly store: StoreId;
-  /** Whether the store with this id is one of the same cluster, or was one. */
+  /** Whether the store with this id belongs, or once belonged, to the same cluster. */
   readonly knows: (store: StoreId) => boolean;
-  /** Otherwise another node has begun the backup. If this one does not find it, the two do not share the place. */
+  /**
+   * Whether this writer may initialize the backup. If not, another node has already done so, and if this
+   * node does not find the backup, the two do not share the location.
+   */
   readonly mayBegin: boolean;
   /**
-   * Whether it may go on in a place that a former cluster of the same name has used, or its own under a former name.
-   * Only one node may be told so at a time.
+   * Whether the writer may continue in a location used by a former cluster of the same name, or by its own
+   * cluster under a former name. Only one node at a time may be given this flag.
    */
   readonly maySucceed?: boolean;
-  /** Whether another disk has backed up the writer's store in this place since the writer did. */
+  /** Whether another disk has backed up the writer's store to this location since the writer last did. */
   readonly isBehind?: (place: BackupTarget) => Promise<boolean>;
 }
 

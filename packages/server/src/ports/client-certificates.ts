@@ -1,11 +1,11 @@
-/** A certificate that a client has shown, and that comes from a root of the CA file. */
+/** A certificate that a client has presented, and that chains to a CA certificate in the CA file. */
 export interface ClientCertificate {
-  /** As OpenSSL writes them: `CN=cart`, `DNS:cart.example`, `URI:spiffe://example/cart`. */
+  /** The certificate's names in OpenSSL notation: `CN=cart`, `DNS:cart.example`, `URI:spiffe://example/cart`. */
   readonly names: readonly string[];
   readonly expiresAtMs: number;
 }
 
 export interface ClientCertificates {
-  /** `undefined` if the client of this connection has shown none that was valid then. */
+  /** `undefined` if this connection's client presented no certificate that was valid at the time. */
   certificateOf(connection: object): ClientCertificate | undefined;
 }

@@ -1,19 +1,19 @@
 import type { Decompress, Frame } from '@meridian/core/record/values/compressed-value';
 
-/** As HTTP names them (RFC 9110, 8.4.1). */
+/** Content codings, as named in HTTP (RFC 9110, 8.4.1). */
 export type Coding = 'zstd' | 'gzip';
 
-/** Compresses and expands bytes. Small inputs are done at once, without a promise. Large ones are done in the background. */
+/** Compresses and decompresses bytes. Small inputs are processed synchronously, and large inputs in the background. */
 export interface Compressor {
-  /** What it can write, the best first. Node 20 has no zstd, but can `decompress`. */
+  /** The codings available for compression, best first. Node 20 cannot compress with zstd, but can `decompress`. */
   readonly codings: readonly Coding[];
-  /** `undefined` if too much waits already. */
+  /** `undefined` if too much work is already queued. */
   compress(bytes: Uint8Array, coding: Coding): Uint8Array | undefined | Promise<Uint8Array | undefined>;
-  /** Expands a client's bytes, and stops as soon as there are more than `bytesMax`. */
+  /** Decompresses a client's bytes, and stops as soon as the output exceeds `bytesMax`. */
   expand(bytes: Uint8Array, coding: Coding, bytesMax: number): Expanded | Promise<Expanded>;
-  /** Expands frames that a node has made. */
+  /** Decompresses frames that a node has produced. */
   decompress(frames: readonly Frame[]): readonly Uint8Array[] | Promise<readonly Uint8Array[]>;
-  /** For callers that cannot wait. These block the event loop, however large the input is. */
+  /** Synchronous variants, for callers that cannot wait. They block the event loop, however large the input is. */
   readonly atOnce: { readonly zstd: (bytes: Uint8Array) => Uint8Array; readonly decompress: Decompress };
 }
 

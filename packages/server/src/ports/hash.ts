@@ -1,4 +1,4 @@
-/** Hashes that place keys and compare records. They must never change, because data is found by them. */
+/** Hashes that place keys and compare records. They must never change, because they determine where data is stored. */
 export interface Hashes {
   /** xxh3-64 of a text's UTF-8 bytes. */
   readonly text: (text: string) => bigint;

@@ -2,13 +2,13 @@ export interface HistorySource {
   read(): NodeHistory;
 }
 
-/** What a node remembers of its recent past, for operators. It names no keys and no clients. */
+/** A node's recent metrics and events, for operators. It names no keys and no clients. */
 export interface NodeHistory {
   /** The current time on the node's clock. All other times in the history come from the same clock. */
   readonly nowMs: number;
-  /** The oldest first. */
+  /** Oldest first. */
   readonly periods: readonly HistoryPeriod[];
-  /** The newest first. */
+  /** Newest first. */
   readonly events: readonly HistoryEvent[];
 }
 
@@ -20,7 +20,7 @@ export interface HistoryPeriod {
   readonly operations: number;
   /** The number of operations that ended with a status of 500 or above. */
   readonly failed: number;
-  /** Requests that a limit has refused. They are not among the operations. */
+  /** Requests rejected by a limit. They are not counted in `operations`. */
   readonly refused: number;
   /** The mean latency, or `null` if there were no operations. */
   readonly meanMs: number | null;
@@ -33,6 +33,6 @@ export interface HistoryPeriod {
 export interface HistoryEvent {
   readonly atMs: number;
   readonly kind: 'problem' | 'recovery' | 'change';
-  /** A sentence for people. */
+  /** A human-readable sentence. */
   readonly text: string;
 }

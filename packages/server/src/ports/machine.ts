@@ -6,23 +6,23 @@ export interface TokenExpiry {
 
 /** What `/health/` adds to the node's own view. */
 export interface Precautions {
-  /** Whether data may go to other nodes without TLS, although they are on other machines or clients use TLS. */
+  /** Whether traffic to other nodes may go without TLS, although they are on other machines or clients use TLS. */
   readonly hasUnencryptedLinks: boolean;
-  /** The tokens that end within two weeks, the earliest first. */
+  /** The tokens that expire within two weeks, earliest first. */
   readonly endingTokens: readonly TokenExpiry[];
 }
 
-/** Averages of about the last minute. */
+/** Averages over about the last minute. */
 export interface CpuStats {
   /** The cores that the node may use. */
   readonly cores: number;
   /** How many of them were idle. */
   readonly idleCores: number;
-  /** The share of the time in which the node's event loop worked, from 0 to 1. */
+  /** Event loop utilization, from 0 to 1. */
   readonly busyShare: number;
 }
 
-/** What a node's process uses, and how much it serves. The rates are averages of about the last minute. */
+/** The resource usage and throughput of a node's process. The rates are averages over about the last minute. */
 export interface ProcessLoad {
   /** 100 is one core. `null` in the first ten seconds. */
   readonly cpuPercent: number | null;
@@ -40,28 +40,28 @@ export interface CacheReads {
   readonly hits: number;
 }
 
-/** What `meridian doctor` asks of each node. A figure is `null` where it does not apply, or the system does not tell it. */
+/** What `meridian doctor` requests from each node. A value is `null` if it does not apply, or the system does not report it. */
 export interface MachineStats {
   /** The node's own clock, and not the cluster's. */
   readonly clockMs: number;
-  /** The median time of a few small writes with a sync, in the folder of an embedded store. */
+  /** The median time of a few small synced writes in the directory of an embedded store. */
   readonly syncMs: number | null;
   readonly cpu: CpuStats | null;
   readonly openFiles: number | null;
   readonly openFilesMax: number | null;
-  /** The earliest end among the node's certificates. */
+  /** The earliest expiry among the node's certificates. */
   readonly certificateExpiresAtMs: number | null;
   readonly hasAlertWebhook: boolean;
-  /** Whether the cluster file has that setting. */
+  /** Whether the cluster file has this setting. */
   readonly emptyNodesWait: boolean;
-  /** Digests of the settings and the secret with which the node runs, and of the layout that its cluster file has now. */
+  /** Digests of the settings and the secret with which the node runs, and of the layout currently in its cluster file. */
   readonly files: { readonly settings: string; readonly secret: string; readonly layout: string };
 }
 
-/** The surroundings of a node, for operators. */
+/** Information about a node's host environment, for operators. */
 export interface Machine {
   precautions(): Precautions;
   stats(): Promise<MachineStats>;
-  /** Sends an alert and its end to the webhook. Resolves with the reason if that fails. */
+  /** Sends a test alert and its resolution to the webhook. Resolves with the reason if that fails. */
   sendTestAlert(): Promise<string | undefined>;
 }

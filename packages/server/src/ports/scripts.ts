@@ -1,4 +1,4 @@
-/** Runs the Lua scripts of Redis clients. All texts are binary, with one character for each byte. Replies are encoded in RESP. */
+/** Runs the Lua scripts of Redis clients. All strings are binary, with one character per byte. Replies are encoded in RESP. */
 export interface ScriptEngine {
   /**
    * Runs a script in a fresh Lua state, so that no state of the interpreter carries over to later scripts. If `host.call` throws, the
@@ -15,9 +15,9 @@ export interface Script {
   readonly source: string;
   readonly keys: readonly string[];
   readonly args: readonly string[];
-  /** The version of RESP for its reply. */
+  /** The RESP version of the script's reply. */
   readonly protocol: 2 | 3;
-  /** For `math.random`: a whole number below 2^31. */
+  /** The seed for `math.random`: an integer below 2^31. */
   readonly seed: number;
   readonly replyBytesMax: number;
   /** If set, the script is only compiled to check its syntax, and does not run. Its reply is empty. */
@@ -27,7 +27,7 @@ export interface Script {
 export interface ScriptHost {
   /** Identifies the client that sent the script. Each owner can run only one long script at a time. */
   readonly owner: object;
-  /** The long scripts of one namespace cannot take all threads. */
+  /** Used to keep the long scripts of one namespace from taking all threads. */
   readonly namespace?: string | undefined;
   readonly msMax: number;
   /**
@@ -41,7 +41,7 @@ export interface ScriptHost {
 export type ScriptLimit = 'time' | 'memory' | 'stack' | 'reply' | 'busy';
 
 export type ScriptEnd =
-  /** An error that the script has raised is a reply too. `logged` has the first texts that it gave to `redis.log`. */
+  /** An error raised by the script is also a reply. `logged` has the first messages that the script passed to `redis.log`. */
   | { readonly kind: 'replied'; readonly reply: string; readonly logged: readonly string[] }
   | { readonly kind: 'invalid'; readonly message: string }
   | { readonly kind: 'stopped'; readonly limit: ScriptLimit };

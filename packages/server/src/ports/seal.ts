@@ -4,6 +4,6 @@ export interface Seal {
   seal(purpose: string, payload: Uint8Array): string;
   /** The payload, or `undefined` if this cluster did not seal `text` for this purpose. Compares in constant time. */
   open(purpose: string, text: string): Uint8Array | undefined;
-  /** The seals of the cluster's other secrets, while its secret is being changed. `open` also opens what they have sealed. */
+  /** The seals for the cluster's other secrets, during secret rotation. `open` also accepts tokens that they sealed. */
   readonly others?: readonly Seal[] | undefined;
 }

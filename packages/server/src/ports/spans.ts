@@ -1,14 +1,14 @@
-/** The caller's place in a trace (W3C Trace Context). */
+/** The caller's position in a trace (W3C Trace Context). */
 export interface TraceParent {
   readonly traceId: string;
   readonly spanId: string;
   readonly isSampled: boolean;
 }
 
-/** Never keys, values or the sentences of errors, which may quote them. */
+/** Attributes never contain keys, values, or error messages, which may quote them. */
 export type SpanAttributes = Readonly<Record<string, string | number | string[] | undefined>>;
 
-/** Its times are those of the monotonic clock. */
+/** A tracing span. Its times are by the monotonic clock. */
 export interface Span {
   readonly name: string;
   readonly startMs: number;
@@ -18,13 +18,13 @@ export interface Span {
 
 export interface TracedRequest extends Span {
   readonly parent: TraceParent;
-  /** The header `tracestate`, unchecked. */
+  /** The `tracestate` header, not validated. */
   readonly state: string | undefined;
   readonly hasFailed: boolean;
   readonly waits: readonly Span[];
 }
 
-/** Takes the spans of requests that have ended. It never waits or throws, and drops what it cannot pass on. */
+/** Receives the spans of finished requests. It never blocks or throws, and drops spans that it cannot export. */
 export interface SpanSink {
   add(request: TracedRequest): void;
 }

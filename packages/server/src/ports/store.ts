@@ -38,14 +38,14 @@ export interface UpdateDecision<Result> {
   readonly writes: readonly RecordWrite[];
   /** Replication positions to set, by the store that they follow. They are stored in the same transaction as the records. */
   readonly positions?: ReadonlyMap<StoreId, StreamPosition>;
-  /** Notes to set, by name. They are stored in the same transaction as the records. */
+  /** Metadata entries to set, by name. They are stored in the same transaction as the records. */
   readonly notes?: ReadonlyMap<string, string>;
   /**
-   * Set this if the update only sets notes that must be stored before records can be removed. Like a removal, it then succeeds on a full
-   * disk.
+   * Set this if the update only sets metadata entries that must be stored before records can be removed.
+   * Like a removal, it then succeeds on a full disk.
    */
   readonly leadsToRemoval?: true;
-  /** Extra processor work that the decision took, expressed as bytes read. It counts towards the size limit of the group commit. */
+  /** Extra CPU work that the decision took, expressed as bytes read. It counts towards the size limit of the group commit. */
   readonly workBytes?: number;
   readonly result: Result;
 }
@@ -56,7 +56,7 @@ export interface UpdateDecision<Result> {
  */
 export type Decide<Result> = (view: UpdateView) => UpdateDecision<Result>;
 
-/** Changes that became durable, made by any node of the store. Each commit begins at the sequence where the previous one ended. */
+/** Changes that became durable, made by any node of the store. Each commit starts at the sequence where the previous commit ended. */
 export interface StoreCommit {
   readonly from: Sequence;
   readonly upTo: Sequence;
@@ -96,12 +96,12 @@ export interface ChangesPage extends RowPage {
   readonly upTo: Sequence;
 }
 
-/** A place in the order of `deadRows` (see dead-place.ts). It stays valid after a restart. */
+/** A position in the order of `deadRows` (see dead-place.ts). It stays valid after a restart. */
 export type DeadPlace = string;
 
 export interface DeadPage {
   readonly rows: readonly StoredRow[];
-  /** Where the next page begins; `undefined` at the end. A page may be empty although others follow. */
+  /** Where the next page starts; `undefined` at the end. A page may be empty although others follow. */
   readonly next: DeadPlace | undefined;
 }
 
@@ -112,7 +112,7 @@ export interface PageLimits {
 }
 
 export interface ScanLimits extends PageLimits {
-  /** If set, the scan begins at the end of the range and returns rows in descending order. */
+  /** If set, the scan starts at the end of the range and returns rows in descending order. */
   readonly isReverse?: boolean | undefined;
 }
 
@@ -132,7 +132,7 @@ export class StoreFullError extends Error {
 
 export class StoreFailedError extends Error {
   override readonly name = 'StoreFailedError';
-  /** Whether the failed write may still be there after the store is opened again. */
+  /** Whether the failed write may still be present after the store is reopened. */
   readonly isDoubtful: boolean;
 
   constructor(message: string, options: { readonly cause?: unknown; readonly isDoubtful?: boolean } = {}) {
@@ -161,30 +161,36 @@ export interface KeySpan {
   readonly to: RecordKey;
 }
 
-/** A store sets this note if it has put wrong rows right. The node empties it, once it has discarded what it had derived from them. */
+/**
+ * A store sets this metadata entry when it has repaired incorrect rows. The node clears the entry once
+ * it has discarded what it had derived from those rows.
+ */
 export const REPAIRED_METADATA = 'repaired';
 
-/** The note in which the node records protocol versions, in JSON. Its `needed` is the last version that it gave to `requireVersion`. */
+/**
+ * The metadata entry in which the node records protocol versions, as JSON. Its `needed` field is the
+ * last version passed to `requireVersion`.
+ */
 export const PROTOCOL_METADATA = 'protocol';
 
-/** The note with the id of the store's cluster. Once set, it never changes. */
+/** The metadata entry with the id of the store's cluster. Once set, it never changes. */
 export const CLUSTER_ID_METADATA = 'cluster-id';
 
-/** The name of the note that a store has if it was rebuilt from a damaged one. Its text is a `Salvage` in JSON. */
+/** The metadata entry that a store has if it was rebuilt from a corrupt store. Its value is a `Salvage` as JSON. */
 export const SALVAGE_METADATA = 'salvage';
 
 /**
- * Describes the salvage of a damaged store. The new store has a new id and no replication positions, so other replicas must bootstrap it
- * again.
+ * Describes the salvage of a corrupt store. The new store has a new id and no replication positions,
+ * so it must be bootstrapped again from other replicas.
  */
 export interface Salvage {
-  /** How far recovery has come. The store sets `salvaged`; the node sets the later stages as it bootstraps the store. */
+  /** The recovery stage. The store sets `salvaged`; the node sets the later stages as it bootstraps the store. */
   readonly stage: 'salvaged' | 'filling' | 'filled';
-  /** The names of the damaged files, without their folder. */
+  /** The names of the corrupt files, without their directory. */
   readonly files: readonly string[];
   /** The key ranges in which records may be missing, or older than their last write. */
   readonly lost: readonly KeySpan[];
-  /** The ids that the store had before its salvages, as far as they could be read. It recognizes its backups by them. */
+  /** The ids that the store had before its salvages, where readable. The store recognizes its backups by them. */
   readonly formerIds?: readonly StoreId[];
 }
 
@@ -197,27 +203,33 @@ export function salvageIn(metadataEntry: string | undefined): Salvage | undefine
  */
 export interface Shared {
   /**
-   * Reads what any node committed before this call. When it resolves, `sequence`, positions and notes are up to date, and
-   * `onCommit` was called for each commit.
+   * Reads what any node committed before this call. When it resolves, `sequence`, positions and metadata
+   * entries are up to date, and `onCommit` was called for each commit.
    * @throws StoreFailedError
    */
   refresh(): Promise<void>;
-  /** Whether the database answers this process. `false` after a query has waited for a second, until one is answered. */
+  /** Whether the database responds to this process. `false` once a query has waited for a second, until a query gets a response. */
   readonly isResponding: boolean;
-  /** Set if a database responds, but must not be used. A phrase for operators, with the remedy. */
+  /** Set if a database responds, but must not be used. A message for operators, with the remedy. */
   readonly rejection?: string | undefined;
-  /** Set while another listed server is a primary with a different history of the store. A phrase for operators, with the remedy. */
+  /** Set while another listed server is a primary with a different history of the store. A message for operators, with the remedy. */
   readonly otherPrimary?: string | undefined;
   /**
    * The monotonic time before which `onCommit` has been called for every commit. It advances only when the database, or all other nodes of
    * the store, report the store's current sequence.
    */
   readonly caughtUpAsOfMs: number;
-  /** The monotonic time up to which `note` reflects all changes. While the store is in use, it is at most half a second ago. */
+  /** The monotonic time up to which `metadataEntry` reflects all changes. While the store is in use, it is at most half a second ago. */
   readonly metadataAsOfMs: number;
-  /** Makes sure that `notesAsOfMs` is at most `ageMs` before this call. Unlike `refresh`, it reads no rows. @throws StoreFailedError */
+  /**
+   * Ensures that `metadataAsOfMs` is at most `ageMs` before this call. Unlike `refresh`, it reads no rows.
+   * @throws StoreFailedError
+   */
   refreshMetadata(ageMs: number): Promise<void> | undefined;
-  /** The machine may have slept until now. What the store has learned so far, or has already asked for, may be of any age. */
+  /**
+   * Call this if the machine may have been suspended until now. The store's cached state, and the
+   * results of its pending queries, may then be arbitrarily stale.
+   */
   onWake(): void;
   /** The monotonic time of the last `onWake`. */
   readonly wokeAtMs: number;
@@ -225,7 +237,7 @@ export interface Shared {
   othersReached(sequence: Sequence, atMs: number): void;
   /** Passes on a commit that another node has reported. This only saves a query, so reports may come late, twice, or never. */
   notice(notice: CommitNotice): void;
-  /** Called after each transaction of this process that changed something, so that the other nodes can be told. */
+  /** Called after each transaction of this process that changed something, so that the other nodes can be notified. */
   onChange(listener: (notice: CommitNotice) => void): void;
   /**
    * Called if the database is older than what this process has seen of it: it was restored from a backup, or failed over to a
@@ -235,51 +247,52 @@ export interface Shared {
   /** The latest transaction of any node that this process knows of. */
   readonly latest: TransactionRef;
   /**
-   * After the connection for writes was lost, the database may lack transactions that only other nodes know of. So the next write
-   * waits for `ask`, which never rejects. It resolves with the latest transaction of each node, or `undefined` for one that does not answer.
+   * After the write connection was lost, the database may lack transactions that only other nodes know
+   * of. So the next write waits for `ask`, which never rejects. It resolves with each node's latest
+   * transaction, or `undefined` for a node that does not respond.
    */
   onReconnected(ask: () => Promise<readonly (TransactionRef | undefined)[]>): void;
   /** The newest timeline of the database that this process knows of. `undefined` before the first failover, or if the engine has none. */
   readonly timeline: Timeline | undefined;
-  /** Another node of the store has seen this timeline. No later read or write uses a server that it has replaced. */
+  /** Reports that another node of the store has seen this timeline. No later read or write uses a server that the timeline has replaced. */
   followTimeline(timeline: Timeline): void;
-  /** Set while this process could return from a timeline to the previous primary, and after it has returned. */
+  /** Set while this process could abandon a timeline and return to the previous primary, and after it has returned. */
   readonly unusedTimeline?: UnusedTimeline | undefined;
-  /** Drops the copies of rows that this process keeps to read faster, which may hold values that the database no longer has. */
+  /** Drops this process's row cache, which may hold values that the database no longer has. */
   forgetRows(): void;
-  /** The weaknesses that the last inspection of the database has found. */
+  /** The weaknesses found by the last inspection of the database. */
   readonly warnings: readonly DatabaseWarning[];
 }
 
-/** One primary's period in the history of a replicated database. Each promotion of a standby begins one with a higher number. */
+/** One primary's period in the history of a replicated database. Each promotion of a standby starts a timeline with a higher number. */
 export interface Timeline {
   /** Identifies the database cluster. Numbers of different clusters are not comparable. */
   readonly system: string;
   readonly number: number;
-  /** When its primary was first seen, by that server's clock. */
+  /** When the timeline's primary was first seen, by that server's clock. */
   readonly seenAtMs: number;
 }
 
 /** A timeline whose primary is gone, while the previous primary responds and has every transaction that this process knows of. */
 export interface UnusedTimeline {
   readonly timeline: Timeline;
-  /** The monotonic times of this process's first connection to the database, and of its first knowledge of the timeline. */
+  /** The monotonic times at which this process first connected to the database, and first learned of the timeline. */
   readonly connectedAtMs: number;
   readonly learnedAtMs: number;
-  /** Returns to the previous primary, unless that is done. Call it only if no node of the store has used the timeline. */
+  /** Returns to the previous primary, unless already done. Call it only if no node of the store has used the timeline. */
   abandon(): void;
 }
 
 export interface DatabaseWarning {
-  /** A phrase for operators, with the remedy. It is shown after the node's name. */
+  /** A message for operators, with the remedy. It is shown after the node's name. */
   readonly text: string;
   /** Whether it applies only if the store holds a strong namespace. */
   readonly isForStrongOnly?: boolean;
 }
 
 /**
- * Identifies the transaction that left a state. The version alone does not: a database that was restored from a backup
- * gives out the same versions again.
+ * Identifies the transaction that produced a database state. The version alone does not: a database
+ * that was restored from a backup reissues the same versions.
  */
 export interface TransactionRef {
   readonly id: StoreId;
@@ -295,52 +308,55 @@ export interface CommitNotice {
   readonly upTo: Sequence;
   /** The rows of the commit, or `undefined` if they were too many to send. */
   readonly rows: readonly StoredRow[] | undefined;
-  /** Whether positions, notes or the id changed too. */
+  /** Whether positions, metadata entries or the id changed too. */
   readonly changesState: boolean;
-  /** Identifies this transaction, and names the one `before` it. A node that knows the one before has missed no commit. */
+  /** Identifies this transaction and its predecessor (`before`). A node that knows the predecessor has missed no commit. */
   readonly transaction: { readonly version: number; readonly name: string; readonly before: string };
 }
 
-/** The updates of this process that wait for their commit. A backup that falls behind the writers slows them down here. */
+/** This process's updates that are waiting to commit. A backup that falls behind the writers applies backpressure here. */
 export interface UpdateQueue {
-  /** While it is paused, no further commit begins, and the updates keep their order. Closing the store ends the pause. */
+  /** While the queue is paused, no further commit starts, and the updates keep their order. Closing the store ends the pause. */
   setPaused(isPaused: boolean): void;
-  /** Like `Store.update` without keys, but it passes the updates that wait, and also runs during a pause. */
+  /** Like `Store.update` without keys, but it skips ahead of queued updates, and also runs during a pause. */
   updateFirst(decide: Decide<void>): Promise<void>;
 }
 
 /**
- * One durable copy of some partitions. `test/conformance/store.ts` checks each adapter for these promises:
+ * One durable copy of some partitions. `test/conformance/store.ts` checks each adapter for these guarantees:
  * - when `update` resolves, its writes are on disk, and survive SIGKILL and power loss
- * - nothing is visible to `get`, `scan`, `changes` or `onCommit` before it is on disk. Reads may show a commit a moment before
- *   `sequence` and `onCommit` do, never after
- * - updates take effect one after another, in the order of the calls. A failed one leaves nothing behind
+ * - nothing is visible to `get`, `scan`, `changes` or `onCommit` before it is on disk. Reads may show
+ * a commit a moment before `sequence` and `onCommit` do, never after
+ * - updates take effect one after another, in call order. A failed update has no effect
  * - a sequence that was visible is never used again, not even after a restart
  */
 export interface Store {
   readonly id: StoreId;
   /** Whether the disk was empty when the store was opened. */
   readonly isNew: boolean;
-  /** Identifies the file of the store. A copy of the file has another value. `undefined` if copies cannot be recognized. */
+  /** Identifies the store's file. A copy of the file has a different value. `undefined` if copies cannot be detected. */
   readonly birth?: string | undefined;
-  /** Set if several nodes share the store. What this process knows of it may then be out of date until `refresh`. */
+  /** Set if several nodes share the store. This process's view of the store may then be stale until `refresh`. */
   readonly shared?: Shared;
   readonly queue: UpdateQueue;
   /**
-   * Set once the open store has found that its files are damaged: their names, as far as they are known. From then on all reads and updates
-   * fail. What is whole can be salvaged when the store is opened again.
+   * Set once the open store has detected corrupt files: their names, where known. From then on all reads
+   * and updates fail. Intact data can be salvaged when the store is reopened.
    */
   readonly corruptFiles?: readonly string[] | undefined;
   /** The sequence of the last durable write; 0 for an empty store. The store numbers its writes consecutively. */
   readonly sequence: Sequence;
-  /** For each other store, how far this one has durably replicated its writes. */
+  /** Per other store, how far this store has durably replicated that store's writes. */
   readonly positions: ReadonlyMap<StoreId, StreamPosition>;
 
   /** Reads the record of a key. It returns synchronously if it need not wait. It never throws: a failure is a rejected promise. */
   get(key: RecordKey): Uint8Array | undefined | Promise<Uint8Array | undefined>;
   /** Like `get`, but also returns the sequence of the key's last write. */
   getRow(key: RecordKey): Promise<StoredRow | undefined>;
-  /** Reads records as they were at one moment. A store has this if an update without writes would cost more, as by taking a lock. */
+  /**
+   * Reads a consistent snapshot of several records. A store implements this if an update without writes
+   * would cost more, for example by taking a lock.
+   */
   getTogether?(keys: readonly RecordKey[]): Promise<readonly (Uint8Array | undefined)[]> | undefined;
   /**
    * Like `get`, but may return a cached record. `isEnough` decides whether that is fresh enough, from how far this store had merged each
@@ -350,8 +366,8 @@ export interface Store {
   getRecent(key: RecordKey, isEnough?: (claims: VersionVector) => boolean): RecentRecord | Promise<RecentRecord>;
   /**
    * Reads `keys`, calls `decide` and writes, atomically. Durable when it resolves. Concurrent calls share a commit.
-   * An update that only removes records, and may set notes, also succeeds on a full disk, because that makes room.
-   * @throws StoreFullError, StoreFailedError, or what `decide` throws. Nothing was written then, unless `isDoubtful`.
+   * An update that only removes records, and may set metadata entries, also succeeds on a full disk, because it frees space.
+   * @throws StoreFullError, StoreFailedError, or any error that `decide` throws. Nothing was written then, unless `isDoubtful`.
    */
   update<Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result>;
   /**
@@ -371,10 +387,13 @@ export interface Store {
   renewId(): Promise<void>;
   /** Forgets all replication positions, so that other stores send their changes from the beginning. Durable when it resolves. */
   forgetPositions(): Promise<void>;
-  /** Reads a named entry of the store's metadata: a small durable text, such as the layout under which it was bootstrapped. */
+  /** Reads a named entry of the store's metadata: a small durable string, such as the layout under which the store was bootstrapped. */
   metadataEntry(name: string): string | undefined;
   setMetadataEntry(name: string, text: string): Promise<void>;
-  /** Sets the note only if it is `expected` (`undefined`: there is none). Resolves with whether it did. */
+  /**
+   * Compare-and-set: sets the metadata entry only if its value is `expected` (`undefined`: it does not
+   * exist). Resolves with whether it was set.
+   */
   replaceMetadataEntry(name: string, expected: string | undefined, text: string): Promise<boolean>;
   /**
    * Locks out older releases: after this, only programs that speak this protocol version can open the store. Durable when it resolves.
@@ -386,16 +405,22 @@ export interface Store {
    * @throws StoreFailedError
    */
   eraseRemoved?(): Promise<void>;
-  /** The names of older copies of the data in the store's folder, which `eraseRemoved` leaves alone: they may have what nobody else has. */
+  /**
+   * The names of older copies of the data in the store's directory. `eraseRemoved` leaves them alone,
+   * because they may hold data that exists nowhere else.
+   */
   olderCopies?(): Promise<readonly string[]>;
-  /** Whether even the smallest write would have to make room first. It is cheap, and never throws. A store that cannot tell omits it. */
+  /**
+   * Whether even the smallest write would have to free space first. It is cheap, and never throws. A
+   * store that cannot determine this omits it.
+   */
   isShortOfRoom?(): boolean;
   metrics(): Promise<StoreMetrics>;
   /** Called after each commit that wrote records, in order, when all of it is durable and visible. */
   onCommit(listener: (commit: StoreCommit) => void): void;
   /**
-   * Called with the rows that a commit has written or removed, in the turn of the event loop in which they became visible. A shared store
-   * omits it, because it does not know which rows other nodes have replaced.
+   * Called with the rows that a commit has written or removed, in the event loop turn in which they became visible.
+   * A shared store omits it, because it does not know which rows other nodes have replaced.
    */
   onRowChanges?(listener: (changes: readonly RowChange[]) => void): void;
   /** Finishes the calls that are running, then closes. Later calls fail with StoreFailedError. */

@@ -9,13 +9,13 @@ export interface TransportNode {
   readonly peer: string;
 }
 
-/** Why a node refuses the connections of this one. */
+/** Why another node rejects this node's connections. */
 export interface ConnectionRejection {
   /** A few words for operators. */
   readonly reason: string;
-  /** Whether the layout that the other node follows has no node of this name. */
+  /** Whether this node's name is missing from the other node's layout. */
   readonly isStranger: boolean;
-  /** Whether the settings of the two nodes do not fit together, such as their secrets. Other causes may lie in the network. */
+  /** Whether the cause is a mismatch of the two nodes' settings, such as their secrets. Other causes may be network problems. */
   readonly isOfSettings?: boolean;
 }
 
@@ -28,7 +28,7 @@ export interface SpokenVersions {
 /** Larger than the largest record (node/runtime/limits.ts) with its key, and much smaller than the largest buffer. */
 export const MESSAGE_BYTES_MAX = 128 * 1024 * 1024;
 
-/** Each lane has a connection of its own, so that neither a full buffer nor a lost packet of bulk data holds up urgent messages. */
+/** Each lane has its own connection, so that neither a full buffer nor a lost packet of bulk data delays urgent messages. */
 export type Lane = 'urgent' | 'bulk';
 
 /** Turns a message into bytes and back, so that the node can send a large one in fragments. */
@@ -44,15 +44,17 @@ export interface TransportHandler {
    * version that both speak. Called again after each reconnect.
    */
   onUp(node: NodeName, version: number): void;
-  /** Called once for each `onUp`. Messages that the peer has not answered may or may not have arrived. */
+  /** Called once for each `onUp`. Messages to which the peer has not responded may or may not have arrived. */
   onDown(node: NodeName, reason: string): void;
-  /** Called when the node begins to refuse this one, for another reason than before, or does not any more (`undefined`). */
+  /** Called when the node starts rejecting this node, when the reason changes, and when it stops rejecting (`undefined`). */
   onRejected?(node: NodeName, rejection: ConnectionRejection | undefined): void;
-  /** How well a node delivers: the lower, the better. The best is tried first as a relay. */
+  /** A node's delivery quality: lower is better. The best node is tried first as a relay. */
   gradeOf?(node: NodeName): number;
-  /** A fragment of a large message has arrived. It shows that the peer is alive, because its other messages have to wait. */
+  /**
+   * A fragment of a large message has arrived. It shows that the peer is alive while its other messages are queued behind the large one.
+   */
   onPartialMessage?(from: NodeName): void;
-  /** The messages of one lane arrive in the order of sending. One may be missing or come twice. The handler may keep its byte arrays. */
+  /** The messages of one lane arrive in send order. A message may be lost or duplicated. The handler may keep a message's byte arrays. */
   onMessage(from: NodeName, message: Message): void;
 }
 
@@ -66,27 +68,29 @@ export interface Transport {
   start(handler: TransportHandler): Promise<void>;
   stop(): Promise<void>;
   /**
-   * Returns `false` if the peer is not connected, or `bytesBufferedMax` bytes wait for it already. The message is dropped then.
-   * `true` does not promise that it arrives. The default lane is `urgent`.
+   * Returns `false` and drops the message if the peer is not connected, or `bytesBufferedMax` bytes are already
+   * buffered for it. `true` does not guarantee delivery. The default lane is `urgent`.
    */
   send(to: NodeName, message: Message, lane?: Lane): boolean;
   isUp(node: NodeName): boolean;
-  /** The third node that carries the connection to this one, while there is no direct link. */
+  /** The third node that relays the connection to `node` while there is no direct link. */
   detourTo(node: NodeName): NodeName | undefined;
-  /** Whether the node is heard, but large data does not cross to it or back. Only the end that makes the connections finds that out. */
+  /**
+   * Whether `node` is reachable, but large data does not get through to it or back. Only the end that dials the connections detects this.
+   */
   isFailing?(node: NodeName): boolean;
   /**
-   * Connects to these nodes from now on, and to no others. This node may be among them, and is ignored. A node that moves to another
-   * address may be listed with both: they are tried in turn. A connection that is open stays, whatever its address.
+   * Connects to these nodes from now on, and to no others. This node may be among them, and is ignored. A node that is moving to
+   * another address may be listed with both addresses, which are tried in turn. An open connection is kept, whatever its address.
    */
   follow(nodes: readonly TransportNode[]): void;
-  /** Disconnects and refuses peers that speak only earlier versions of the protocol. */
+  /** Disconnects and rejects peers that speak only earlier versions of the protocol. */
   requireVersion(version: number): void;
   /**
-   * Asks the nodes that run now which versions they speak, without connecting to them. Those that do not answer soon are left out. It can be
-   * called before `start`. The answers are not proved by the cluster's secret.
+   * Asks the running nodes which versions they speak, without establishing peer connections. Nodes that do not respond quickly
+   * are omitted. It can be called before `start`. The responses are not authenticated by the cluster's secret.
    */
   askVersions(): Promise<ReadonlyMap<NodeName, SpokenVersions>>;
-  /** The bytes that wait in memory for this peer. They are limited. */
+  /** The bytes buffered in memory for this peer. The buffer is bounded. */
   bufferedBytes(node: NodeName): number;
 }

@@ -4,14 +4,14 @@ import { withTimeout } from '../system/with-timeout.ts';
 
 const RESPONSE_MS_MAX = 10_000;
 
-/** Sends each message with POST, and calls without a message with GET. */
+/** Returns a function that calls an alert receiver's URL: with POST if there is a message, otherwise with GET. */
 export function receiverAt(url: string, responseMsMax = RESPONSE_MS_MAX): CallReceiver {
   const { href, authorization } = withoutCredentials(url);
   return async (stop, message) => {
     const request: RequestInit = {
       ...(message && { method: 'POST', body: bodyFor(href, message) }),
       headers: { ...(message && { 'content-type': 'application/json' }), ...(authorization && { authorization }) },
-      // After a redirect, `fetch` may send GET without the message, and the answer would look good.
+      // After a redirect, `fetch` may send a GET without the message, and the response would appear successful.
       redirect: 'manual',
     };
     const status = await withTimeout(responseMsMax, stop, (signal) => statusOf(href, { ...request, signal }));
@@ -19,7 +19,7 @@ export function receiverAt(url: string, responseMsMax = RESPONSE_MS_MAX): CallRe
   };
 }
 
-/** Google Chat refuses a message with fields that it does not know, so it gets only the text. */
+/** Google Chat rejects messages with unknown fields, so it gets only the text. */
 export function bodyFor(url: string, message: object): string {
   return JSON.stringify(message, new URL(url).hostname === 'chat.googleapis.com' ? ['text'] : undefined);
 }
@@ -30,14 +30,14 @@ async function statusOf(url: string, request: RequestInit): Promise<number> {
     await response.body?.cancel();
     return response.status;
   } catch (error) {
-    // Messages of `fetch` can contain the URL or its host.
+    // Error messages from `fetch` can contain the URL or its host.
     const { name, cause } = error as Error & { readonly cause?: { readonly code?: string } };
     const reason = name === 'TimeoutError' ? 'no response in time' : (cause?.code ?? 'it cannot be reached');
     throw new Error(reason, { cause: undefined });
   }
 }
 
-/** `fetch` refuses URLs with a user and a password. */
+/** `fetch` rejects URLs with a user name and password. */
 function withoutCredentials(text: string): { readonly href: string; readonly authorization: string | undefined } {
   const url = new URL(text);
   // `decodeURIComponent` would throw if a password has a plain percent sign.

@@ -2,15 +2,16 @@ import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:cr
 import { Decrypter, Encrypter } from 'age-encryption';
 
 /**
- * Files in the format of the program `age` (age-encryption.org/v1), which can decrypt them without Meridian. The library makes and reads
- * their headers. Node's own cipher does the rest, since it is many times as fast.
+ * Encrypts and decrypts files in the format of the `age` program (age-encryption.org/v1), which can decrypt them without
+ * Meridian. The age library creates and parses the headers. Node's built-in cipher handles the payload, since it is many times
+ * faster.
  */
 
 const CHUNK_BYTES = 64 * 1024;
 const TAG_BYTES = 16;
 const NONCE_BYTES = 16;
 const MAC_LINE = /\n--- [^\n]*\n/;
-/** More than a header has. */
+/** Larger than any header. */
 const HEADER_BYTES_MAX = 64 * 1024;
 
 export function isPublicKey(text: string): boolean {
@@ -22,7 +23,7 @@ export function isPublicKey(text: string): boolean {
   }
 }
 
-/** The header of a file, and the key that it hides from all but the recipient. */
+/** A file's header, and the file key that the header encrypts for the recipient. */
 export interface AgeHeader {
   readonly header: Uint8Array;
   readonly fileKey: Uint8Array;
@@ -62,16 +63,19 @@ export function isAge(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.subarray(0, 14)).toString('latin1') === 'age-encryption';
 }
 
-/** Prepares secret keys for `openHeader`. That takes as long as to decrypt a small file. @throws if one is not a key */
+/**
+ * Prepares secret keys for `openHeader`. This takes as long as decrypting a small file.
+ * @throws if an identity is not a valid key
+ */
 export function decrypterOf(identities: readonly string[]): Decrypter {
   const decrypter = new Decrypter();
   for (const identity of identities) decrypter.addIdentity(identity);
   return decrypter;
 }
 
-/** @throws if the file was encrypted for none of the secret keys, or its header is damaged */
+/** @throws if the file was not encrypted for any of the secret keys, or its header is corrupt */
 export async function openHeader(bytes: Uint8Array, decrypter: Decrypter): Promise<AgeHeader> {
-  // The copy lets go of the file, which may be a part of a large pack.
+  // Copied so that the header does not keep the file in memory, which may be part of a large pack.
   const header = new Uint8Array(headerOf(bytes));
   return { header, fileKey: await decrypter.decryptHeader(header) };
 }
@@ -80,7 +84,7 @@ export function hasHeader(bytes: Uint8Array, { header }: AgeHeader): boolean {
   return Buffer.compare(bytes.subarray(0, header.length), header) === 0;
 }
 
-/** @throws if the file is damaged */
+/** @throws if the file is corrupt */
 export function decryptAge(bytes: Uint8Array, { header, fileKey }: AgeHeader): Uint8Array {
   const payload = bytes.subarray(header.length + NONCE_BYTES);
   const key = payloadKey(fileKey, bytes.subarray(header.length, header.length + NONCE_BYTES));
@@ -109,7 +113,7 @@ function payloadKey(fileKey: Uint8Array, nonce: Uint8Array): Uint8Array {
   return new Uint8Array(hkdfSync('sha256', fileKey, nonce, 'payload', 32));
 }
 
-/** Eleven bytes count the chunks, and the last byte marks the last one. */
+/** An 11-byte chunk counter, followed by a byte that marks the last chunk. */
 function chunkNonce(at: number, isLast: boolean): Uint8Array {
   const nonce = Buffer.alloc(12);
   nonce.writeUIntBE(at, 5, 6);

@@ -1,3 +1,5 @@
+// Loads AWS credentials for S3 backups from the environment, a file, a command or the AWS SDK.
+
 import { type ExecFileException, execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
@@ -13,26 +15,27 @@ export interface AwsCredentials {
 }
 
 export interface AwsCredentialSources {
-  /** With `aws`, AWS's own library finds them. That includes the roles of EKS, ECS and EC2. */
+  /** With `aws`, the AWS SDK finds the credentials, including those of EKS, ECS and EC2 roles. */
   readonly credentials?: 'aws';
   /** A command line in the format of AWS's `credential_process`. It runs without a shell. */
   readonly credentialsCommand?: string;
   /** A file in the format of `~/.aws/credentials`. */
   readonly credentialsFile?: string;
-  /** The section of the file. Without it, that of AWS_PROFILE, or else `default`. */
+  /** The section of the credentials file. Defaults to AWS_PROFILE, or else `default`. */
   readonly profile?: string;
 }
 
 const COMMAND_MS_MAX = 60_000;
-/** Temporary credentials are replaced this long before they expire, so that no request is refused. */
+/** Temporary credentials are renewed this long before they expire, so that no request is rejected. */
 const RENEWED_BEFORE_MS = 5 * 60_000;
-/** After this time the command runs again even if it named no end, because its keys may have been changed. */
+/** After this time the command runs again even if it reported no expiration, because its keys may have been rotated. */
 const CACHED_MS_MAX = 10 * 60_000;
 const NO_EXPIRATION_CACHE_MS = 5_000;
 
 /**
- * Returns a function that gives valid credentials, which may change with time. Without a source, they come from the environment,
- * or from the profile that it names. Only `aws` may ask a metadata service. @throws BackupTargetError INVALID, without any secret
+ * Returns a function that provides valid credentials, which may change over time. If no source is set, they come from the
+ * environment, or from the profile that the environment names. Only `aws` may query a metadata service.
+ * @throws BackupTargetError INVALID, which contains no secret
  */
 export function awsCredentials(
   { credentials, credentialsCommand, credentialsFile, profile: named }: AwsCredentialSources,
@@ -50,8 +53,8 @@ export function awsCredentials(
 }
 
 /**
- * The library reads the environment of the process, and renews credentials before they expire. Those that name no end it would keep for
- * ever, although their file may be rewritten.
+ * The AWS SDK reads the process environment, and renews credentials before they expire. It would cache
+ * credentials without an expiration forever, although their file may be rewritten.
  */
 function fromLibrary(): () => Promise<AwsCredentials> {
   let provider: Promise<() => Promise<AwsCredentials & { readonly expiration?: Date }>> | undefined;
@@ -64,7 +67,7 @@ function fromLibrary(): () => Promise<AwsCredentials> {
       untilMs = Date.now() + NO_EXPIRATION_CACHE_MS;
     }
     const found = await (await provider)().catch(({ name }: Error) => {
-      // Its message may repeat an answer, which may have a secret.
+      // The error's message may quote a response, which may contain a secret.
       const places = 'the environment, the profile AWS_PROFILE in ~/.aws, and the roles of EKS, ECS and EC2';
       throw new BackupTargetError('DENIED', `AWS's library has found no credentials (${name}). It looks at ${places}.`);
     });
@@ -112,7 +115,7 @@ function fromCommand(commandLine: string): () => Promise<AwsCredentials> {
     }
   };
   return () => {
-    // Requests that come while the command runs wait for that run.
+    // Requests that arrive while the command is running wait for that run.
     if (!last || !(Date.now() < last.untilMs)) last = { credentials: run(), untilMs: Number.POSITIVE_INFINITY };
     return last.credentials;
   };
@@ -122,7 +125,7 @@ async function outputOf(program: string, args: readonly string[]): Promise<strin
   try {
     return (await promisify(execFile)(program, args, { timeout: COMMAND_MS_MAX, windowsHide: true })).stdout;
   } catch (error) {
-    // Only its code is shown, because the rest contains the output and the arguments, which may be secret.
+    // Only the error code is shown, because the rest of the error contains the output and the arguments, which may be secret.
     const { killed, code } = error as ExecFileException;
     const reason = killed ? `no end after ${COMMAND_MS_MAX / 1_000} seconds` : `code ${code}`;
     throw new BackupTargetError('INVALID', `The credentials command failed (${reason}).`);
@@ -133,7 +136,7 @@ function parsed(json: string): Readonly<Record<string, unknown>> {
   return orUndefined(() => Object(JSON.parse(json))) ?? {};
 }
 
-/** Refuses characters that a header cannot contain, because the error about the header would show the secret. */
+/** Rejects characters that are invalid in an HTTP header, because the invalid-header error would reveal the secret. */
 function checked(source: string, id: unknown, secret: unknown, token: unknown): AwsCredentials {
   const isUsable = (value: unknown): value is string => typeof value === 'string' && /^[\x21-\x7e]+$/.test(value);
   if (!isUsable(id) || !isUsable(secret) || !(token === undefined || token === '' || isUsable(token)))

@@ -13,21 +13,21 @@ import {
 import { compressObject, decompressObject } from './object-coding.ts';
 
 /**
- * Opening a header takes ten times as long as the rest of a small segment, and a week has 60,000 of them for each store. So segments share
- * a header, although the specification of age asks for a new file key each time. The price is that a node has the key to what it has
- * written under its present header. These limits keep that little.
+ * Decrypting a header takes ten times as long as the rest of a small segment, and each store writes 60,000 segments per week.
+ * Segments therefore share a header, although the age specification requires a new file key each time. The cost is that a node
+ * holds the key to everything it has written under its current header. These limits keep that exposure small.
  */
 const SHARED_SEGMENTS_MAX = 360;
 const SHARED_MS_MAX = 3_600_000;
 
 export interface BackupKeys {
-  /** Segments are encrypted for its owner. `undefined`: they are not encrypted. */
+  /** Segments are encrypted for this key's owner. If `undefined`, they are not encrypted. */
   readonly publicKey?: string | undefined;
-  /** The secret keys with which encrypted segments are read. Each is tried. */
+  /** The secret keys for decrypting segments. Each key is tried. */
   readonly identities?: readonly string[];
 }
 
-/** Compresses segments before they go to the target, and encrypts them. `age -d -i KEY OBJECT | zstd -d` undoes both. */
+/** Compresses and encrypts segments before they go to the target. `age -d -i KEY OBJECT | zstd -d` undoes both. */
 export class CodedBackup implements Backup {
   readonly target: BackupTarget;
   readonly #keys: BackupKeys;
@@ -35,7 +35,7 @@ export class CodedBackup implements Backup {
   #writing: { readonly header: AgeHeader; readonly untilMs: number; left: number } | undefined;
   #lastOpened: AgeHeader | undefined;
 
-  /** @throws BackupTargetError for a public key that is none */
+  /** @throws BackupTargetError if the public key is invalid */
   constructor(target: BackupTarget, keys: BackupKeys) {
     if (keys.publicKey !== undefined && !isPublicKey(keys.publicKey))
       throw new BackupTargetError(

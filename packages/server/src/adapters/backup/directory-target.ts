@@ -1,3 +1,5 @@
+// A backup target that stores objects as files in a directory.
+
 import { randomUUID } from 'node:crypto';
 import { access, mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -10,7 +12,7 @@ import {
 import { syncDirectories } from '../leveldb/directory/store-directory.ts';
 import { checkObjectName, isObjectName } from './object-name.ts';
 
-/** Holds the objects that are being written. All are in one folder, so that those of a crashed node are found quickly. */
+/** Holds the objects that are being written. They share one directory, so that a crashed node's leftovers are found quickly. */
 const PARTIAL_DIRECTORY = '.partial';
 /** Longer than a write takes, even if the clocks of two machines differ by hours. */
 const ABANDONED_AFTER_MS = 24 * 60 * 60 * 1_000;
@@ -31,12 +33,12 @@ const PROBLEMS: Readonly<Record<string, readonly [BackupTargetProblem, string]>>
 
 type Run = <Result>(work: () => Promise<Result>) => Promise<Result>;
 
-/** The last call to each folder that is in use. */
+/** The most recent call per backup directory in use. */
 const lastCalls = new Map<string, Promise<unknown>>();
 
 /**
- * Runs the calls to a folder one at a time. Each takes one of Node's four threads, which also sync the store's log. So a few calls to a
- * network disk that hangs would stop all writes.
+ * Serializes the calls to a directory. Each call occupies one of Node's four pool threads, which also sync the
+ * store's log, so a few calls to a hung network disk would otherwise block all writes.
  */
 function oneAtATime(root: string): Run {
   return (work) => {
@@ -49,12 +51,12 @@ function oneAtATime(root: string): Run {
 }
 
 /**
- * Creates the folder if only the folder itself is missing, unless it `mustExist`. If its parent is missing too, a disk is
- * probably not mounted, and backups would fill the disk below it.
+ * Creates the directory if only the directory itself is missing, unless `mustExist` is set. If its parent is missing
+ * too, a disk is probably not mounted, and backups would fill the disk underneath the mount point.
  * @throws BackupTargetError
  */
 export async function openDirectoryTarget(root: string, mustExist = false): Promise<BackupTarget> {
-  // Only commands ask for an existing folder, and they have no store.
+  // Only CLI commands set `mustExist`, and they have no store whose writes could be blocked.
   const run: Run = mustExist ? (work) => work() : oneAtATime(root);
   try {
     await run(() => readdir(root)).catch(async (error: NodeJS.ErrnoException) => {
@@ -70,19 +72,22 @@ export async function openDirectoryTarget(root: string, mustExist = false): Prom
   }
 }
 
-/** A backup has all data, so it is for this user alone. A folder with the setgid bit is one that its group shares on purpose. */
+/**
+ * A backup contains all data, so only this user may access it. The setgid bit marks a directory that
+ * is deliberately shared with its group.
+ */
 function directoryModeIn(rootMode: number): number {
   return 0o700 | (rootMode & SETGID ? rootMode & 0o070 : 0);
 }
 
-/** Several processes may use one folder, also over NFS. */
+/** Several processes may share one directory, even over NFS. */
 class DirectoryTarget implements BackupTarget {
   readonly #root: string;
   readonly #partials: string;
   readonly #directoryMode: number;
   readonly #run: Run;
   #isPrepared = false;
-  /** The folder of the last object. The folders above it need no further sync. */
+  /** The directory of the last object written. Its ancestors need no further sync. */
   #durableDirectory: string | undefined;
 
   constructor(root: string, directoryMode: number, run: Run) {
@@ -95,7 +100,7 @@ class DirectoryTarget implements BackupTarget {
   write(name: string, bytes: Uint8Array): Promise<void> {
     return this.#use(name, async (path) => {
       if (!(await isExistingFile(path))) await this.#create(path, bytes);
-      // Also for an object that was there, because its writer may have crashed before it did this.
+      // Sync even if the object already existed, because its writer may have crashed before syncing.
       await syncDirectories(dirname(path), dirname(path) === this.#durableDirectory ? path : this.#partials);
       this.#durableDirectory = dirname(path);
     });
@@ -141,7 +146,7 @@ class DirectoryTarget implements BackupTarget {
     try {
       const handle = await open(partial, 'wx', this.#directoryMode & 0o666);
       try {
-        // `writeFile` takes a turn of the event loop for each 512 KiB, which is slow on a busy node.
+        // `writeFile` needs one event loop iteration per 512 KiB, which is slow on a busy node.
         for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at)).bytesWritten;
         await handle.sync();
       } finally {
@@ -156,21 +161,21 @@ class DirectoryTarget implements BackupTarget {
     }
   }
 
-  /** Runs only once: if the folder for partial objects is missing later, the disk is no longer mounted, and writes must fail. */
+  /** Runs only once: if the directory for partial objects is missing later, the disk has been unmounted, and writes must fail. */
   async #prepare(): Promise<void> {
     await mkdir(this.#partials, this.#directoryMode).catch(ignoreCode('EEXIST'));
     for (const file of await readdir(this.#partials)) {
       const path = join(this.#partials, file);
       const mtimeMs = (await stat(path).catch(ignoreCode('ENOENT')))?.mtimeMs ?? Number.POSITIVE_INFINITY;
-      // It may belong to another user.
+      // Errors are ignored, because the file may belong to another user.
       if (mtimeMs < Date.now() - ABANDONED_AFTER_MS) await rm(path, { force: true }).catch(() => undefined);
     }
     this.#isPrepared = true;
   }
 
-  /** `folder` is empty or ends with a slash, and so do the names of folders, so that the order is that of whole names. */
+  /** `directory` is empty or ends with a slash. Directory names also get a trailing slash, so that entries sort by full object name. */
   async *#walk(directory: string, prefix: string): AsyncGenerator<BackupObject> {
-    // Leaves out `lost+found`, for example, which only root may read.
+    // Skips `lost+found`, for example, which only root may read.
     const entries = (await this.#run(() => readdir(join(this.#root, directory), { withFileTypes: true }))).filter(
       (entry) => isObjectName(entry.name) && (entry.isFile() || entry.isDirectory()),
     );
@@ -179,7 +184,7 @@ class DirectoryTarget implements BackupTarget {
       if (!name.startsWith(prefix) && !(name.endsWith('/') && prefix.startsWith(name))) continue;
       if (name.endsWith('/')) yield* this.#walk(name, prefix);
       else {
-        // It may have been removed since.
+        // The file may have been removed since the directory was read.
         const found = await this.#run(() => stat(join(this.#root, name))).catch(ignoreCode('ENOENT'));
         if (found) yield { name, bytes: found.size };
       }
@@ -187,11 +192,11 @@ class DirectoryTarget implements BackupTarget {
   }
 }
 
-/** A folder does not count, so that creating the object fails. */
+/** Whether a file exists at the path. A directory does not count, so that creating the object fails. */
 const isExistingFile = async (path: string): Promise<boolean> =>
   (await stat(path).catch(ignoreCode('ENOENT')))?.isFile() ?? false;
 
-/** Handles a rejection: ignores this code, and throws everything else. */
+/** Returns a rejection handler that ignores this error code and rethrows all other errors. */
 function ignoreCode(code: string): (error: NodeJS.ErrnoException) => undefined {
   return (error) => {
     if (error.code !== code) throw error;

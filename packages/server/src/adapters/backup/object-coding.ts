@@ -1,18 +1,20 @@
+// Compresses and decompresses backup objects.
+
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
 import { xxh64 } from '@node-rs/xxhash';
 import { Decompress } from 'fzstd';
 import { expand, hasZstd, withoutEmptyFrame } from '../compression/codings.ts';
 
-/** More than any object has. A damaged or foreign one must not fill the memory. */
+/** Larger than any object. A corrupt or foreign object must not exhaust memory. */
 const OBJECT_BYTES_MAX = 256 * 1024 * 1024;
-/** The thread waits for the event loop after each buffer of its output. */
+/** Large, because the compression thread waits for the event loop after each output buffer. */
 const chunkSize = 2 * 1024 * 1024;
 const GZIP_FIRST_BYTE = 0x1f;
 
 /**
- * Uses zstd. Node 20 has only gzip, which is slower. This runs in one of Node's four threads, which also sync the disk. In a thread of
- * `ThreadedCompressor` it would hold up reads of large values.
+ * Uses zstd, or the slower gzip on Node 20, which has no zstd. Runs on one of Node's four pool threads, which
+ * also sync the disk. On a `ThreadedCompressor` thread it would delay reads of large values.
  */
 export function compressObject(bytes: Uint8Array): Promise<Buffer> {
   const { Z_BEST_SPEED, ZSTD_c_compressionLevel, ZSTD_c_checksumFlag } = zlib.constants;
@@ -21,7 +23,7 @@ export function compressObject(bytes: Uint8Array): Promise<Buffer> {
   return promisify(zlib.zstdCompress)(bytes, { chunkSize, params });
 }
 
-/** `undefined` if the object is damaged. */
+/** Returns `undefined` if the object is corrupt. */
 export function decompressObject(bytes: Uint8Array): Uint8Array | undefined {
   const coding = bytes[0] === GZIP_FIRST_BYTE ? 'gzip' : 'zstd';
   if (coding === 'zstd' && !hasZstd) return decompressInJavaScript(withoutEmptyFrame(bytes));

@@ -1,11 +1,14 @@
 import { BackupTargetError } from '../../ports/backup-target.ts';
 
-/** No part begins with a dot, because file systems and this program name files so that are no objects. */
+/**
+ * A valid name for a backup object. No path segment starts with a dot, because file systems and
+ * Meridian use such names for files that are not objects.
+ */
 const OBJECT_NAME = /^[\w-][\w.-]*(?:\/[\w-][\w.-]*)*$/;
 
 export const isObjectName = (name: string): boolean => OBJECT_NAME.test(name);
 
-/** @throws BackupTargetError INVALID, also for names that would lead out of the target */
+/** @throws BackupTargetError INVALID, including for names that would escape the target */
 export function checkObjectName(name: string): void {
   if (!isObjectName(name)) throw new BackupTargetError('INVALID', `${JSON.stringify(name)} is no name for an object.`);
 }

@@ -1,3 +1,5 @@
+// Parses backup URLs, checks them against the allowed locations, and opens the directory or S3 target.
+
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,16 +10,18 @@ import { REGION, type S3Place } from './s3-bucket.ts';
 import { S3Target } from './s3-target.ts';
 
 export interface BackupTargetOptions extends AwsCredentialSources, Pick<S3Place, 'addressing'> {
-  /** Of S3-compatible storage, like `https://minio.example.com`. Without it, that of the environment, then AWS. */
+  /**
+   * The endpoint of S3-compatible storage, such as `https://minio.example.com`. Defaults to the endpoint in the environment, or else AWS.
+   */
   readonly endpoint?: string;
   readonly environment?: NodeJS.ProcessEnv;
-  /** Whether it is only read. Then a folder that is missing is not created. */
+  /** Whether the target is only read. If so, a missing directory is not created. */
   readonly isRead?: boolean;
 }
 
 /** Where nodes may write backups. */
 export interface PlaceRules {
-  /** The folders of stores, which take none. */
+  /** The stores' directories, which must not contain backups. */
   readonly stores: readonly string[];
   /** A backup must be at or below one of these URLs. `undefined` allows all. */
   readonly places: readonly string[] | undefined;
@@ -34,8 +38,8 @@ const NO_TARGET = 'Backups need a directory or a bucket. Examples: file:///backu
 const NO_ENDPOINT = 'The storage endpoint is not a URL. Example: https://minio.example.com.';
 
 /**
- * Opens the target of a URL, or of an absolute path, and checks that it can be read.
- * @throws BackupTargetError, which never repeats a URL that could hold a secret
+ * Opens the target at a URL or absolute path, and checks that it is readable.
+ * @throws BackupTargetError, which never quotes a URL that could contain a secret
  */
 export async function openBackupTarget(url: string, options: BackupTargetOptions = {}): Promise<BackupTarget> {
   const place = placeOf(url);
@@ -57,8 +61,8 @@ export async function openBackupTarget(url: string, options: BackupTargetOptions
 }
 
 /**
- * Checks the URL of a target before anything is created there. Symbolic links are followed.
- * @throws BackupTargetError INVALID, in the same words whether the place exists or not
+ * Checks a target's URL before anything is created there. Symbolic links are followed.
+ * @throws BackupTargetError INVALID, with the same message whether or not the location exists
  */
 export async function ensureAllowed(url: string, { stores, places }: PlaceRules): Promise<void> {
   const place = placeOf(url);
@@ -69,7 +73,7 @@ export async function ensureAllowed(url: string, { stores, places }: PlaceRules)
 async function isInAny(place: Place, urls: readonly string[]): Promise<boolean> {
   const outers = urls.map(placeOf);
   if ('bucket' in place) {
-    // Some storage reads `..` as a file system does.
+    // Some object stores resolve `..` as a file system does.
     if (place.prefix.split(/[/\\]/).includes('..')) return false;
     return outers.some(
       (outer) => 'bucket' in outer && outer.bucket === place.bucket && place.prefix.startsWith(outer.prefix),
@@ -81,7 +85,7 @@ async function isInAny(place: Place, urls: readonly string[]): Promise<boolean> 
   return false;
 }
 
-/** The real path, also of a folder that does not exist yet. */
+/** Resolves symbolic links, even for a directory that does not exist yet. */
 function withoutLinks(path: string): Promise<string> {
   const parent = dirname(path);
   return realpath(path).catch(async () => (parent === path ? path : join(await withoutLinks(parent), basename(path))));
@@ -106,7 +110,7 @@ function parse(text: string, format: RegExp, problem: string): URL {
     decodeURIComponent(url.pathname);
     if (format.test(text) && !url.search && !url.hash) return url;
   } catch {
-    // Its error would repeat the URL.
+    // The parse error would quote the URL.
   }
   throw new BackupTargetError('INVALID', problem);
 }

@@ -12,11 +12,11 @@ export interface S3Place {
   readonly bucket: string;
   /** Empty, or ends with a slash. */
   readonly prefix: string;
-  /** The region to try first. The bucket names its own if this is wrong. */
+  /** The region to try first. If it is wrong, the response names the bucket's region. */
   readonly region: string;
-  /** Of S3-compatible storage. Without it, AWS. */
+  /** The endpoint of S3-compatible storage. Defaults to AWS. */
   readonly endpoint?: URL;
-  /** How URLs of an `endpoint` name the bucket: in their path, which is the default, or in the host. */
+  /** Where the URLs of an `endpoint` contain the bucket name: in the path (the default) or in the host. */
   readonly addressing?: 'path' | 'host' | undefined;
   readonly credentials: () => Promise<AwsCredentials>;
   readonly responseMsMax?: number;
@@ -24,7 +24,7 @@ export interface S3Place {
 
 export interface S3Request {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'DELETE';
-  /** Without it, the request is about the bucket. */
+  /** The object's name. If unset, the request addresses the bucket itself. */
   readonly name?: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
@@ -42,9 +42,9 @@ const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [100, 5_000];
 const RESPONSE_MS_MAX = 30_000;
 /** Large bodies get more time, enough for the slowest useful connection. */
 const BYTES_PER_MS_MIN = 50;
-/** More than any object has, even with a record of `RECORD_BYTES_MAX`. A wrong server must not fill the memory. */
+/** Larger than any object, even one with a record of `RECORD_BYTES_MAX`. A misbehaving server must not exhaust memory. */
 const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;
-/** Refusals that a later try can get past: damage on the way, a slow upload, or two writers at once. */
+/** Error codes that a retry can overcome: corruption in transit, a slow upload, or two concurrent writers. */
 const TRANSIENT_CODES =
   /^(BadDigest|XAmzContentSHA256Mismatch|RequestTimeout|ConditionalRequestConflict|OperationAborted)$/;
 
@@ -63,7 +63,8 @@ export class S3Bucket {
   }
 
   /**
-   * Repeats the request after passing failures. Returns only answers with a status below 300, or with a status or error code in `alsoGood`.
+   * Retries the request after transient failures. Returns only responses with a status below 300, or
+   * with a status or error code in `alsoGood`.
    * @throws BackupTargetError
    */
   async send(request: S3Request, alsoGood: readonly (number | string)[] = []): Promise<S3Response> {
@@ -81,7 +82,7 @@ export class S3Bucket {
     }
   }
 
-  /** The error for an answer that S3 would not give. */
+  /** The error for a response that S3 would never send. */
   notS3Error(): BackupTargetError {
     return new BackupTargetError('INVALID', `${this.#label} does not respond like S3. Check the endpoint.`);
   }
@@ -96,7 +97,7 @@ export class S3Bucket {
     // `fetch` would copy the body several times, and delay live requests meanwhile.
     const send = signed.url.protocol === 'http:' ? http.request : https.request;
     const request = send(signed.url, { method, headers: Object.fromEntries(signed.headers) });
-    // The server may close the connection after an early answer.
+    // The server may close the connection after an early response.
     request.on('error', () => undefined);
     let isLate = false;
     const stopAfter = (bytes: number) =>
@@ -142,7 +143,7 @@ export class S3Bucket {
 
 function urlOf({ bucket, endpoint, addressing }: S3Place, region: string): string {
   const aws = `s3.${region}.amazonaws.com`;
-  // A dot in the name of the bucket would not fit the certificate.
+  // A bucket name with a dot would not match the TLS certificate as a subdomain.
   if (!endpoint) return bucket.includes('.') ? `https://${aws}/${bucket}` : `https://${bucket}.${aws}`;
   const path = endpoint.pathname.replace(/\/$/, '');
   return addressing === 'host'
@@ -150,15 +151,15 @@ function urlOf({ bucket, endpoint, addressing }: S3Place, region: string): strin
     : `${endpoint.origin}${path}/${bucket}`;
 }
 
-/** Encodes text as it is signed. Some servers check the signature against the URL as it was sent. */
+/** Percent-encodes text the same way as the signature does. Some servers check the signature against the URL exactly as sent. */
 function encoded(text: string): string {
   return encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 
-/** A region becomes a part of a host name. */
+/** Regions are validated because they become part of a host name. */
 export const REGION = /^[\w-]{1,64}$/;
 
-/** The bucket's region, if a refusal names it. */
+/** The bucket's region, if an error response names it. */
 function regionIn({ headers, bytes }: S3Response): string | undefined {
   const named = headers['x-amz-bucket-region'] ?? /<Region>([^<]*)</.exec(bytes.toString('latin1', 0, 4_096))?.[1];
   return typeof named === 'string' && REGION.test(named) ? named : undefined;
@@ -168,7 +169,7 @@ function meaningOf(response: S3Response, name: string | undefined): readonly [Ba
   const { status } = response;
   const code = errorCode(response);
   if (code === 'NoSuchBucket') return ['INVALID', 'does not exist'];
-  // Only with this code: another server would also answer 404.
+  // Requires this error code, because a server that is not S3 would also respond with 404.
   if (code === 'NoSuchKey') return ['NOT_FOUND', `has no object ${name}`];
   if (status === 507 || /Quota|StorageFull/.test(code)) return ['FULL', 'is full'];
   if (code === 'RequestTimeTooSkewed') return ['DENIED', 'rejects requests because the clock of this machine is wrong'];

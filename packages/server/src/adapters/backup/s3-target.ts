@@ -1,3 +1,5 @@
+// A backup target that stores objects in an S3 bucket.
+
 import { createHash } from 'node:crypto';
 import { setImmediate as yieldToOthers } from 'node:timers/promises';
 import type { BackupObject, BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
@@ -30,7 +32,7 @@ export class S3Target implements BackupTarget {
       for (const hash of [sha256, md5]) hash.update(piece);
       await yieldToOthers();
     }
-    // Some servers check only the first, others only the second.
+    // Some servers check only the SHA-256 header, others only the MD5 header.
     const headers = { 'x-amz-content-sha256': sha256.digest('hex'), 'content-md5': md5.digest('base64') };
     const request = { method: 'PUT', name, headers, body: bytes } as const;
     if (this.#canWriteConditionally) {
@@ -55,7 +57,7 @@ export class S3Target implements BackupTarget {
     return (await this.#bucket.send({ method: 'HEAD', name }, [404])).status !== 404;
   }
 
-  /** Collects all names first, because SeaweedFS and some buckets of AWS list them in another order. */
+  /** Collects and sorts all names first, because SeaweedFS and some AWS buckets list them in a different order. */
   async *list(prefix: string): AsyncGenerator<BackupObject> {
     const found: BackupObject[] = [];
     let token: string | undefined;

@@ -25,16 +25,16 @@ import { GuardedCache, type GuardedCacheOptions } from './guarded-cache.ts';
 import { CacheCounters } from './metrics.ts';
 import { type CommittedUpdate, cacheWritesOf, VALUES_SENT_MAX } from './write-through.ts';
 
-/** Ignores entries from further in the future than this: a clock is wrong, so their age is unknown. */
+/** Entries dated further in the future than this are ignored: a clock is wrong, so their age is unknown. */
 const CLOCK_AHEAD_MS_MAX = 1_000;
 /**
- * A node that is further behind the commits of the other nodes does not use the cache. Normally the store and each
- * other node report commits at least twice a second. docs/operations/redis-cache.md promises this time.
+ * A node that lags further than this behind the other nodes' commits bypasses the cache. Normally the store and every other
+ * node report commits at least twice per second. docs/operations/redis-cache.md guarantees this bound.
  */
 export const BEHIND_MS_MAX = 2_000;
 /**
- * How many of the latest changes a node reads when it starts. It does not trust cache entries from before them. With
- * few writes there are none.
+ * How many of the latest changes a node reads at startup. Cache entries that predate those changes are
+ * not trusted. If writes are rare, there are no such entries.
  */
 const CHANGES_AT_START = 1_000;
 const CHANGES_AT_START_BYTES_MAX = 4 * 1024 * 1024;
@@ -48,7 +48,7 @@ export interface CachedStoreOptions extends Omit<GuardedCacheOptions, 'counters'
 }
 
 /**
- * A lookup in the cache that is in progress. It is emptied once answered, because V8 can keep removed `Map` entries
+ * A cache lookup in progress. It is cleared on completion, because V8 can keep removed `Map` entries
  * alive until the next major garbage collection.
  */
 interface Lookup {
@@ -66,9 +66,9 @@ interface StoreRead {
 }
 
 /**
- * A store with a cache in front of `getRecent`. Everything else goes to the store. `update` resolves after the cache
- * has this process's changes, or after a timeout. The cache may miss changes, so each entry is also compared with the
- * commits that this node knows (docs/decisions/redis-cache.md).
+ * A store with a cache in front of `getRecent`. All other calls go to the store. `update` resolves once the
+ * cache has this process's changes, or after a timeout. The cache may miss changes, so each entry is also
+ * validated against the commits known to this node (docs/decisions/redis-cache.md).
  */
 export class CachedStore implements Store {
   readonly shared?: Shared;
@@ -87,7 +87,7 @@ export class CachedStore implements Store {
   #writing = 0;
   readonly #whenWritten: (() => void)[] = [];
   #isClosed = false;
-  /** The id under which the database has lost commits. Cache entries under this id may contain what was lost. */
+  /** The store id under which the database has lost commits. Cache entries under this id may contain the lost writes. */
   #lostId: StoreId | undefined;
   #closing: Promise<void> | undefined;
 
@@ -161,7 +161,7 @@ export class CachedStore implements Store {
     );
   }
 
-  /** Callers that ask for the same key at the same time share one lookup. */
+  /** Concurrent callers for the same key share one lookup. */
   #lookUp(id: StoreId, key: RecordKey): Lookup {
     if (id !== this.#lookupsOf) {
       this.#lookups.clear();
@@ -210,7 +210,7 @@ export class CachedStore implements Store {
     return { record: row?.record, ageMs: 0 };
   }
 
-  /** Does not join an old read: if the store hangs, its answer may have been outdated for a long time. */
+  /** An old read is not joined: if the store hangs, that read's result may be long out of date. */
   #canJoin({ store, claims, startedAtMs }: StoreRead, isEnough?: (claims: VersionVector) => boolean): boolean {
     if (store !== this.#store.id || this.#isOld(startedAtMs)) return false;
     return !isEnough || isEnough(claims);
@@ -219,7 +219,7 @@ export class CachedStore implements Store {
   #startRead(key: RecordKey): StoreRead {
     const read: StoreRead = {
       store: this.#store.id,
-      // Taken before the read, so the answer includes at least this.
+      // Captured before the read, so the result includes at least these writes.
       claims: this.#claims(),
       atMs: this.#clock.wallMs(),
       startedAtMs: this.#clock.monotonicMs(),
@@ -268,13 +268,13 @@ export class CachedStore implements Store {
       if (update) await this.#writeThrough(update);
       return result;
     } catch (error) {
-      // The update may have been committed, so entries that it would replace must go.
+      // The update may have been committed, so the entries that it would replace must be invalidated.
       if (update && error instanceof StoreFailedError && error.isDoubtful) this.#drop(update);
       throw error;
     }
   }
 
-  /** Afterwards no read of this process gets an answer from before the commit. */
+  /** Writes a commit to the cache. Afterwards, no read in this process returns a result from before the commit. */
   async #writeThrough(update: CommittedUpdate): Promise<void> {
     if (update.writes.length > VALUES_SENT_MAX) {
       this.#drop(update);

@@ -3,16 +3,16 @@ import { hashOfKey } from '@meridian/core/base/key-map';
 import type { CacheEntry } from '../../ports/cache.ts';
 
 /**
- * 2^18 slots, 2 MiB. A change of one key also makes entries of the other keys in its slot count as outdated, which
- * costs a read of the store. At 2,000 writes a second, that happens to a key every two minutes.
+ * 2^18 slots, 2 MiB. A change to one key also invalidates the entries of the other keys in its slot, which
+ * costs a store read. At 2,000 writes per second, this happens to a key every two minutes.
  */
 const BITS = 18;
 /** A removal has no sequence of its own, so it is placed half-way between the sequence before it and the next. */
 const HALF = 0.5;
 
 /**
- * Remembers at which sequence each key was last changed, to recognise outdated cache entries whatever the cache itself
- * was told. Its size is fixed: of all keys that share a slot, it knows the latest change.
+ * Tracks the sequence of each key's last change, to detect stale cache entries even if the cache missed an
+ * update. The size is fixed: for all keys that share a slot, only the latest change is kept.
  */
 export class ChangedKeys {
   readonly #changedAt = new Float64Array(2 ** BITS);
@@ -23,7 +23,7 @@ export class ChangedKeys {
     this.#knownFrom = knownFrom;
   }
 
-  /** Says that all changes above this sequence are noted. */
+  /** Declares that all changes above this sequence have been recorded. */
   knownFrom(sequence: Sequence): void {
     this.#knownFrom = sequence;
   }
@@ -32,7 +32,7 @@ export class ChangedKeys {
     this.#recordAt(key, sequence);
   }
 
-  /** `sequence` is what the store had reached. */
+  /** `sequence` is the store's sequence at the time of the removal. */
   recordRemoval(key: RecordKey, sequence: Sequence): void {
     this.#recordAt(key, sequence + HALF);
   }

@@ -1,9 +1,9 @@
 import { backoffMs } from '@meridian/core/base/backoff';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 
-/** The breaker opens after this many failures within the window, or in a row: one lost answer is no outage. */
+/** The breaker opens after this many failures within the window, or in a row. One lost response is not an outage. */
 export const FAILURES_TO_OPEN = 5;
-/** The failures must also be this share of all calls, so that a busy cache stays in use despite rare slow answers. */
+/** The failures must also make up this fraction of all calls, so that a busy cache stays in use despite occasional slow responses. */
 const FAILED_SHARE_TO_OPEN = 0.2;
 const WINDOW_MS = 1_000;
 /** The pause before the first probe. It doubles with each probe that fails, up to the maximum. */
@@ -12,15 +12,13 @@ const PROBE_AFTER_MS_MAX = 5_000;
 
 export interface CircuitBreakerOptions {
   readonly clock: Clock;
-  /** Asks the service whether it answers again. Must not take long. */
+  /** Checks whether the service responds again. Must finish quickly. */
   readonly probe: () => Promise<boolean>;
   readonly onOpen: () => void;
   readonly onClosed: () => void;
 }
 
-/**
- * Stops calls to a service that does not answer. While it is open, callers do not wait: only its own probes are sent.
- */
+/** Stops calls to an unresponsive service. While the breaker is open, callers do not wait, and only the breaker's probes are sent. */
 export class CircuitBreaker {
   readonly #options: CircuitBreakerOptions;
   #state: 'closed' | 'open' | 'half-open' = 'closed';
@@ -28,7 +26,7 @@ export class CircuitBreaker {
   #windowFromMs: number;
   #calls = 0;
   #failures = 0;
-  /** With little traffic, no window would ever collect enough failures. */
+  /** Needed at low traffic, where no window would ever collect enough failures. */
   #failuresInRow = 0;
   #failedProbes = 0;
   #cancelProbe: CancelTimer = () => {};
@@ -67,7 +65,7 @@ export class CircuitBreaker {
     this.#failures += 1;
     this.#failuresInRow += 1;
     const isFrequent = this.#failures >= FAILURES_TO_OPEN && this.#failures >= this.#calls * FAILED_SHARE_TO_OPEN;
-    // In a busy window, a few failures in a row are only the calls that one short stall has caught.
+    // In a busy window, a few consecutive failures are just the calls affected by one short stall.
     const isSilent = this.#failuresInRow >= FAILURES_TO_OPEN && this.#failures === this.#calls;
     if (isFrequent || isSilent) this.trip();
   }

@@ -7,16 +7,16 @@ import { CircuitBreaker } from './circuit-breaker.ts';
 import type { CacheCounters } from './metrics.ts';
 
 /**
- * How long a commit waits for the cache. Longer than a read waits, because a write that the cache misses makes later
- * reads slower: each node finds the old entry outdated, and asks the store.
+ * How long a commit waits for the cache. Longer than the read timeout, because a write that the cache
+ * misses slows later reads: each node finds the old entry stale, and queries the store.
  */
 const WRITE_TIMEOUT_MS = 50;
-/** Nobody waits for a probe, so a distant cache gets enough time to answer. */
+/** No request waits for a probe, so the timeout can be long enough for a distant cache. */
 const PROBE_TIMEOUT_MS = 100;
 /** Limits of one batch: Redis serves one client at a time, so a large batch would delay the others. */
 const BATCH_KEYS_MAX = 128;
 const BATCH_BYTES_MAX = 512 * 1024;
-/** Keys to remove in one batch; they come without values. */
+/** The maximum number of keys to remove per batch. Removals carry no values. */
 const DROPS_MAX = 512;
 
 export interface GuardedCacheOptions {
@@ -36,8 +36,8 @@ interface Batchers {
 }
 
 /**
- * Limits what a slow or broken cache can cost: calls are batched, each batch has a timeout, and after several failures
- * a circuit breaker skips the cache until it answers a probe. No method rejects.
+ * Limits the cost of a slow or broken cache: calls are batched, each batch has a timeout, and after several
+ * failures a circuit breaker bypasses the cache until a probe succeeds. No method rejects.
  */
 export class GuardedCache {
   readonly #cache: Cache;
@@ -48,7 +48,8 @@ export class GuardedCache {
   /** One batch holds entries of one store id only. */
   #batchers: Batchers | undefined;
   /**
-   * From the latest read of a batch. It also holds for the earlier ones, which would read the store after this moment.
+   * The store's sequence as of the latest lookup in a batch. It is also valid for the earlier lookups,
+   * because any store read that they cause happens later.
    */
   #reached = NO_SEQUENCE;
   #lastReason = 'no response in time';
@@ -70,21 +71,21 @@ export class GuardedCache {
     });
   }
 
-  /** A phrase for operators while the cache is out of use. */
+  /** A status message for operators while the cache is unavailable. */
   get problem(): string | undefined {
     return this.breaker.isOutage
       ? `its cache is unavailable (${this.#lastReason}), so reads go to the database`
       : undefined;
   }
 
-  /** `undefined` if the cache was skipped, or did not answer in time. */
+  /** Resolves with `undefined` if the cache was bypassed or timed out. */
   lookup(store: StoreId, reached: Sequence, key: RecordKey): Promise<CacheLookup | undefined> {
     if (!this.breaker.isClosed) return Promise.resolve(undefined);
     this.#reached = reached;
     return this.#batchersOf(store).looks.ask(key);
   }
 
-  /** Works in the background. */
+  /** Populates a cache entry in the background. */
   fill(store: StoreId, fill: CacheFill): void {
     if (!this.breaker.isClosed) return;
     void this.#batchersOf(store).fills.ask(fill, fill.entry.record?.length ?? 0);
@@ -178,13 +179,14 @@ export class GuardedCache {
         onSettled(result !== undefined);
         resolve(result);
       };
-      // If this process itself was blocked, the answer may already be in its socket. `soon` fires after it has been read.
+      // If this process itself was blocked, the response may already be in the socket buffer. `soon` fires
+      // after the socket has been read.
       const cancel = this.#clock.timer(timeoutMs, () => this.#clock.soon(() => settle(undefined, true)));
       ask().then(
         (result) => settle(result, false),
         (error: unknown) => {
           this.#lastReason = (error as Error).message;
-          // Hits on a replica succeed, so its failures alone might never open the breaker.
+          // Cache hits still succeed on a Redis replica, so its failures alone might never open the breaker.
           if (error instanceof CacheDemotedError) this.breaker.trip();
           settle(undefined, false);
         },
@@ -193,7 +195,7 @@ export class GuardedCache {
   }
 }
 
-/** If one batch writes a key several times, only the last write counts. */
+/** Keeps one write per key in a batch: a removal if there is any, and otherwise the write with the highest sequence. */
 function lastOfEachKey(writes: readonly CacheWrite[]): readonly CacheWrite[] {
   const byKey = new Map<RecordKey, CacheWrite>();
   for (const write of writes) {

@@ -2,7 +2,7 @@ import type { AdapterMetric } from '../../ports/adapter-metric.ts';
 import type { CacheMetrics } from '../../ports/cache.ts';
 import type { CacheReads } from '../../ports/machine.ts';
 
-/** What a `CachedStore` counts; `CacheMetrics` explains each. */
+/** The counters of a `CachedStore`. `CacheMetrics` documents each counter. */
 export class CacheCounters {
   hits = 0;
   misses = 0;

@@ -1,3 +1,5 @@
+// Computes the cache writes that follow a committed store update.
+
 import { NO_SEQUENCE, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
@@ -5,12 +7,13 @@ import type { CacheWrite } from '../../ports/cache.ts';
 import type { RecordWrite } from '../../ports/store.ts';
 
 /**
- * Larger updates come from replication or from a purge, and no client waits for them. Their keys are only removed from
- * the cache: sending millions of values, few of which are cached, would slow down both sides.
+ * The maximum number of writes in an update whose values are sent to the cache. Larger updates come from
+ * replication or a purge, and no client waits for them. Their keys are only removed from the cache: sending
+ * millions of values, few of which are cached, would slow down both sides.
  */
 export const VALUES_SENT_MAX = 16;
 
-/** An update as its decision saw and made it. */
+/** A committed update: the state that its `decide` function saw, and the writes that it returned. */
 export interface CommittedUpdate {
   readonly store: StoreId;
   readonly nextSequence: Sequence;
@@ -26,14 +29,15 @@ export function cacheWritesOf(update: CommittedUpdate, valueBytesMax: number): r
   const claims = claimsAfter(update);
   let next: number = update.nextSequence;
   return update.writes.map(({ key, record }) => {
-    // A removal has no sequence of its own. It gets the last one before it: all earlier rows of the key are at or below that.
+    // A removal has no sequence of its own, so it takes the preceding sequence. All earlier rows of the
+    // key are at or below that sequence.
     const sequence = (record === null ? next - 1 : next++) as Sequence;
     if (record && record.length > valueBytesMax) return { key, entry: undefined };
     return { key, entry: { record: record ?? undefined, sequence, claims, atMs: update.atMs } };
   });
 }
 
-/** What the store held after the update. Others in the same commit may have added more. */
+/** The store's claims after the update. Other updates in the same commit may have added more. */
 function claimsAfter({ store, nextSequence, applied, writes, positions }: CommittedUpdate): VersionVector {
   const claims = new Map(applied);
   for (const [origin, position] of positions ?? []) {

@@ -3,16 +3,22 @@ import type { Frame } from '@meridian/core/record/values/compressed-value';
 import { decompress as unpackInJavaScript } from 'fzstd';
 import type { Coding, Expanded } from '../../ports/compressor.ts';
 
-/** Calls of zstd and gzip. All are synchronous, because the asynchronous functions of `node:zlib` share four threads with the syncs of the disk. */
+/**
+ * Wrappers for zstd and gzip. All are synchronous, because the asynchronous functions of `node:zlib`
+ * share four pool threads with disk syncs.
+ */
 
-/** zstd came with Node 22.15. */
+/** zstd requires Node 22.15 or later. */
 export const hasZstd = 'zstdCompressSync' in zlib;
 
-/** Node's buffers for the output must have this size at least. */
+/** The minimum size of Node's output buffers. */
 const CHUNK_BYTES_MIN = 64;
-/** The size that they have by default. */
+/** The default size of Node's output buffers. */
 const CHUNK_BYTES = 16 * 1024;
-/** Node 22 accepts a frame whose end is missing. It then reads this byte, which follows the frame, as a part of it, and that shows. */
+/**
+ * A sentinel byte appended to a frame. Node 22 accepts a truncated frame, but then consumes this byte
+ * as part of the frame, which reveals the truncation.
+ */
 const END = Uint8Array.of(0);
 
 /**
@@ -24,11 +30,11 @@ const EMPTY_FRAMES = ['28b52ffd2000010000', '28b52ffd240001000099e9d851'].map((h
 /** What Node returns with the option `info`. */
 interface WithInfo {
   readonly buffer: Buffer;
-  /** `bytesWritten`: how much of its input it has taken. */
+  /** `bytesWritten` is the number of input bytes consumed. */
   readonly engine: { readonly bytesWritten: number };
 }
 
-/** Uses the fastest level, at which zstd has a window of at most 512 KiB. With `isChecked`, a frame of zstd ends with a checksum. */
+/** Uses the fastest level, at which the zstd window is at most 512 KiB. With `isChecked`, a zstd frame ends with a checksum. */
 export function compress(bytes: Uint8Array, coding: Coding, isChecked = false): Uint8Array {
   const { Z_BEST_SPEED, ZSTD_c_compressionLevel, ZSTD_c_checksumFlag } = zlib.constants;
   if (coding === 'gzip') return zlib.gzipSync(bytes, { level: Z_BEST_SPEED });
@@ -36,7 +42,8 @@ export function compress(bytes: Uint8Array, coding: Coding, isChecked = false): 
   const chunkSize = Math.max(CHUNK_BYTES_MIN, bytes.length >> 1);
   const frame = zlib.zstdCompressSync(bytes, { params, chunkSize });
   if (withoutEmptyFrame(frame) === frame) return frame;
-  // Those bytes could also be the end of the content, so they are not cut off. No frame fills this buffer.
+  // The apparent empty frame could also be the end of the content, so compress again instead of cutting
+  // it off. No frame can fill this larger buffer.
   return zlib.zstdCompressSync(bytes, { params, chunkSize: 2 * (bytes.length + CHUNK_BYTES_MIN) });
 }
 
@@ -46,7 +53,10 @@ export function withoutEmptyFrame(bytes: Uint8Array): Uint8Array {
   return empty ? bytes.subarray(0, -empty.length) : bytes;
 }
 
-/** Of zstd, only one whole frame is accepted: Node before version 26 ignores what follows the first. */
+/**
+ * Decompresses the bytes. For zstd, only exactly one complete frame is accepted, because Node before
+ * version 26 ignores anything after the first frame.
+ */
 export function expand(bytes: Uint8Array, coding: Coding, maxOutputLength: number): Expanded {
   const content = expandWhole(bytes, coding, maxOutputLength);
   const frame = content === 'damaged' && coding === 'zstd' ? withoutEmptyFrame(bytes) : bytes;
@@ -64,9 +74,9 @@ function expandWhole(bytes: Uint8Array, coding: Coding, maxOutputLength: number)
 }
 
 /**
- * If the content ends exactly where a buffer for it ends, Node 22 and 24.11 read on behind the frame, and fail on `END`. So the
- * buffers have an odd size, which full blocks are no multiple of, and a second try has another size. No content below
- * 256 MiB is a multiple of both. A second try without `END` would accept a frame with a part of another behind it.
+ * If the content ends exactly at the end of an output buffer, Node 22 and 24.11 read past the frame and fail on `END`. The
+ * buffers therefore have an odd size, of which full blocks are not a multiple, and a retry uses a different size. No content size
+ * below 256 MiB is a multiple of both. A retry without `END` would accept a frame followed by part of another frame.
  */
 function readFrame(input: Uint8Array, maxOutputLength: number): WithInfo {
   const read = (chunkSize: number) =>
@@ -79,9 +89,9 @@ function readFrame(input: Uint8Array, maxOutputLength: number): WithInfo {
   }
 }
 
-/** Only for frames that a node has made, and whose checksum was checked. */
+/** Only for frames that a node has created, and whose checksum was verified. */
 export function decompress({ frame, plainBytes }: Frame): Uint8Array {
   if (!hasZstd) return unpackInJavaScript(frame, new Uint8Array(plainBytes));
-  // With a byte to spare, Node sees the end without another buffer.
+  // With a spare byte, Node detects the end without allocating another buffer.
   return zlib.zstdDecompressSync(frame, { chunkSize: CHUNK_BYTES_MIN + plainBytes });
 }

@@ -3,14 +3,14 @@ import type { Frame } from '@meridian/core/record/values/compressed-value';
 import type { Coding } from '../../ports/compressor.ts';
 import { compress, decompress, expand } from './codings.ts';
 
-/** The program of a thread: it does one job after the other, and answers each. */
+/** The entry point of a compression worker thread, which runs these jobs one at a time and posts each job's results. */
 
 export type CompressionJob =
   | { readonly kind: 'compress'; readonly bytes: Uint8Array; readonly coding: Coding }
   | { readonly kind: 'expand'; readonly bytes: Uint8Array; readonly coding: Coding; readonly bytesMax: number }
   | { readonly kind: 'decompress'; readonly frames: readonly Frame[] };
 
-/** One for each frame of the job, or a single one. A text says why there are no bytes. */
+/** One result per frame of the job, or a single result. A string gives the reason why there are no bytes. */
 export type Results = readonly (Uint8Array | string)[];
 
 function resultsOf(job: CompressionJob): Results {
@@ -19,7 +19,7 @@ function resultsOf(job: CompressionJob): Results {
 }
 
 parentPort?.on('message', (job: CompressionJob) => {
-  // Copies, because a result can share its memory with other buffers.
+  // The results are copied, because they can share memory with other buffers.
   const results = resultsOf(job).map((result) => (typeof result === 'string' ? result : new Uint8Array(result)));
   parentPort?.postMessage(
     results,

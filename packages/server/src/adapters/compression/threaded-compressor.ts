@@ -5,14 +5,14 @@ import type { Coding, Compressor, Expanded } from '../../ports/compressor.ts';
 import { compress, decompress, expand, hasZstd } from './codings.ts';
 import type { CompressionJob, Results } from './compression-thread.ts';
 
-/** Up to this many plain bytes, the work takes less time than to pass it to a thread. gzip compresses ten times slower. */
+/** Up to this many uncompressed bytes, doing the work inline is faster than passing it to a thread. gzip compresses ten times slower. */
 const INLINE_BYTES_MAX = 32 * 1024;
-/** About 20 ms of work. While more than this waits for a thread, new values stay uncompressed. */
+/** About 20 ms of work. While more than this is queued for a thread, new values stay uncompressed. */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024;
-/** The file that threads run. `bin/bundle-server.mjs` builds it beside the other files of the bundle. */
+/** The worker threads' script. `bin/bundle-server.mjs` builds it next to the other files of the bundle. */
 const PROGRAM = new URL(`./compression-thread.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url);
 
-/** Gives large work to threads of its own, at most one for every four cores. They start when they are first needed. */
+/** Offloads large compression jobs to dedicated worker threads, at most one per four cores. The threads start on first use. */
 export class ThreadedCompressor implements Compressor {
   readonly codings: readonly Coding[] = hasZstd ? ['zstd', 'gzip'] : ['gzip'];
   readonly atOnce = { zstd: (bytes: Uint8Array): Uint8Array => compress(bytes, 'zstd'), decompress };
@@ -35,7 +35,7 @@ export class ThreadedCompressor implements Compressor {
       if (small !== 'too-large') return small;
     }
     const job = { kind: 'expand', bytes: new Uint8Array(bytes), coding, bytesMax } as const;
-    // Nobody knows the size yet. JSON has about four times that of its compressed form.
+    // The uncompressed size is not known yet. JSON is about four times the size of its compressed form.
     return this.#leastBusy()
       .run(job, 4 * bytes.length)
       .then(([expanded]) => expanded as Expanded);
@@ -59,13 +59,16 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
 }
 
-/** Keeps the process alive only while it has work. If it fails, so do its jobs, and the next job starts another. */
+/**
+ * A worker thread that keeps the process alive only while it has work. If the worker fails, so do its
+ * jobs, and the next job starts a new worker.
+ */
 class Thread {
   waitingBytes = 0;
   #worker: Worker | undefined;
   readonly #waiting: Waiting[] = [];
 
-  /** The thread takes over the memory of the job's bytes. */
+  /** The job's buffers are transferred to the thread. */
   run(job: CompressionJob, weight: number): Promise<Results> {
     this.#worker ??= this.#start();
     const sent = job.kind === 'decompress' ? job.frames.map(({ frame }) => frame) : [job.bytes];

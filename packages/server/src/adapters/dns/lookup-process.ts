@@ -2,12 +2,15 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { getDefaultResultOrder } from 'node:dns';
 import type { Addresses, Lookup, LookupQuery } from './resolver.ts';
 
-/** Node gives half of its threads to lookups, so 64 names can hang at once. */
+/** The child's thread pool size. Node uses half of the pool for DNS lookups, so 64 lookups can hang at the same time. */
 const THREADS = 128;
-/** A process takes lookups for this long. It must not stay, because it may have inherited LevelDB's files, and keeps their space in use. */
+/**
+ * A child process accepts lookups for this long. It must then exit, because it may have inherited
+ * LevelDB's open files, which keeps their disk space in use.
+ */
 const LIFETIME_MS = 60_000;
 
-/** It kills itself when it is let go, because a normal exit would wait for the lookups that hang. */
+/** The child's script. It kills itself on disconnect, because a normal exit would wait for hung lookups. */
 const PROGRAM = `
 process.on('message', ({ id, host, ...options }) =>
   require('node:dns').lookup(host, { ...options, all: true }, (error, addresses) =>
@@ -21,8 +24,8 @@ interface LookupResponse {
 }
 
 /**
- * Looks up names in a child process, which has threads of its own. One is started when a lookup needs it. If no process can
- * be started, or one is killed, `otherwise` answers.
+ * Resolves host names in a child process, which has its own thread pool and is started on demand.
+ * Falls back to `fallback` if the process cannot be started or is killed.
  */
 export function lookupInChildProcess(fallback: Lookup, lifetimeMs = LIFETIME_MS): Lookup {
   let child: LookupProcess | undefined;
@@ -58,7 +61,7 @@ class LookupProcess {
     }, lifetimeMs).unref();
   }
 
-  /** Gives `undefined` if the process has failed. */
+  /** Resolves with `undefined` if the process has failed. */
   ask(query: LookupQuery): Promise<LookupResponse | undefined> {
     return new Promise((resolve) => {
       const id = this.#nextId++;

@@ -7,15 +7,15 @@ import { type Lookup, Resolver } from './resolver.ts';
 type Callback = (error: Error | null, address?: unknown, family?: number) => void;
 
 /**
- * Lets every socket of this process find its host through a `Resolver`. Sockets call `dns.lookup` unless they are given
- * another function, and the libraries for databases, buckets and traces cannot all be given one.
+ * Replaces `dns.lookup`, so that every socket in this process resolves its host through a `Resolver`. Sockets call
+ * `dns.lookup` by default, and not all of the database, S3 and tracing libraries accept a custom lookup function.
  */
 export function replaceLookup(clock: Clock): void {
   const original = dns.lookup;
   const inThisProcess: Lookup = ({ host, ...options }) => dns.promises.lookup(host, { ...options, all: true });
   const resolver = new Resolver({ clock, inThisProcess, inOtherProcess: lookupInChildProcess(inThisProcess) });
   const lookup = (host: string, options: LookupOptions, callback: Callback): void => {
-    // Sockets always pass options. Other forms of the call stay as they are.
+    // Sockets always pass options. Other forms of the call go to the original function.
     if (typeof options !== 'object' || !host || isIP(host)) {
       original(host, options, callback);
       return;

@@ -2,9 +2,9 @@ import type { LookupAddress } from 'node:dns';
 import { BoundedMap } from '@meridian/core/base/bounded-map';
 import type { Clock } from '../../ports/clock.ts';
 
-/** A lookup that has taken this long counts as hanging. A healthy name server answers much sooner. */
+/** A lookup that has taken this long counts as hung. A healthy name server responds much sooner. */
 export const HANGING_MS = 500;
-/** Names come from the cluster file and the settings, so there are far fewer. */
+/** Host names come from the cluster file and the settings, so there are far fewer than this. */
 const NAMES_MAX = 1_024;
 
 /** The arguments of `getaddrinfo`, as Node's `dns.lookup` names them. */
@@ -19,26 +19,25 @@ export type Lookup = (query: LookupQuery) => Promise<Addresses>;
 
 export interface ResolverDependencies {
   readonly clock: Pick<Clock, 'timer'>;
-  /** Is cheap, but has room for only two lookups at a time, and takes their threads from the disk. */
+  /** Cheap, but runs only two lookups at a time, on pool threads that disk I/O also needs. */
   readonly inThisProcess: Lookup;
-  /** Has room for all names. */
+  /** Has enough capacity to look up all names concurrently. */
   readonly inOtherProcess: Lookup;
 }
 
 interface Name {
   lastGood?: Addresses | undefined;
-  /** The lookup that all callers of the moment share. */
+  /** The lookup in progress, shared by all concurrent callers. */
   running?: Promise<Addresses> | undefined;
-  /** The running lookup hangs, or the last one did. */
+  /** Whether the running lookup is hung, or the previous lookup was. */
   hangs: boolean;
 }
 
 /**
- * Looks up host names so that one that hangs delays no other. Nothing is cached: each connection asks the system again.
- *
- * `getaddrinfo` cannot be cancelled, and waits up to a minute for a name server that does not answer. Node runs only two such
- * calls at a time, so the names of two dead peers would keep a node from finding its database. `dns.resolve` needs no
- * thread, but knows neither `/etc/hosts` nor search domains.
+ * Resolves host names so that a hung lookup delays no other lookup. Nothing is cached: each connection queries the system again.
+ * `getaddrinfo` cannot be cancelled, and waits up to a minute for an unresponsive name server. Node runs only two
+ * such calls at a time, so the names of two dead peers would keep a node from resolving its database.
+ * `dns.resolve` needs no thread, but supports neither `/etc/hosts` nor search domains.
  */
 export class Resolver {
   readonly #dependencies: ResolverDependencies;
@@ -50,8 +49,8 @@ export class Resolver {
   }
 
   /**
-   * Gives the last good addresses of a name if its lookup hangs or its name server fails. They are forgotten once the server
-   * says that the name does not exist, because another machine may have got them.
+   * Falls back to a name's last good addresses if the lookup hangs or the name server fails. The addresses are discarded once the
+   * server reports that the name does not exist, because they may have been reassigned to another machine.
    * @throws the error of `dns.lookup`
    */
   lookUp(query: LookupQuery): Promise<Addresses> {
@@ -62,7 +61,7 @@ export class Resolver {
     return name.running;
   }
 
-  /** May answer early with the last good addresses. The lookup stays `running` until it has really ended. */
+  /** May resolve early with the last good addresses. The lookup stays `running` until it has actually ended. */
   #refresh(name: Name, query: LookupQuery): Promise<Addresses> {
     return new Promise((resolve, reject) => {
       let hangs = false;
@@ -84,7 +83,7 @@ export class Resolver {
     });
   }
 
-  /** If no answer comes, the lookup may only be waiting behind others. So the other process is asked too. */
+  /** Tries this process first. A lookup that hangs here may just be queued behind others, so the child process is then queried too. */
   #askHereFirst(query: LookupQuery): Promise<Addresses> {
     const { clock, inThisProcess, inOtherProcess } = this.#dependencies;
     return new Promise((resolve, reject) => {

@@ -14,21 +14,24 @@ export interface IssuerKeysOptions {
   readonly log: Log;
 }
 
-/** How long keys are used after they could last be loaded. */
+/** How long keys stay in use after the last successful load. */
 export const KEYS_KEPT_MS = 24 * 3_600_000;
-/** How long a request waits for keys. Loading continues without it. */
+/** How long a request waits for keys. Loading continues after the request gives up. */
 const WAIT_MS = 2_000;
-/** The time between attempts while loading fails, and also between those for tokens that no key fits, which anybody can send. */
+/**
+ * The interval between attempts while loading fails. Also the minimum interval between reloads for
+ * tokens that match no key, since anybody can send such tokens.
+ */
 const PAUSE_MS = 10_000;
 
-/** The issuer's keys cannot be loaded, so it may have a key that fits. */
+/** Thrown when the issuer's keys cannot be loaded, so the issuer may still have a key that matches the token. */
 export class KeysUnavailableError extends Error {
-  override readonly name = 'NoKeys';
+  override readonly name = 'KeysUnavailableError';
 }
 
 /**
- * The public keys of an issuer, loaded again and again, so that requests hardly ever wait for them. If they cannot be loaded, the
- * known ones stay in use for `KEYS_KEPT_MS`.
+ * A JWT issuer's public keys, reloaded periodically so that requests rarely wait for them. If loading
+ * fails, the cached keys stay in use for `KEYS_KEPT_MS`.
  */
 export class IssuerKeys {
   readonly #options: IssuerKeysOptions;
@@ -42,14 +45,14 @@ export class IssuerKeys {
   #cancelTimer: CancelTimer = () => {};
   readonly #stopping = new AbortController();
 
-  /** Begins to load the keys, and calls `onChange` each time that they are others than before. */
+  /** Starts loading the keys, and calls `onChange` whenever they change. */
   constructor(options: IssuerKeysOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
     void this.#load();
   }
 
-  /** Whether the keys could not be loaded the last time. */
+  /** Whether the last attempt to load the keys failed. */
   get hasFailed(): boolean {
     return this.#problem !== undefined;
   }
@@ -63,16 +66,19 @@ export class IssuerKeys {
     this.#cancelTimer();
   }
 
-  /** The known key for a token. @throws NoKeys, and what `createLocalJWKSet` throws */
+  /**
+   * Finds the cached key for a token.
+   * @throws KeysUnavailableError, and the errors of `createLocalJWKSet`
+   */
   readonly find = async (header: CompactJWSHeaderParameters, token: FlattenedJWSInput) => {
     if (!this.#find) throw new KeysUnavailableError();
     return this.#find(header, token);
   };
 
   /**
-   * Loads the keys because no known one fits a token: the issuer may have a new key, even under the name of an old one. Returns
-   * `false` if that was done a moment ago.
-   * @throws NoKeys
+   * Reloads the keys because no cached key matches a token: the issuer may have a new key, even under an
+   * old key's id. Returns `false` if such a reload happened very recently.
+   * @throws KeysUnavailableError
    */
   async renew(): Promise<boolean> {
     const nowMs = this.#options.clock.monotonicMs();
@@ -127,7 +133,7 @@ export class IssuerKeys {
     this.#problem = undefined;
   }
 
-  /** Logs each reason once, although it tries again and again. */
+  /** Logs each failure reason only once, although loading is retried repeatedly. */
   #fail(reason: string): void {
     const { issuer, log, clock } = this.#options;
     if (reason !== this.#problem) {

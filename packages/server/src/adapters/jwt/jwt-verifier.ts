@@ -6,7 +6,7 @@ import type { Log } from '../../ports/log.ts';
 import { IssuerKeys, KeysUnavailableError } from './issuer-keys.ts';
 import { loadKeys } from './load-keys.ts';
 
-/** How old the keys of a server get. A new key is loaded at once when a token needs it. */
+/** The refresh interval for keys from a URL. A new key is loaded immediately when a token needs it. */
 const URL_REFRESH_MS = 5 * 60_000;
 const FILE_REFRESH_MS = 2_000;
 
@@ -17,7 +17,7 @@ interface System {
   readonly log: Log;
 }
 
-/** Begins to load the keys of these issuers, and checks their tokens until `stop`. */
+/** Starts loading these issuers' keys, and verifies their tokens until `stop` is called. */
 export function jwtVerifier(rules: readonly IssuerRule[], { clock, log }: System): JwtVerifier {
   const listeners: (() => void)[] = [];
   const onChange = (): void => {
@@ -69,7 +69,7 @@ async function verifyWith(
     algorithms: [...algorithms],
     clockTolerance: clockToleranceSeconds,
     currentDate: new Date(nowMs),
-    // `jose` accepts tokens without it, which would be valid for ever.
+    // `jose` accepts tokens without `exp`, which would be valid forever.
     requiredClaims: ['exp'],
   };
   const claims = await verifiedClaims(token, keys, options).catch(async (error: unknown) => {
@@ -91,7 +91,7 @@ async function verifiedClaims(token: string, keys: IssuerKeys, options: JWTVerif
   try {
     return (await jwtVerify(token, keys.find, options)).payload;
   } catch (error) {
-    // The token does not say which of several keys has signed it.
+    // If the token does not identify which of several keys signed it, try each key.
     if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error;
     for await (const key of error) {
       try {
@@ -104,7 +104,7 @@ async function verifiedClaims(token: string, keys: IssuerKeys, options: JWTVerif
   }
 }
 
-/** What `jose` says may contain parts of the token. */
+/** Maps an error to a fixed description, because the messages of `jose` may contain parts of the token. */
 function problemOf(error: unknown): string {
   if (error instanceof errors.JWTExpired) return 'expired';
   if (error instanceof errors.JWTClaimValidationFailed)

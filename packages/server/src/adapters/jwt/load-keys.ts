@@ -2,14 +2,14 @@ import { readFile } from 'node:fs/promises';
 import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
 import { withTimeout } from '../system/with-timeout.ts';
 
-/** Key sets have a few KiB. */
+/** Real key sets are only a few KiB. */
 const KEY_SET_BYTES_MAX = 1024 * 1024;
 /** Far above what a distant or just started server needs. */
 const LOAD_TIMEOUT_MS = 10_000;
 
 /**
- * The text of an issuer's JSON Web Key Set.
- * @throws Error, whose message says why there is none, and may be logged
+ * Loads the text of an issuer's JSON Web Key Set.
+ * @throws Error, whose message gives the reason and is safe to log
  */
 export async function loadKeys(keys: IssuerRule['keys'], stop: AbortSignal): Promise<string> {
   if (!('url' in keys)) return await read(keys.path);
@@ -30,7 +30,7 @@ async function download(url: string, signal: AbortSignal): Promise<string> {
     }
     return await textOf(response);
   } catch (error) {
-    // `fetch` says only "fetch failed", and has the reason in `cause`.
+    // `fetch` reports only "fetch failed", and puts the reason in `cause`.
     const { message, cause } = error as Error & { readonly cause?: NodeJS.ErrnoException };
     throw new Error(cause?.code ?? cause?.message ?? message, { cause: error });
   }

@@ -16,7 +16,7 @@ import {
   ROW_OVERHEAD_BYTES,
 } from './stored-form.ts';
 
-/** Calls `write` when it is the batch's turn, with the format that the store has then. */
+/** Queues a batch, and calls `write` when the batch is next, with the store's format at that time. */
 type SubmitBatch = (
   write: (format: number) => Promise<void>,
   head: Head | undefined,
@@ -106,14 +106,14 @@ export class Batch {
   }
 
   /**
-   * Writes the batch, which is durable when this resolves. Every batch is synced, because LevelDB sometimes starts a new log file without
-   * syncing the previous one, so a later sync might not cover this batch.
-   * @throws the error of LevelDB, which then refuses further batches until it is reopened
+   * Writes the batch, which is durable when this resolves. Every batch is synced, because LevelDB sometimes starts a
+   * new log file without syncing the previous one, so a later sync might not cover this batch.
+   * @throws the error of LevelDB, which then rejects further batches until it is reopened
    */
   async write(): Promise<void> {
     this.#batch.put(COUNT_KEY, Buffer.from(String(this.#records)));
     const write = (format: number): Promise<void> => {
-      // The format may have been raised while this batch was filled.
+      // The format version may have been raised while this batch was being built.
       if (this.#head) this.#batch.put(HEAD_KEY, jsonBytes({ format, ...this.#head }));
       return this.#batch.write({ sync: true });
     };

@@ -1,8 +1,9 @@
 const ADMITTED_ONE_IN = 16;
 
 /**
- * Decides whether a full cache takes something that it has missed. What is read often still gets in soon. What is read once would only
- * push that out, and lengthen the pauses of the garbage collector, which has to copy all that a cache holds on to.
+ * Decides whether a full cache admits an item after a miss. Frequently read items are still admitted
+ * soon. Items that are read only once would just evict them and lengthen garbage collection pauses,
+ * because the collector has to copy everything that a cache retains.
  */
 export class CacheAdmission {
   #misses = 0;

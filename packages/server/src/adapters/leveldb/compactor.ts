@@ -6,20 +6,22 @@ import type { VerifiedTables } from './verified/verified-tables.ts';
 /** The largest number of SSTables that one compaction is expected to rewrite. */
 const COMPACTED_FILES_MAX = 26;
 const PIECE_TABLES = 8;
-/** Appended to a key, this makes one that follows closely and cannot exist, because it is not UTF-8. */
+/** Appending this to a key gives a key that sorts just after it and cannot exist, because it is not valid UTF-8. */
 const JUST_AFTER = Buffer.of(0, 0xff);
 
 export interface CompactionLimits {
   /** The size of LevelDB's own memtable, which it writes to an SSTable when it is full. LevelDB keeps at most two of them. */
   readonly bufferBytes: number;
   readonly fileBytes: number;
-  /** The size of the tables that flushes and earlier releases write, if that is more. A compaction needs room for them. */
+  /**
+   * The size of the SSTables that flushes and earlier releases write, if larger than `fileBytes`. A compaction needs disk space for them.
+   */
   readonly largeFileBytes?: number;
 }
 
 interface CompactedDatabase {
   records(): number;
-  /** Runs a write in order with all others, unless an earlier one has failed. */
+  /** Runs a write in order with all other writes, unless an earlier write has failed. */
   write(write: () => Promise<void>): Promise<void>;
   /** See `Database.settle`. */
   settle(): Promise<void>;
@@ -36,7 +38,7 @@ export class Compactor {
   #bytes = 0;
   /** The number of rows that were replaced or removed since the last full compaction. LevelDB may have dropped some of them by itself. */
   #stale = 0;
-  /** Whether the files may hold replaced or removed rows from before LevelDB was opened. `#stale` does not count those. */
+  /** Whether the files may hold replaced or removed rows from before LevelDB was opened. `#stale` does not count those rows. */
   #mayHaveOlder = true;
   /** The disk space that LevelDB may need at any moment: for flushing its own memtables, and for the output of one compaction. */
   bytesToCompact = 0;
@@ -72,7 +74,7 @@ export class Compactor {
     return starts.map((start, at) => ({ first: start, last: starts[at + 1] ?? last }));
   }
 
-  /** Drops the replaced and removed rows of a range. LevelDB does that a few SSTables at a time, so it needs only `bytesToSort`. */
+  /** Drops the replaced and removed rows of a range. LevelDB does that a few SSTables at a time, so it needs only `bytesToCompact`. */
   async compact({ first, last }: LevelKeyRange): Promise<void> {
     await this.#level.compact(first, last);
     await this.measure();
@@ -90,15 +92,15 @@ export class Compactor {
     return 2 * this.#limits.bufferBytes + this.#bytes * share;
   }
 
-  /** An upper bound for the share of the rows on disk that are garbage, because they were replaced or removed. */
+  /** An upper bound on the fraction of rows on disk that are garbage, because they were replaced or removed. */
   get staleShare(): number {
     return this.#mayHaveOlder ? 1 : this.#stale / (this.#database.records() + this.#stale + 1);
   }
 
   /**
-   * Runs a full compaction, which erases replaced and removed rows from the disk. No older cursor may be open, because LevelDB would keep the
-   * replaced SSTables for it. Writes wait while a piece is compacted, and `beforePiece` can let them finish first.
-   * @throws what LevelDB fails with
+   * Runs a full compaction, which erases replaced and removed rows from the disk. No older cursor may be open, because LevelDB
+   * would keep the replaced SSTables for it. Writes wait while a piece is compacted, and `beforePiece` can let them finish first.
+   * @throws the error of LevelDB
    */
   async eraseRemoved(beforePiece?: () => Promise<void> | undefined): Promise<void> {
     await this.#database.closeOwnCursors();
@@ -118,7 +120,8 @@ export class Compactor {
   }
 
   async #rewriteTables({ first, last }: LevelKeyRange): Promise<void> {
-    // LevelDB rewrites an SSTable of the deepest level only if one above overlaps it. So delete an impossible key in each.
+    // LevelDB rewrites an SSTable of the deepest level only if a table in a higher level overlaps it. So
+    // delete an impossible key in each table's range.
     await this.#database.write(async () => {
       this.#tables.list();
       const starts = [first, ...(await this.#tables.coldReads.run(() => this.#tables.tableStarts(first, last)))];
@@ -127,7 +130,7 @@ export class Compactor {
       return batch.write({ sync: true });
     });
     await this.#database.settle();
-    // The first round misses the deepest level if LevelDB has begun that level meanwhile.
+    // The first round misses the deepest level if LevelDB has created that level in the meantime.
     for (let round = 0; round < 2; round++) await this.#level.compact(first, last);
   }
 }

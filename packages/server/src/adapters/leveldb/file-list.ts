@@ -1,3 +1,5 @@
+// Parses LevelDB's manifest, and truncates torn or corrupt tails of the manifest and of LevelDB's own logs.
+
 import { existsSync } from 'node:fs';
 import { readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,12 +9,12 @@ import type { TableSizes } from './corruption/table-monitor.ts';
 import { LevelByteReader } from './sstable/byte-reader.ts';
 import { isUnreadable, keyOf, type TableSpan, tableName } from './sstable/table-file.ts';
 
-/** What LevelDB's manifest says. The file `CURRENT` names the manifest. */
+/** The contents of LevelDB's manifest. The file `CURRENT` names the manifest. */
 export interface FileList {
   readonly tables: TableSizes;
-  /** The key range of each SSTable that the manifest has ever named, including those that were compacted since. */
+  /** The key range of each SSTable that the manifest has ever listed, including tables that have since been compacted. */
   readonly spans: ReadonlyMap<number, TableSpan>;
-  /** The level at which each SSTable was named last. */
+  /** The level at which each SSTable was last listed. */
   readonly levels: ReadonlyMap<number, number>;
   /** The number of the oldest of LevelDB's own logs whose rows are not in SSTables yet. */
   readonly logNumber: number;
@@ -22,8 +24,8 @@ export interface FileList {
 const FIELD = { comparator: 1, logNumber: 2, compactedUpTo: 5, removed: 6, added: 7 } as const;
 
 /**
- * Parses LevelDB's manifest. A torn end is ignored (see `mayBeCut`).
- * @throws DamageFound
+ * Parses LevelDB's manifest. A torn tail is ignored (see `isSafeToTruncate`).
+ * @throws CorruptStoreError
  */
 export async function readFileList(path: string): Promise<FileList> {
   const corrupt = (name: string) =>
@@ -44,8 +46,9 @@ export async function readFileList(path: string): Promise<FileList> {
 }
 
 /**
- * Whether nothing is lost if a manifest ends with its intact records, which make up `list`. A power loss can tear the last record. And after a
- * write of a record has failed, LevelDB may append others, but deletes no more files. Then all that `list` names must still be there.
+ * Whether a manifest can be truncated after its intact records, which make up `list`, without losing data. A
+ * power loss can tear the last record. Also, after a record write has failed, LevelDB may append further records,
+ * but deletes no more files. In that case all files in `list` must still exist.
  */
 function isSafeToTruncate(path: string, bytes: Buffer, end: number, list: FileList | undefined): boolean {
   if (!hasIntactRecordAfter(bytes, end)) return true;
@@ -66,7 +69,7 @@ function listOf(changes: readonly Buffer[]): FileList | undefined {
         reader.bytes();
         continue;
       }
-      // Every other field begins with a number. In the fields about SSTables, that number is the level.
+      // All remaining fields start with a number. In the fields about SSTables, that number is the level.
       const first = reader.varint();
       if (field === FIELD.logNumber) logNumber = first;
       else if (field === FIELD.compactedUpTo) reader.bytes();
@@ -82,12 +85,12 @@ function listOf(changes: readonly Buffer[]): FileList | undefined {
   return logNumber === undefined ? undefined : { tables, spans, levels, logNumber };
 }
 
-/** The key ranges of the live SSTables. Those of replaced ones would only take memory. */
+/** The key ranges of the live SSTables. The ranges of replaced tables would only waste memory. */
 export function liveSpans({ tables, spans }: FileList): ReadonlyMap<number, TableSpan> {
   return new Map([...spans].filter(([number]) => tables.has(number)));
 }
 
-/** Truncates LevelDB's manifest if its end is torn. Returns whether it did. */
+/** Truncates LevelDB's manifest if its tail is torn. Returns whether it did. */
 export async function cutTornFileList(path: string): Promise<boolean> {
   const current = await readFile(join(path, 'CURRENT'), 'utf8');
   const file = join(path, current.trimEnd());
@@ -99,10 +102,10 @@ export async function cutTornFileList(path: string): Promise<boolean> {
 }
 
 /**
- * Keeps a partial flush from looking complete. LevelDB skips a damaged batch in its own logs, or a whole log that it cannot open, and still
- * applies later batches, including the one that marks the flush as complete. So only the oldest live log is kept, up to any damage.
- *
- * That loses nothing, because our write-ahead log has whatever is not in SSTables yet.
+ * Keeps a partial flush from appearing complete. LevelDB skips a corrupt batch in its own logs, or a whole
+ * log that it cannot open, and still applies later batches, including the batch that marks the flush as
+ * complete. So only the oldest live log is kept, up to any corruption.
+ * This loses nothing, because Meridian's write-ahead log has whatever is not in SSTables yet.
  */
 export async function cutCorruptLogs(path: string, { logNumber }: FileList): Promise<void> {
   const [oldest, ...later] = (await logsIn(path)).filter((name) => Number.parseInt(name, 10) >= logNumber);

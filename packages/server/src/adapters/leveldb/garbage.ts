@@ -2,7 +2,7 @@ import { compareKeys, namespaceIdOf, type RecordKey } from '@meridian/core/base/
 import type { CommitChanges } from '../commit-batch.ts';
 import { KIND, rangeOf } from './stored-form.ts';
 
-/** Keys of LevelDB, both ends included. */
+/** A range of LevelDB keys, inclusive at both ends. */
 export interface LevelKeyRange {
   first: string;
   last: string;
@@ -14,27 +14,27 @@ interface GarbageRange extends LevelKeyRange {
 
 /** Less garbage is not worth a flush and a compaction. */
 const BYTES_MIN = 16 * 1024 * 1024;
-/** A range is compacted once this share of it is garbage. So each byte that is freed costs at most three that are written again. */
+/** A range is compacted once this fraction of it is garbage, so each freed byte costs at most three rewritten bytes. */
 const SHARE_MIN = 1 / 4;
-/** A row that shrinks by less is an ordinary overwrite, and LevelDB keeps up with those by itself. */
+/** A row that shrinks by less than this is an ordinary overwrite, which LevelDB's own compactions keep up with. */
 const SHRUNK_BYTES_MIN = 512;
-/** What an entry of an index takes beside its key. */
+/** The size of an index entry, excluding its key. */
 const ENTRY_BYTES = 24;
 
 /**
- * Counts the bytes that commits have removed, by namespace. LevelDB compacts only where new data arrives, so it may keep a purged namespace
- * for ever.
+ * Counts the bytes that commits have removed, per namespace. LevelDB compacts only where new data
+ * arrives, so it might otherwise keep a purged namespace forever.
  */
 export class Garbage {
   readonly #ranges = new Map<string, GarbageRange>();
 
-  /** Whether some range may be due. */
+  /** Whether some range may be due for compaction. */
   get isLarge(): boolean {
     for (const { bytes } of this.#ranges.values()) if (bytes >= BYTES_MIN) return true;
     return false;
   }
 
-  /** Returns whether the commit has made any. */
+  /** Counts a commit's garbage, and returns whether the commit produced any. */
   add({ rows, removed }: CommitChanges): boolean {
     let hasGarbage = removed.length > 0;
     for (const { key, replaced } of removed) this.#addRow(key, key.length + (replaced?.record.length ?? 0));
@@ -70,7 +70,7 @@ export class Garbage {
     if (compareKeys(more.last, known.last) > 0) known.last = more.last;
   }
 
-  /** Returns the ranges that are worth a compaction, and forgets them. `bytesIn` tells how much a range takes on disk. */
+  /** Returns the ranges that are worth compacting, and stops tracking them. `bytesIn` returns a range's size on disk. */
   async takeDue(bytesIn: (range: LevelKeyRange) => Promise<number>): Promise<readonly LevelKeyRange[]> {
     const due: LevelKeyRange[] = [];
     for (const [name, range] of [...this.#ranges]) {

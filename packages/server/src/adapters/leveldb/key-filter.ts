@@ -3,7 +3,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { keyStartIn } from './stored-form.ts';
 import { StoredKeys } from './stored-keys.ts';
 
-/** The filter of keys rests after each page, which takes about 1 ms. So it leaves most of the time to requests. */
+/** The scan that builds the filter pauses after each page, which takes about 1 ms to process. This leaves most of the time to requests. */
 const KEY_PAGE = { keys: 512, restMs: 10 };
 
 /** Yields the values of the index by sequence, in pages of at most `atOnce`. */
@@ -11,13 +11,13 @@ type IndexScan = (atOnce: number) => AsyncIterable<readonly string[]>;
 
 /** Keeps a Bloom filter of all keys in a database, and replaces it with a larger one when it is full. */
 export class KeyFilter {
-  /** The filter that has all keys, and the one that is being filled from LevelDB to replace it. */
+  /** The complete filter, and the replacement that is being built from LevelDB. */
   #keys: StoredKeys | undefined;
   #nextKeys: StoredKeys | undefined;
   #renewing: Promise<void> | undefined;
   #isFilterAwaited = false;
 
-  /** Only for a database that was never written, which needs no scan. */
+  /** Starts with an empty filter. Only for a database that was never written, which needs no scan. */
   startEmpty(): void {
     this.#keys = new StoredKeys(0);
   }
@@ -45,10 +45,10 @@ export class KeyFilter {
   }
 
   /**
-   * Fills a new filter in the background, which takes about half a minute for each million keys. It must begin between two batches, since
-   * it would miss the keys of one that is not written yet. If LevelDB fails or is closed meanwhile, the filter is never used.
-   *
-   * The keys come from the index by sequence. A scan of the records would read and verify all their values too.
+   * Builds a new filter in the background, which takes about half a minute per million keys. The build
+   * must start between two batches, since it would miss the keys of a batch that is not written yet. If
+   * LevelDB fails or is closed in the meantime, the filter is never used.
+   * The keys come from the index by sequence. A scan of the records would also read and verify all their values.
    */
   async #renew(records: number, scanIndex: IndexScan): Promise<void> {
     const filter = new StoredKeys(2 * records);

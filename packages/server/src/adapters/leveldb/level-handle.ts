@@ -11,11 +11,11 @@ export interface Range {
   readonly gte: string;
   readonly lt: string;
   readonly reverse?: boolean;
-  /** Makes the values strings, which cost less than buffers. Read them with `String`. */
+  /** Returns the values as strings, which are cheaper than buffers. Read them with `String`. */
   readonly valueEncoding?: 'utf8';
 }
 
-/** Reads a range as it was when the cursor was opened. It holds up no write, but keeps replaced tables on the disk until it is closed. */
+/** Reads a range as it was when the cursor was opened. A cursor blocks no write, but keeps replaced tables on disk until it is closed. */
 export type Cursor = Pick<Iterator<Level, string, Buffer>, 'nextv' | 'seek' | 'close'>;
 
 /** Changes that are written atomically. Call either `write` or `drop`. */
@@ -31,18 +31,19 @@ export interface LevelBatch {
 const BYTES_READ = 128 * 1024;
 
 /**
- * The only code that calls LevelDB. Version 1.20 returns old values and removed rows if a compaction has kept two versions of a key for a
- * snapshot (docs/decisions/leveldb.md). So this class keeps one rule: **no write reaches a table while an older snapshot is open.**
- *
- * A write stays in LevelDB's memtable until the next write or manual compaction begins. These run one at a time, and each first waits for
- * the snapshots that are open. No snapshot is handed out, and none is open for longer than LevelDB itself works with it.
+ * The only code that calls LevelDB. Version 1.20 returns old values and removed rows if a compaction has
+ * kept two versions of a key for a snapshot (docs/decisions/leveldb.md). So this class enforces one
+ * rule: **no write reaches a table while an older snapshot is open.**
+ * A write stays in LevelDB's memtable until the next write or manual compaction starts. Writes and
+ * compactions run one at a time, and each first waits for the open snapshots. No snapshot is exposed to
+ * callers, and none stays open for longer than LevelDB itself uses it.
  */
 export class LevelHandle {
   readonly #level: Level;
   /** LevelDB 1.20 reads uninitialized memory if it fills a cache of size 0. */
   readonly #fillCache: boolean;
   readonly #changes = new SerialQueue();
-  /** The calls of `getMany` that are under way. Each has a snapshot. */
+  /** The `getMany` calls in flight. Each holds a snapshot. */
   readonly #lookups = new Set<Promise<unknown>>();
 
   private constructor(level: Level, fillCache: boolean) {
@@ -50,7 +51,7 @@ export class LevelHandle {
     this.#fillCache = fillCache;
   }
 
-  /** @throws what LevelDB fails with */
+  /** @throws the error of LevelDB */
   static async open(directory: string, options: LevelOptions): Promise<LevelHandle> {
     const level: Level = new ClassicLevel(directory, { ...options, keyEncoding: 'utf8', valueEncoding: 'buffer' });
     try {
@@ -69,7 +70,7 @@ export class LevelHandle {
     return this.#level.status === 'open';
   }
 
-  /** Reads the current values of these keys in a thread of the pool. */
+  /** Reads the current values of these keys on the thread pool. */
   getMany(keys: string[]): Promise<(Buffer | undefined)[]> {
     const lookup = this.#level.getMany(keys, { fillCache: this.#fillCache });
     this.#lookups.add(lookup);
@@ -77,20 +78,20 @@ export class LevelHandle {
   }
 
   /**
-   * Opens a cursor for each range, all on the same moment.
-   *
-   * An iterator of LevelDB needs no snapshot: it takes only its sequence number, and holds on to the tables and memtables that it reads.
-   * But classic-level would open one for the iterator's whole life. So it is given one that is closed before this call returns.
+   * Opens one cursor per range, all at the same point in time.
+   * A LevelDB iterator needs no snapshot: it takes only the snapshot's sequence number, and pins the tables
+   * and memtables that it reads. But classic-level would open a snapshot for the iterator's whole lifetime.
+   * So it is given a snapshot that is closed before this call returns.
    */
   cursors<const Ranges extends readonly Range[]>(...ranges: Ranges): { readonly [At in keyof Ranges]: Cursor } {
-    // An iterator announces each of its reads to its snapshot, which would refuse that once it is closed.
+    // An iterator registers each read with its snapshot, which would throw once the snapshot is closed.
     const snapshot = Object.assign(this.#level.snapshot(), { ref: () => {}, unref: () => {} });
     try {
       return ranges.map((range) =>
         this.#level.iterator({ ...range, snapshot, highWaterMarkBytes: BYTES_READ, fillCache: false }),
       ) as { [At in keyof Ranges]: Cursor };
     } finally {
-      // This releases it synchronously, and cannot fail.
+      // This releases the snapshot synchronously, and cannot fail.
       void snapshot.close();
     }
   }
@@ -110,10 +111,10 @@ export class LevelHandle {
   }
 
   /**
-   * Flushes LevelDB's memtable, and compacts the tables that have keys from `first` to `last`. LevelDB does not say if either fails.
-   *
-   * Writes wait until it ends, so keep the range small. They must not go on after the flush: a further flush during a manual compaction can
-   * crash LevelDB 1.20.
+   * Flushes LevelDB's memtable, and compacts the tables that have keys from `first` to `last`. LevelDB
+   * does not report a failure of either step.
+   * Writes wait until this ends, so keep the range small. They must not resume after the flush: another
+   * flush during a manual compaction can crash LevelDB 1.20.
    */
   compact(first: string, last: string): Promise<void> {
     return this.#change(() => this.#level.compactRange(first, last));
@@ -121,7 +122,7 @@ export class LevelHandle {
 
   #change(change: () => Promise<void>): Promise<void> {
     return this.#changes.run(async () => {
-      // A lookup that begins during this wait sees all earlier writes, so it need not be waited for.
+      // A lookup that starts during this wait sees all earlier writes, so it need not be awaited.
       if (this.#lookups.size > 0) await Promise.allSettled(this.#lookups);
       await change();
     });

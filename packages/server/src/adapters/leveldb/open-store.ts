@@ -1,3 +1,5 @@
+// Opens or creates the embedded LevelDB store, including crash recovery, salvage, repair and migration from LMDB.
+
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -49,13 +51,13 @@ import { type LogCheckpoint, type RoomCheck, writeRows } from './write-rows.ts';
 const MEBIBYTE = 1024 * 1024;
 
 /**
- * The subfolder for LevelDB and the write-ahead log. A subfolder is needed because earlier releases keep files with the same names directly
- * in the store's folder.
+ * The subdirectory for LevelDB and the write-ahead log. A subdirectory is needed because earlier
+ * releases keep files with the same names directly in the store's directory.
  */
 const DIRECTORY = 'leveldb';
 /**
- * The prefix of a folder that keeps outdated LevelDB data. The last sequence in that data completes the name. The data becomes outdated if
- * the operator rolls back to an earlier release, and that release writes to its own LMDB files.
+ * The name prefix of a directory that keeps outdated LevelDB data. The last sequence in that data completes the name. The data
+ * becomes outdated if the operator rolls back to an earlier release, and that release writes to its own LMDB files.
  */
 const ASIDE = `${DIRECTORY}-until-`;
 
@@ -65,16 +67,16 @@ function limitsFor({ totalBytes }: DiskSpace): DatabaseLimits {
   return {
     cacheBytes: 32 * MEBIBYTE,
     bufferBytes: shareOf(256, 32 * MEBIBYTE),
-    // Ten tables must be smaller than level 2, which has 100 MiB. Otherwise LevelDB lets each flush skip level 0, where several would gather,
-    // and merges it with all of level 2 by itself.
+    // Ten tables must be smaller than level 2, which holds 100 MiB. Otherwise LevelDB lets each flush skip level 0,
+    // where several flushes would accumulate, and merges each flush separately with all of level 2.
     fileBytes: shareOf(1_024, 8 * MEBIBYTE),
     largeFileBytes: shareOf(1_024, 16 * MEBIBYTE),
   };
 }
 
 /**
- * Opens the store at `path`, or makes one.
- * @throws StoreOpenError with one line that says what is wrong
+ * Opens the store at `path`, or creates a new store.
+ * @throws StoreOpenError with a one-line description of the problem
  */
 export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<Store> {
   ensureTestedVersions();
@@ -105,11 +107,11 @@ export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<
 interface OpenOptions extends EmbeddedStoreOptions {
   readonly directory: PinnedDirectory;
   readonly folder: string;
-  /** Makes the store's directory durable, if this start has created it. */
+  /** Makes the store's directory durable, if it was created during this startup. */
   readonly syncParents: () => Promise<void>;
 }
 
-/** Returns options whose paths lead through the pinned directory. Their callbacks still get the configured path. */
+/** Returns options whose paths resolve through the pinned directory. Their callbacks still get the configured path. */
 function withPinnedPaths(directory: PinnedDirectory, options: EmbeddedStoreOptions): Omit<OpenOptions, 'syncParents'> {
   return {
     ...options,
@@ -130,7 +132,7 @@ async function openPinned(options: OpenOptions, space: DiskSpace, lock: FileLock
   // A recursive `mkdir` would loop forever in a pinned directory that has been deleted.
   if (!existsSync(folder)) await mkdir(folder, 0o700);
   const store = await openOrSalvage(options, space, lock);
-  // If `acceptLoss` fails, the operator's `accept-loss` file stays, so the next start tries again.
+  // If `acceptLoss` fails, the operator's `accept-loss` file stays, so the next startup retries.
   if (isLossAccepted(path)) await acceptLoss(path, store).catch((error: unknown) => options.onError?.(error));
   await directory.check();
   return store;
@@ -147,9 +149,9 @@ async function openOrSalvage(options: OpenOptions, space: DiskSpace, lock: FileL
 }
 
 /**
- * Replaces a damaged store with a new one that holds its intact rows. This is allowed only if other stores can supply the rest, or if the
- * operator has accepted the loss.
- * @throws StoreOpenError, which names the damaged files
+ * Replaces a corrupt store with a new store that holds its intact rows. This is allowed only if other
+ * stores can supply the rest, or if the operator has accepted the loss.
+ * @throws StoreOpenError, which names the corrupt files
  */
 async function salvageCorrupt(corruption: CorruptStoreError, options: OpenOptions, space: DiskSpace): Promise<void> {
   const { path, folder: directory, storeName, random, hasOtherStores = false, limits = FLUSH_LIMITS } = options;
@@ -181,7 +183,7 @@ async function salvageCorrupt(corruption: CorruptStoreError, options: OpenOption
 
 /**
  * Opens the store while verifying the checksums of its SSTables.
- * @throws DamageFound, also if an earlier run has left a damage report
+ * @throws CorruptStoreError, including when an earlier run has left a corruption report
  */
 async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
   const { folder: directory } = options;
@@ -195,7 +197,8 @@ async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileL
     const cause = error instanceof StoreOpenError ? error.cause : error;
     await monitor.close(isCorruption(cause));
     if (monitor.found.length === 0 && !isCorruption(cause)) throw error;
-    // If LevelDB has been open, it may have compacted the damaged files away. Save a report, so that the next start knows of the damage.
+    // If LevelDB has been open, it may have compacted the corrupt files away. Save a report, so that the
+    // next startup still detects the corruption.
     const mayBeCompacted = !(error instanceof CorruptStoreError) && monitor.found.some(({ blocks }) => blocks);
     if (mayBeCompacted) await writeReport(directory, monitor.found).catch(() => undefined);
     throw corruptionIn(directory, monitor.found, cause);
@@ -223,7 +226,7 @@ async function openLocked(
     released = await openLmdbStoreAt(path, found);
     ensureOwn(released?.state.id ?? found?.state.id, options);
     if (found && !found.head.isSound) {
-      // The opening has moved LevelDB's own log into a table. Now its files must hold still.
+      // Opening has flushed LevelDB's own log to a table. Close LevelDB, because its files must not change during the inspection.
       await database.close();
       database = await openRepaired(options, limits, space, monitor);
       found = await readState(database, path);
@@ -278,7 +281,7 @@ async function openLocked(
 
 /**
  * Inspects a LevelDB that a release up to 0.5.0 has written, opens it, and repairs it.
- * @throws StoreOpenError, DamageFound
+ * @throws StoreOpenError, CorruptStoreError
  */
 async function openRepaired(
   { path, folder: directory, onInspecting, onRepaired }: OpenOptions,
@@ -314,17 +317,16 @@ function ensureOwn(id: StoreId | undefined, { path, storeName }: OpenOptions): v
 }
 
 /**
- * Keeps a store that was migrated from LMDB from looking like a restored copy. The node detects a copy by a change in a file's creation
- * time (`Store.birth`), and a migration creates new files.
- *
- * So a migrated store goes on reporting the creation time of its LMDB file. It reports the real time, `birth`, only if the new files have
- * been copied since the migration.
+ * Keeps a store that was migrated from LMDB from being mistaken for a restored copy. The node detects a copy by
+ * a change in a file's creation time (`Store.birth`), and a migration creates new files.
+ * So a migrated store continues to report the creation time of its LMDB file. It reports the real
+ * time, `birth`, only if the new files have been copied since the migration.
  */
 function reportedCreationTime(birth: string | undefined, origin: Origin | undefined): string | undefined {
   return origin && birth === origin.birth ? origin.formerBirth : birth;
 }
 
-/** Opens the LMDB store that an earlier release has left in the folder, if any. Once the migration is final, that store is ignored. */
+/** Opens the LMDB store that an earlier release has left in the directory, if any. Once the migration is final, that store is ignored. */
 async function openLmdbStoreAt(path: string, found: StoredMetadata | undefined): Promise<LegacyLmdbStore | undefined> {
   if (found?.isFinal) return undefined;
   try {
@@ -333,16 +335,15 @@ async function openLmdbStoreAt(path: string, found: StoredMetadata | undefined):
     // The old LMDB store cannot be opened. That is harmless if it was migrated and shows no write since, because LevelDB has all its data.
     const lastWrite = await lastWriteOf(path);
     if (found && (lastWrite === undefined || lastWrite === found.origin?.lastWrite)) return undefined;
-    // Do not pass on `DamageFound`: damage in the old store must not trigger a salvage of the one in LevelDB.
+    // Do not propagate `CorruptStoreError`: corruption in the old LMDB store must not trigger a salvage of the LevelDB store.
     throw error instanceof CorruptStoreError ? new StoreOpenError('UNREADABLE', error.message, error) : error;
   }
 }
 
 /**
- * Empties the LevelDB folder before a migration or before a new store is created. The remains of an interrupted start are deleted.
- *
- * The folder may instead hold a complete store that is out of date, because an earlier release has run after a rollback. That store is
- * moved aside, not deleted, because in a cluster with one region it may be the only copy of some writes.
+ * Empties the LevelDB directory before a migration or before a new store is created. The leftovers of an interrupted startup are deleted.
+ * The directory may instead hold a complete store that is out of date, because an earlier release has run after a rollback. That
+ * store is moved aside, not deleted, because in a single-region cluster it may be the only copy of some writes.
  */
 async function clear(
   found: StoredMetadata | undefined,
@@ -356,7 +357,7 @@ async function clear(
   onMovedAside?.(aside);
 }
 
-/** Deletes LevelDB's folder. It is renamed first, because an interrupted deletion would leave a folder that LevelDB cannot open. */
+/** Deletes LevelDB's directory. It is renamed first, because an interrupted deletion would leave a directory that LevelDB cannot open. */
 async function removeRows(directory: string): Promise<void> {
   const removed = join(directory, 'removed');
   await rm(removed, { recursive: true, force: true });
@@ -372,7 +373,7 @@ async function removeLogOf(rows: string): Promise<void> {
 
 /**
  * Verifies LevelDB's files and opens it. If there is no database yet, it creates an empty one.
- * @throws DamageFound, StoreOpenError UNREADABLE
+ * @throws CorruptStoreError, StoreOpenError UNREADABLE
  */
 async function openDatabase(
   directory: string,
@@ -399,8 +400,8 @@ async function openDatabase(
 }
 
 /**
- * Opens LevelDB again while the store runs. A missing folder does not count as damage, because it may come back.
- * @throws DamageFound, or what LevelDB fails with
+ * Reopens LevelDB while the store is running. A missing directory does not count as corruption, because it may reappear.
+ * @throws CorruptStoreError, or the error of LevelDB
  */
 async function reopenDatabase(rows: string, limits: DatabaseLimits, monitor: TableMonitor): Promise<Database> {
   const list = existsSync(join(rows, 'CURRENT')) ? await readFileList(rows) : undefined;
@@ -409,8 +410,8 @@ async function reopenDatabase(rows: string, limits: DatabaseLimits, monitor: Tab
 }
 
 /**
- * Creates an empty database under a temporary name, and renames it once opening has synced it. LevelDB does not sync its first manifest, so a power
- * loss could otherwise leave a folder that it can never open.
+ * Creates an empty database under a temporary name, and renames it once opening has synced it. LevelDB does not sync its
+ * first manifest, so a power loss could otherwise leave a directory that LevelDB can never open.
  */
 async function makeDatabase(rows: string, limits: DatabaseLimits): Promise<void> {
   const unfinished = `${rows}-new`;
@@ -467,8 +468,9 @@ async function createOrMigrate(
       return { log, state, isNew: true, origin: undefined };
     }
     const birth = await creationTimeOf(join(directory, SEGMENT_FILES[0]));
-    // LevelDB data that was moved aside after a rollback may hold writes that peers have seen, but that the LMDB store lacks. In that case,
-    // report the creation time of the new files. The node takes the changed time for a restored backup, and asks all peers for lost writes.
+    // LevelDB data that was moved aside after a rollback may hold writes that peers have seen, but that the
+    // LMDB store lacks. In that case, report the creation time of the new files. The node interprets the
+    // changed time as a restored backup, and asks all peers for lost writes.
     const isOlder = (await readdir(path)).some((name) => name.startsWith(ASIDE));
     const formerBirth = isOlder ? birth : released.birth;
     const origin = { mark: released.lastCommit, lastWrite: await lastWriteOf(path), formerBirth, birth };

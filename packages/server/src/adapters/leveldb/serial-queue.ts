@@ -2,7 +2,7 @@
 export class SerialQueue {
   #last: Promise<void> | undefined;
 
-  /** Runs `work` after all earlier tasks, or at once if there are none. `work` must not call `run` on the same queue. */
+  /** Runs `work` after all earlier tasks, or immediately if there are none. `work` must not call `run` on the same queue. */
   run<Result>(work: () => Promise<Result>): Promise<Result> {
     const done = this.#last ? this.#last.then(work) : work();
     const end = (): void => {

@@ -8,7 +8,7 @@ import { ALL_KEYS, overlap, type TableSpan } from './sstable/table-file.ts';
 
 /** The layout of a store in LevelDB: its keys and the encoding of their values. Existing stores depend on all of it. */
 
-/** The name of LevelDB's own folder, which lies beside the files of our write-ahead log. */
+/** The name of LevelDB's own directory, which is next to the files of Meridian's write-ahead log. */
 export const ROWS_DIRECTORY = 'rows';
 
 /** The first character of a LevelDB key says what kind of entry it is. */
@@ -19,7 +19,7 @@ export const HEAD_KEY = KIND.head;
 export const ORIGIN_KEY = 'o';
 /** This key exists once the migration from LMDB to LevelDB is final, which means that earlier releases can no longer open the store. */
 export const FINAL_KEY = 'f';
-/** The key of the number of records. Every batch updates it, so that it is right even after an interrupted flush. */
+/** The key of the record count. Every batch updates the count, so that it is correct even after an interrupted flush. */
 export const COUNT_KEY = 'c';
 
 /** The key ranges of the store's metadata: everything except the records and the two indexes. */
@@ -44,8 +44,8 @@ export const NEWEST_FORMAT = 10;
 export const CHECKSUM_FORMAT = 6;
 
 /**
- * The format of a store that requires the protocol `version`. A higher number keeps out earlier releases: 6 keeps out 0.4.0,
- * 7 keeps out 0.5.0, 8 keeps out 0.6.0, 9 keeps out 0.7.0, and 10 keeps out 0.8.0. Formats 6 to 10 differ only in their number.
+ * The format of a store that requires the protocol `version`. A higher number locks out earlier releases: 6 locks out 0.4.0, 7
+ * locks out 0.5.0, 8 locks out 0.6.0, 9 locks out 0.7.0, and 10 locks out 0.8.0. Formats 6 to 10 differ only in their number.
  */
 export function formatFor(version: number): number {
   if (version >= 17) return 10;
@@ -68,7 +68,7 @@ export interface Head {
   /** The number of the last entry of the write-ahead log that has been flushed to LevelDB. */
   readonly logNumber: number;
   readonly logSalt: number;
-  /** The minimum length of each log segment. A shorter file is damaged. */
+  /** The minimum length of each log segment. A shorter file is corrupt. */
   readonly logBytes: number;
   /**
    * Set if the store was repaired, or only ever written through `LevelHandle`. Releases up to 0.5.0 drop it with their first flush, so the
@@ -89,16 +89,18 @@ export interface Origin {
   /** The modification times of the old store's log files at the migration. They reveal later writes even if that store cannot be opened. */
   readonly lastWrite: string | undefined;
   /**
-   * File creation times, by which the node detects that it runs on a copy of its disk. `formerBirth` is the time of the old LMDB file,
-   * which the node has recorded. `birth` is the time of the first log segment that the migration created. See `bornAs` in open-store.ts.
+   * File creation times, by which the node detects that it runs on a copy of its disk. `formerBirth` is the
+   * time of the old LMDB file, which the node has recorded. `birth` is the time of the first log segment that
+   * the migration created. See `reportedCreationTime` in `open-store.ts`.
    */
   readonly formerBirth: string | undefined;
   readonly birth: string | undefined;
 }
 
 /*
- * A row is kept as 8 bytes of sequence, then the record. A row with a checksum has a mark in its first byte, which is 0 in any sequence, and
- * ends with an XXH32 of its key and bytes. Unlike the checksum of a block, it stays as it is when a compaction copies a damaged row.
+ * A row is stored as an 8-byte sequence, then the record. A row with a checksum has this marker in its first
+ * byte, which is 0 in any sequence, and ends with an XXH32 of its key and bytes. Unlike a block checksum, the
+ * row checksum is not recomputed when a compaction copies a corrupt row.
  */
 const CHECKSUM_MARK = 0xff;
 const CHECKSUM_BYTES = 4;
@@ -126,13 +128,13 @@ export function hasChecksum(value: Buffer): boolean {
   return value[0] === CHECKSUM_MARK;
 }
 
-/** Decodes a row. Returns `undefined` if the row itself shows that it is damaged. */
+/** Decodes a row. Returns `undefined` if the row is detectably corrupt. */
 export function intactRowOf(key: RecordKey, value: Buffer): StoredRow | undefined {
   const end = value.length - (hasChecksum(value) ? CHECKSUM_BYTES : 0);
   if (end < SEQUENCE_BYTES) return undefined;
   if (hasChecksum(value) ? value.readUInt32LE(end) !== checksumOf(key, value, end) : value[0] !== 0) return undefined;
   const sequence = ((value[1] as number) * 2 ** 48 + value.readUIntBE(2, 6)) as Sequence;
-  // All other records are plain arrays. The first `Buffer` among them would make V8 compile every decoder again, and slower.
+  // All other records are plain `Uint8Array`s. The first `Buffer` among them would make V8 recompile every decoder into slower code.
   return {
     key,
     sequence,
@@ -140,7 +142,7 @@ export function intactRowOf(key: RecordKey, value: Buffer): StoredRow | undefine
   };
 }
 
-/** @throws DamagedRead */
+/** @throws CorruptReadError */
 export function rowOf(key: RecordKey, value: Buffer): StoredRow {
   const row = intactRowOf(key, value);
   if (!row) throw new CorruptReadError();

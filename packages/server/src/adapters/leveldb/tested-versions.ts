@@ -1,12 +1,12 @@
 import { createRequire } from 'node:module';
 import { StoreOpenError } from '../../ports/store.ts';
 
-/** Each is loaded by the one before it. */
+/** The tested versions of the LevelDB packages. Each package is loaded by the package before it. */
 export const TESTED_VERSIONS = { 'classic-level': '3.0.0', 'abstract-level': '3.1.1' };
 
 /**
- * Checks the packages whose internals `LevelHandle` relies on, as the module `from` loads them. A pin is not enough: classic-level asks
- * for a range of versions, so a package manager may give it another copy than the pinned one.
+ * Checks the versions of the packages whose internals `LevelHandle` relies on, as resolved from the module `from`. Pinning is not
+ * enough: classic-level depends on a version range, so a package manager may give it a different copy than the pinned version.
  * @throws StoreOpenError
  */
 export function ensureTestedVersions(from = import.meta.url): void {

@@ -1,3 +1,5 @@
+// Flushes memtable rows to LevelDB in batches.
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { Batch } from './batch.ts';
@@ -9,12 +11,15 @@ import type { Head } from './stored-form.ts';
 const BATCH = { rows: 16_384, bytes: 4 * 1024 * 1024 };
 /** A flush yields to the event loop after encoding this many rows, which takes about 1 ms. */
 const ROWS_AT_ONCE = 128;
-/** A flush encodes this many rows for each new one, so that it ends before the next is due. It still yields after `rowsMax`. */
+/**
+ * A flush encodes `times` rows per newly committed row, so that it ends before the next flush is due.
+ * It still yields after `rowsMax` rows.
+ */
 const AHEAD = { times: 3, rowsMax: 4_096 };
 
 /**
- * Checks whether the disk has room for this many bytes. LevelDB must never hit a full disk, because it then refuses writes until it is
- * reopened. `makesRoom` says that the write consists only of removals.
+ * Checks whether the disk has room for this many bytes. LevelDB must never hit a full disk, because it then rejects
+ * writes until it is reopened. `freesSpace` means that the write consists only of removals.
  */
 export type RoomCheck = (bytes: number, freesSpace?: boolean) => boolean;
 
@@ -28,7 +33,7 @@ interface RunningStore {
   readonly onRow: (key: RecordKey) => void;
 }
 
-/** Writes rows in batches, and lets requests be served in between. */
+/** Writes rows in batches, and yields to the event loop in between so that requests are served. */
 export class RowWriter {
   readonly #database: Database;
   readonly #hasRoomFor: RoomCheck;
@@ -48,14 +53,15 @@ export class RowWriter {
     this.#batch = database.batch();
   }
 
-  /** The batch that is being filled, and that `write` will write. */
+  /** The batch that is being built, which `write` will write. */
   get batch(): Batch {
     return this.#batch;
   }
 
   /**
-   * Adds a row to the batch, and writes the batch if it is full. Returns whether it did, and without a promise if it need not wait.
-   * @throws NoRoomForRows, or what LevelDB failed with
+   * Adds a row to the batch, and writes the batch if it is full. Returns whether the batch was written,
+   * synchronously if no waiting is needed.
+   * @throws NoRoomForRows, or the error of LevelDB
    */
   add(row: PendingRow): false | Promise<boolean> {
     this.#batch.change(row);
@@ -87,9 +93,9 @@ export class RowWriter {
 }
 
 /**
- * Flushes a memtable to LevelDB. The metadata is written last, because it records that the flush is complete. Set `mayHaveSome` if an
- * earlier attempt, cut short by a crash or a failure, may have written some of the rows already.
- * @throws NoRoomForRows, or what LevelDB failed with
+ * Flushes a memtable to LevelDB. The metadata is written last, because it records that the flush is complete. Set
+ * `mayBePartlyFlushed` if an earlier attempt, interrupted by a crash or a failure, may have written some of the rows already.
+ * @throws NoRoomForRows, or the error of LevelDB
  */
 export async function writeRows(
   database: Database,
@@ -118,8 +124,8 @@ export async function writeRows(
 }
 
 /**
- * Prepares a row for a flush that may be a repeat. It looks up which row LevelDB holds for the key now, and returns `row` marked as
- * replacing that one, so that the right index entries are deleted.
+ * Prepares a row for a flush that may be a retry. Looks up the row that LevelDB currently holds for the key, and
+ * returns `row` marked as replacing that row, so that the correct index entries are deleted.
  */
 function replacingStoredRow(database: Database, row: PendingRow): PendingRow {
   const held = database.read(row.key);

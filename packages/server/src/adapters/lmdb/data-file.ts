@@ -1,3 +1,5 @@
+// Validates the files of an earlier release's LMDB store before they are opened.
+
 import { constants } from 'node:fs';
 import { access, open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,7 +9,7 @@ import { StoreOpenError } from '../../ports/store.ts';
 export const DATA_FILE = 'data.mdb';
 export const LOCK_FILE = 'lock.mdb';
 
-/** Where LMDB's `MDB_meta` lies in each of the first two pages, and its fields in it (mdb.c, data version 2). */
+/** The offset of LMDB's `MDB_meta` in each of the first two pages, and the offsets of its fields (mdb.c, data version 2). */
 const META_AT = 24;
 const FIELDS = { magic: 0, pageBytes: 24, lastPage: 120, transaction: 128 } as const;
 const META_BYTES = META_AT + 144;
@@ -16,8 +18,8 @@ const PAGE_BYTES_MIN = 512;
 const PAGE_BYTES_MAX = 65_536;
 
 /**
- * Looks at the files before LMDB does: what it cannot open, or misses a part, ends the process instead of failing.
- * Says whether there is anything in the data file.
+ * Checks the files before LMDB opens them: on a file that is truncated or cannot be opened, LMDB crashes the
+ * process instead of returning an error. Returns whether the data file has any content.
  * @throws StoreOpenError UNREADABLE, NOT_WRITABLE
  */
 export async function checkDataFile(path: string): Promise<boolean> {

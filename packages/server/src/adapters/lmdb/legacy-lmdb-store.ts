@@ -1,3 +1,5 @@
+// Reads an earlier release's LMDB store for migration, and afterwards locks earlier releases out of it.
+
 import { mkdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
@@ -13,26 +15,29 @@ import { messageOf } from '../leveldb/message-of.ts';
 import { parse } from '../leveldb/stored-form.ts';
 import { checkDataFile, DATA_FILE, LOCK_FILE } from './data-file.ts';
 
-/** History: 2, with a log before the trees; 3, as 2, for programs that speak version 10 of the protocol. */
+/**
+ * The supported formats. Format 2 has a write-ahead log in front of LMDB's B-trees. Format 3 is the
+ * same, for programs that use protocol version 10.
+ */
 const FORMATS: readonly number[] = [2, 3];
 
-/** Programs of earlier releases refuse a store of this format in one line. */
+/** Marks a store whose rows have moved to LevelDB. Earlier releases reject this format with a one-line error. */
 const FORMAT_MIGRATED = 4;
-/** For a machine without the package `lmdb`. They refuse it too, because it is not a database. */
+/** The marker for a machine without the `lmdb` package. Earlier releases reject it too, because it is not a database. */
 const TEXT_MIGRATED = 'The rows of this store are in LevelDB. Earlier releases of Meridian cannot open it.\n';
 
-/** Release 0.2.0 leaves a copy of its rows there if it is killed while it moves a store to new files. */
+/** Release 0.2.0 leaves a copy of its rows in this directory if it is killed while it moves a store to new files. */
 const UNFINISHED_DIRECTORY = 'new-files';
 
-/** In which file a store was when it last knew that it was up to date (`node/store/notes/disk-notes.ts`). */
+/** The metadata entry that records which file held the store when it was last known to be up to date (`node/store/metadata/disk-metadata.ts`). */
 const BIRTH_METADATA_KEY = Buffer.from('note/lies-in');
 const BIRTH_MIGRATED = Buffer.from('taken-over');
 
-/** A store that an earlier release has kept in LMDB, with a log of commits that its trees may lack. It is only read. */
+/** A read-only view of a store that an earlier release kept in LMDB, with a log of commits that LMDB's B-trees may lack. */
 export class LegacyLmdbStore {
-  /** That of the trees. */
+  /** The store's metadata in the B-trees, before `entries` are applied. */
   readonly state: StoreState;
-  /** What the trees lack, in order. */
+  /** The commits that the B-trees lack, in order. */
   readonly entries: readonly LogEntry[];
   /** Changes when an earlier release commits anything. */
   readonly lastCommit: string;
@@ -54,7 +59,7 @@ export class LegacyLmdbStore {
   }
 
   /**
-   * Opens the one at `path`. `undefined` if there is none, or it is not needed any more.
+   * Opens the LMDB store at `path`. Returns `undefined` if there is none, or if it is not needed any more.
    * @throws StoreOpenError UNREADABLE, UNKNOWN_FORMAT, NOT_WRITABLE
    */
   static async open(path: string): Promise<LegacyLmdbStore | undefined> {
@@ -85,7 +90,7 @@ export class LegacyLmdbStore {
     return (this.#records.getStats() as { readonly entryCount: number }).entryCount;
   }
 
-  /** Of the trees, in the order of their keys. */
+  /** Yields the rows of the B-trees, in key order. */
   *rows(): Generator<StoredRow> {
     for (const { key, value } of this.#records.getRange({})) {
       const record = new Uint8Array(value.subarray(SEQUENCE_BYTES));
@@ -98,8 +103,8 @@ export class LegacyLmdbStore {
   }
 
   /**
-   * Makes a release that goes on from here take the store for an earlier copy, which it is. Otherwise it could give out sequences again that
-   * only a region has seen which is away. Call it once the store is closed.
+   * Makes an earlier release that resumes from this store treat it as an outdated copy, which it is. Otherwise that release
+   * could reissue sequences that only an unreachable region has seen. Call it once the store is closed.
    */
   static async flagAsCopy(path: string): Promise<void> {
     const { open: openLmdb } = await import('lmdb');
@@ -113,7 +118,7 @@ export class LegacyLmdbStore {
   }
 }
 
-/** When its log was last written, which every commit of an earlier release does. `undefined` if there is none. */
+/** The modification times of the LMDB store's log, which every commit of an earlier release changes. `undefined` if there is no log. */
 export async function lastWriteOf(path: string): Promise<string | undefined> {
   try {
     const files = await Promise.all(SEGMENT_FILES.map((name) => stat(join(path, name), { bigint: true })));
@@ -123,12 +128,15 @@ export async function lastWriteOf(path: string): Promise<string | undefined> {
   }
 }
 
-/** The files in which an earlier release has left rows. Its data file is only a marker once its log is gone. */
+/** The files in which an earlier release has left rows. Once the log is gone, the data file is only a marker. */
 export async function legacyLmdbFilesIn(path: string): Promise<readonly string[]> {
   return (await lastWriteOf(path)) === undefined ? [] : [DATA_FILE, ...SEGMENT_FILES];
 }
 
-/** Removes what earlier releases would open. They refuse the store from then on. Durable when it resolves. */
+/**
+ * Removes the files that earlier releases would open, so that those releases reject the store from
+ * then on. This is durable when it resolves.
+ */
 export async function removeLegacyLmdbStore(path: string): Promise<void> {
   const directory = join(path, 'elsewhere');
   await rm(directory, { recursive: true, force: true });
@@ -155,7 +163,7 @@ const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const;
 /** @throws StoreOpenError UNREADABLE */
 async function openTrees(path: string): Promise<Root> {
   try {
-    // Only stores of earlier releases need it, and it has code for each platform.
+    // Imported lazily, because only stores of earlier releases need the package, and it has platform-specific code.
     const { open: openLmdb } = await import('lmdb');
     return openLmdb<Buffer, Buffer>({ path, noSubdir: false, maxDbs: 3, readOnly: true, ...BINARY });
   } catch (error) {
@@ -176,7 +184,10 @@ interface Head {
   readonly logBytes?: number;
 }
 
-/** `undefined` for a store that was never written. @throws StoreOpenError UNKNOWN_FORMAT */
+/**
+ * Returns `undefined` for a store that was never written.
+ * @throws StoreOpenError UNKNOWN_FORMAT
+ */
 function headOf(root: Root, path: string): Head | undefined {
   const bytes = root.get(Buffer.from('state'));
   if (!bytes) return undefined;

@@ -18,7 +18,7 @@ export const ALL_INSTRUCTIONS = 2 ** 32 - 1;
 const IMAGES_MAX = 64;
 /** A script that is longer than this is not cached, and is compiled again for each run. */
 const IMAGE_SOURCE_BYTES_MAX = 16 * 1024;
-/** One run may write this many log messages, and each is cut to `LOGGED_BYTES_MAX`. */
+/** One run may write this many log messages, and each is truncated to `LOGGED_BYTES_MAX`. */
 const LOGGED_MAX = 10;
 const LOGGED_BYTES_MAX = 1024;
 /** The offset of the read-only flag within a table, in this build of Lua. */
@@ -32,9 +32,9 @@ const STARTING: RunEnvironment = {
 };
 
 /**
- * Runs scripts one at a time in the current thread. Each run starts from a fresh copy of a memory snapshot, which has three benefits. No
- * state leaks from one script to the next, not even a setting of `cjson`. A run can be abandoned at any point. And a script that gets the
- * same replies again behaves the same again.
+ * Runs Lua scripts one at a time in the current thread. Each run starts from a fresh copy of a memory snapshot, which has
+ * three benefits. No state leaks from one script to the next, not even a setting of `cjson`. A run can be abandoned at any
+ * point. And a script behaves identically when it is replayed with the same replies.
  */
 export class Interpreter {
   #environment = STARTING;
@@ -99,14 +99,14 @@ export class Interpreter {
   }
 }
 
-/** Whether the stack of C or that of JavaScript has overflowed. */
+/** Whether the C stack or the JavaScript stack has overflowed. */
 function isOverflow(thrown: unknown): boolean {
   return thrown instanceof RangeError || (thrown instanceof Error && thrown.name === 'RuntimeError');
 }
 
 /**
- * Guesses the line of an error in a tail call, for which the stack has no line number. The guess is the first `return redis.` or
- * `return server.` in the source, so it is right if the script has only one such call.
+ * Estimates the line of an error in a tail call, for which the stack has no line number. The estimate is the first `return
+ * redis.` or `return server.` in the source, so it is correct if the script has only one such call.
  */
 function tailCallLine(source: string): number {
   const before = source.slice(0, Math.max(0, source.search(/return (?:redis|server)\./)));

@@ -4,7 +4,7 @@ import { Thread } from './thread.ts';
 
 /** Each thread takes about 15 MB, and up to 64 MiB more for its script. */
 export const LONG_THREADS_MAX = 4;
-/** Further threads, for namespaces that have none while all are taken. */
+/** Extra threads, for namespaces that have no thread while all others are in use. */
 export const SPARE_THREADS = 2;
 /** A thread is terminated once it has been idle for this long. */
 const IDLE_MS = 30_000;
@@ -15,7 +15,7 @@ interface Waiting extends Pick<ScriptHost, 'owner' | 'namespace'> {
   readonly enter: (hasSlot: boolean) => void;
 }
 
-/** A pool of threads for scripts that need a dedicated one. Each owner gets one thread at a time, so that no client can take them all. */
+/** A thread pool for scripts that need a dedicated thread. Each owner gets one thread at a time, so that no client can take them all. */
 export class LongRuns {
   readonly #threads = new Set<Thread>();
   readonly #idle = new Map<Thread, NodeJS.Timeout>();

@@ -49,9 +49,9 @@ const BAD_FILE = 8;
 const HEADER_BYTES = 16;
 
 /**
- * The size of the C stack that replaces the library's own. The library's stack has only 64 KiB and lies just above the static data, so
- * nested calls of `string.gsub` would overflow it and overwrite that data. With this size, a deep recursion hits Lua's own limits or
- * overflows the JavaScript stack first.
+ * The size of the C stack that replaces the library's own. The library's stack has only 64 KiB and is located just
+ * above the static data, so nested calls of `string.gsub` would overflow it and overwrite that data. With this size,
+ * a deep recursion hits Lua's own limits or overflows the JavaScript stack first.
  */
 const STACK_BYTES = 8 * 1024 * 1024;
 /** The heap for scripts: the library is built with 64 MiB of memory, and the stack takes a part of that. */

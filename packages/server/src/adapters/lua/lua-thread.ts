@@ -42,7 +42,7 @@ class Runner {
     return outcomes;
   }
 
-  /** Runs a script speculatively, without ever waiting: each new command gets a guessed reply, or the run is abandoned. */
+  /** Runs a script speculatively, without ever waiting: each new command gets a predicted reply, or the run is abandoned. */
   #runShort(run: ScriptRun, at: number): ScriptOutcome {
     const calls: ScriptCall[] = [];
     let bytes = 0;
@@ -75,7 +75,7 @@ class Runner {
     return [[], this.#run(run, { instructionsMax: ALL_INSTRUCTIONS, call, clockMs, onError: () => undefined })];
   };
 
-  /** Runs the script from its start, and replays the replies that are already known. Only the commands after those go to `around.call`. */
+  /** Runs the script from its start, and replays the replies that are already known. Only later commands go to the `call` callback. */
   #run(run: ScriptRun, environment: RunEnvironment): ScriptOutcome[1] {
     const [replies] = run;
     let sent = 0;
@@ -96,6 +96,6 @@ if (!isMainThread) {
   data.port.on('message', ([kind, ...runs]: ThreadRequest) =>
     data.port.postMessage(kind === 'short' ? runner.runBatch(runs) : runs.map(runner.runLong)),
   );
-  // An empty list of outcomes tells the main thread that this thread is ready.
+  // An empty list of outcomes signals to the main thread that this thread is ready.
   data.port.postMessage([]);
 }

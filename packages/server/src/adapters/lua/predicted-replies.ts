@@ -6,8 +6,8 @@ const PREDICTED_REPLIES: ReadonlyMap<string, string> = new Map(
 );
 
 /**
- * Returns the most likely reply to a command, with which a script continues speculatively, or '' if there is no good guess. The guesses are
- * fixed, because guesses learned from the replies to earlier scripts could leak the data of other clients.
+ * Returns the most likely reply to a command, with which a script continues speculatively, or '' if there is no good prediction.
+ * The predictions are fixed, because predictions learned from the replies to earlier scripts could leak other clients' data.
  */
 export function predictedReplyFor([name = '']: readonly string[]): string {
   return PREDICTED_REPLIES.get(name.toLowerCase()) ?? '';

@@ -34,14 +34,16 @@ export function scriptOf([
   return { sha, source, keys, args, protocol, seed, replyBytesMax, isOnlyCompiled };
 }
 
-/** A command that the script issued, but that has not run yet. Unless `guess` is empty, the script continued with it as the reply. */
+/**
+ * A command that the script issued, but that has not run yet. Unless the predicted reply is empty, the script continued with that reply.
+ */
 export type ScriptCall = readonly [words: readonly string[], protocol: 2 | 3, guess: string];
 
 /**
- * The result of a speculative run. A call, or `end`, is valid only if all guesses before it turn out to be right. `end` is missing if the
- * run was abandoned.
+ * The result of a speculative run. A call, or `end`, is valid only if all earlier predicted replies
+ * turn out to be correct. `end` is missing if the run was abandoned.
  */
 export type ScriptOutcome = readonly [calls: readonly ScriptCall[], end?: ScriptEnd | undefined];
 
-/** The outcome which says that the script needs a dedicated thread. */
+/** The outcome of a script that needs a dedicated thread. */
 export const TOO_LONG: ScriptOutcome = [[]];

@@ -1,10 +1,10 @@
 /** The limits for short scripts, which run speculatively in a shared thread. A script that exceeds them gets a dedicated thread. */
 
-/** The Lua instructions in one run. This many take about half a millisecond. */
+/** The maximum number of Lua instructions per run. This many take about half a millisecond. */
 export const SHORT_INSTRUCTIONS = 50_000;
-/** How often a script may be run speculatively. Each reply that was not guessed restarts the script, so the work grows quadratically. */
+/** How often a script may be run speculatively. Each reply that was not predicted restarts the script, so the work grows quadratically. */
 export const SHORT_RUNS_MAX = 10;
-/** How many commands one run may issue with guessed replies. */
+/** How many commands one run may issue with predicted replies. */
 export const SHORT_COMMANDS_MAX = 32;
 /**
  * Limits the total size of a script's source, arguments and known replies, because these are copied for each run. The same limit applies

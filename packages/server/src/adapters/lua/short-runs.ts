@@ -43,7 +43,7 @@ export class ShortRuns {
 
   async #work(): Promise<void> {
     this.#isWorking = true;
-    // A message to the thread costs more than a run, so all runs from one turn of the event loop are batched into one message.
+    // A message to the thread costs more than a run, so all runs from one event loop iteration are batched into one message.
     for (await endOfTurn(); this.#waiting.length > 0; await endOfTurn()) {
       const batch: Waiting[] = [];
       const nowMs = performance.now();

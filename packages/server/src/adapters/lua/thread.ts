@@ -2,7 +2,7 @@ import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import type { ThreadData, ThreadRequest } from './lua-thread.ts';
 import type { ScriptOutcome } from './runs.ts';
 
-/** The file that threads run. `bin/bundle-server.mjs` builds it beside the other files of the bundle. */
+/** The worker threads' script. `bin/bundle-server.mjs` builds it next to the other files of the bundle. */
 const PROGRAM = new URL(`./lua-thread.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url);
 
 /** A thread that runs scripts. It takes one request at a time. */

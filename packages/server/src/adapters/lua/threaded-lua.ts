@@ -5,11 +5,11 @@ import { bytesOf, SHORT_BYTES_MAX, SHORT_RUNS_MAX } from './short-limits.ts';
 import { ShortRuns } from './short-runs.ts';
 
 /**
- * Runs scripts in worker threads, because only a thread can be terminated at any point. The threads start when they are first needed.
- *
- * A script first runs speculatively in a shared thread: it continues with a guessed reply, or is abandoned if there is no guess. The node
- * then executes its commands up to the first wrong guess, and the script is replayed from its start with the real replies. A script that
- * turns out to be long moves to a dedicated thread, which blocks for each reply. docs/decisions/lua.md has the reasons.
+ * Runs Lua scripts in worker threads, because only a thread can be terminated at any point. The threads start on first use.
+ * A script first runs speculatively in a shared thread: it continues with a predicted reply, or is abandoned if
+ * there is no prediction. The node then executes the script's commands up to the first misprediction, and the script
+ * is replayed from its start with the real replies. A script that turns out to be long moves to a dedicated thread,
+ * which blocks for each reply. docs/decisions/lua.md has the reasons.
  */
 export class ThreadedLua implements ScriptEngine {
   readonly #short = new ShortRuns();

@@ -8,7 +8,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { SpanSink, TracedRequest } from '../../ports/spans.ts';
 
-/** Spans that wait for the collector or are on their way, which take a few megabytes. */
+/** The maximum number of spans that are queued for the collector or in flight. This many take a few megabytes. */
 const UNSENT_SPANS_MAX = 4_096;
 const SEND_AFTER_MS = 1_000;
 const WARNING_INTERVAL_MS = 60_000;
@@ -23,7 +23,10 @@ export interface OtlpOptions {
   readonly log: Log;
 }
 
-/** Sends spans to a collector of OpenTelemetry. Its libraries read the variables for headers, TLS, compression and the resource. */
+/**
+ * Sends spans to an OpenTelemetry collector. The OpenTelemetry libraries read the environment
+ * variables for headers, TLS, compression and the resource.
+ */
 export class OtlpSpans implements SpanSink {
   readonly #options: OtlpOptions;
   readonly #provider: TracerProvider;
@@ -55,7 +58,7 @@ export class OtlpSpans implements SpanSink {
 
   add(request: TracedRequest): void {
     const count = 1 + request.waits.length;
-    // The library's own bound would drop parts of a request, and only after the work of making them.
+    // The library's own queue limit would drop only some of a request's spans, and only after the work of creating them.
     if (this.#unsent + count > UNSENT_SPANS_MAX) {
       this.#lose(count, 'too many spans wait for it');
       return;
@@ -64,7 +67,7 @@ export class OtlpSpans implements SpanSink {
     this.#record(request);
   }
 
-  /** Sends what is left. This takes as long as the collector does, and cannot be cancelled. Rejects if it fails. */
+  /** Sends the remaining spans. This takes as long as the collector does, and cannot be cancelled. Rejects if sending fails. */
   close(): Promise<void> {
     return this.#provider.shutdown();
   }

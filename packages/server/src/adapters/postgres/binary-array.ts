@@ -1,3 +1,5 @@
+// Encodes array parameters in PostgreSQL's binary format.
+
 /** PostgreSQL's object identifiers of the element types. */
 const BYTEA = 17;
 const BIGINT = 20;
@@ -6,9 +8,7 @@ const TEXT = 25;
 const HEADER_BYTES = 20;
 const TWO_TO_32 = 0x1_0000_0000;
 
-/**
- * Encodes an array parameter in PostgreSQL's binary format, which takes half the bytes of its text and needs no quotes.
- */
+/** Encodes an array parameter in PostgreSQL's binary format, which is half the size of the text format and needs no quoting. */
 export function byteaArray(values: readonly Uint8Array[]): Buffer {
   return arrayOfBytes(BYTEA, values);
 }
@@ -33,7 +33,7 @@ function arrayOfBytes(elementType: number, values: readonly Uint8Array[]): Buffe
   return target;
 }
 
-/** Whole numbers that a double holds exactly. */
+/** The values must be integers that a double represents exactly. */
 export function bigintArray(values: readonly number[]): Buffer {
   const target = arrayOf(BIGINT, values.length, HEADER_BYTES + values.length * 12);
   let at = HEADER_BYTES;

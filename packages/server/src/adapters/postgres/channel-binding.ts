@@ -1,3 +1,5 @@
+// Enforces `channel_binding=require` (SCRAM channel binding) on PostgreSQL connections.
+
 import { Client, type ClientConfig, type Connection } from 'pg';
 import { PostgresFailure } from './failures.ts';
 import type { PostgresSettings } from './settings.ts';
@@ -5,7 +7,7 @@ import type { PostgresSettings } from './settings.ts';
 const BOUND_MECHANISM = 'SCRAM-SHA-256-PLUS';
 const INVALID_AUTHORIZATION = '28000';
 
-/** The class that every connection must be made with. The driver can prefer channel binding, but it cannot require it. */
+/** The client class that every connection must use. The driver can prefer channel binding, but it cannot require it. */
 export function clientClass({ channelBinding }: PostgresSettings): new (config?: ClientConfig) => Client {
   return channelBinding === 'require' ? BoundClient : Client;
 }
@@ -18,8 +20,8 @@ class BoundClient extends Client {
 }
 
 /**
- * Checks each message before the driver gets it. A listener could not keep the driver from sending the password, nor from handling the
- * rest of a packet after an error.
+ * Intercepts each message before the driver gets it. An event listener could not keep the driver from
+ * sending the password, nor from handling the rest of a packet after an error.
  */
 function requireBinding(connection: Connection): void {
   const emit = connection.emit.bind(connection);

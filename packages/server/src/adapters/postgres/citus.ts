@@ -9,7 +9,7 @@ import { named } from './statement.ts';
 
 const CITUS_VERSION_CELL = 5;
 
-/** `safeguards` is the response to `SAFEGUARDS`. Citus must be loaded when a server starts, so this holds for the whole session. */
+/** `safeguards` is the response to `SAFEGUARDS`. Citus must be loaded at server startup, so the result holds for the whole session. */
 export function isCitus(safeguards: StatementResult | undefined): boolean {
   return Boolean(safeguards?.rows[0]?.[CITUS_VERSION_CELL]);
 }
@@ -23,14 +23,14 @@ const ON_WORKER = named(
   'SELECT result FROM pg_catalog.run_command_on_shards($1::regclass, $2) WHERE success',
 );
 
-/** Only for a database with the extension. */
+/** Whether the schema is distributed. Call it only for a database with the Citus extension. */
 export async function isDistributed(reads: PostgresReads, schema: string): Promise<boolean> {
   return (await reads.run(IS_DISTRIBUTED, schema)).length > 0;
 }
 
 /**
- * Runs a query for one value on the worker that holds a distributed schema. `%L` in it stands for the name of the shard of `records`.
- * Returns `undefined` if the worker fails.
+ * Runs a single-value query on the worker that holds a distributed schema. `%L` in the query stands for
+ * the name of the shard of `records`. Returns `undefined` if the worker fails.
  */
 export async function askWorker(reads: PostgresReads, schema: string, query: string): Promise<string | undefined> {
   const rows = await reads.run(ON_WORKER, `"${schema}".records`, query);
@@ -42,7 +42,10 @@ const ROLE_ADVICE =
   'Citus does not copy a role to its workers if the role is older than the extension, or was created in another database. ' +
   'As a superuser, connect to this database and run: ALTER DATABASE <database> OWNER TO <role>';
 
-/** Names the usual cause if a migration has failed on Citus because of its role. That ends the client's transaction. */
+/**
+ * Adds the usual cause to the error if a migration has failed on Citus because of its role. Checking
+ * for Citus rolls back the client's transaction.
+ */
 export async function withAdviceOnRole(client: Client, failure: PostgresFailure): Promise<PostgresFailure> {
   if (failure.code !== INSUFFICIENT_PRIVILEGE && !/role ".*" does not exist/.test(failure.message)) return failure;
   const hasCitus = await client

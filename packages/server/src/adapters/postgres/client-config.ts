@@ -11,7 +11,10 @@ import {
   RESPONSE_GRACE_MS,
 } from './settings.ts';
 
-/** The driver's settings for every connection. @throws PostgresFailure if a certificate cannot be read */
+/**
+ * The driver's settings for every connection.
+ * @throws PostgresFailure if a certificate cannot be read
+ */
 export function clientConfig(settings: PostgresSettings): ClientConfig {
   const { host, port, database, user, tls, statementTimeoutMs } = settings;
   return {
@@ -48,7 +51,7 @@ function tlsOptions(tls: PostgresTls): false | ConnectionOptions {
   if (tls.mode === 'disable') return false;
   const files = filesOf(tls);
   if (tls.mode === 'verify-full') return files;
-  // Like libpq: naming a root certificate means that it must be checked.
+  // As in libpq, specifying a root certificate implies that the server's certificate is verified against it.
   if (tls.mode === 'verify-ca' || tls.rootCertificate !== undefined) {
     return { ...files, checkServerIdentity: () => undefined };
   }

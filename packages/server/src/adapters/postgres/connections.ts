@@ -1,3 +1,5 @@
+// Manages a store's PostgreSQL connections, and keeps them on the current primary across failovers.
+
 import { type Client, type ClientConfig, Pool, type PoolClient } from 'pg';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -31,16 +33,16 @@ import {
 import { CONTENT, contentOf, findTransaction, hasTransaction } from './store-content.ts';
 import { Timelines } from './timelines.ts';
 
-/** One loss makes at most one transaction per node of the store go missing. */
+/** How many missing transactions are remembered. One loss of commits makes at most one transaction per node of the store go missing. */
 const MISSING_KEPT = 256;
-/** Each look opens a connection to every other host. */
+/** The interval between checks for a promoted host. Each check opens a connection to every other host. */
 const PROMOTION_CHECK_EVERY_MS = 5_000;
-/** Longer than a search of the hosts takes. */
+/** How long a rejection is reported. Longer than a search of the hosts takes. */
 const REJECTION_MS = 10_000;
 
 export interface Connection {
   readonly client: Client;
-  /** If it leads to a pooler, the statement that applies the settings to a transaction. */
+  /** If the connection goes through a pooler, the statement that applies the session settings to a transaction. */
   readonly local: BoundStatement | undefined;
 }
 
@@ -52,8 +54,9 @@ export interface ConnectionsOptions {
 }
 
 /**
- * Owns all connections of a store, for reads, writes and migrations, and keeps them on one primary. If that changes or dies, all are
- * dropped at once. Otherwise reads could stay on a former primary, where they would be stale and look like lost commits.
+ * Owns all of a store's connections, for reads, writes and migrations, and keeps them on one primary. If
+ * the primary changes or fails, all connections are dropped together. Otherwise reads could stay on a
+ * former primary, where they would be stale and look like lost commits.
  */
 export class Connections {
   readonly settings: PostgresSettings;
@@ -66,11 +69,14 @@ export class Connections {
   readonly #probes = new Set<Client>();
   readonly #pooled = new WeakMap<Client, Connection>();
   readonly #missing = new Set<string>();
-  /** What the latest check has found wrong with each of the other hosts. */
+  /** The problem that the latest check found with each of the other hosts. */
   readonly #otherPrimaries = new Map<Address, string>();
   #pool: Pool | undefined;
   #address: Address;
-  /** After a failure, the address is `doubted`, and new connections search the hosts first. While it is `unknown`, none may use it. */
+  /**
+   * After a failure, the address is `doubted`, and new connections search the hosts first. While it is
+   * `unknown`, no new connection may use it.
+   */
   #addressState: 'found' | 'doubted' | 'unknown' = 'unknown';
   #search: Promise<void> | undefined;
   /** The server of the latest connection. */
@@ -96,18 +102,18 @@ export class Connections {
     });
   }
 
-  /** The newest known timeline. The first one has replaced no server, so it is not reported. */
+  /** The newest known timeline. Timeline 1 has not replaced any server, so it is not reported. */
   get timeline(): Timeline | undefined {
     const { newest } = this.timelines;
     return newest?.number === 1 ? undefined : newest;
   }
 
-  /** Why a responding server was recently rejected, for operators. */
+  /** Why a responsive server was recently rejected. A message for operators. */
   get rejection(): string | undefined {
     return this.#rejection && this.#clock.monotonicMs() < this.#rejection.untilMs ? this.#rejection.text : undefined;
   }
 
-  /** Set while another host is a primary with a different history of the store. A phrase for operators. */
+  /** A message for operators, set while another host is a primary with a different history of the store. */
   get otherPrimary(): string | undefined {
     return this.#otherPrimaries.values().next().value;
   }
@@ -123,7 +129,10 @@ export class Connections {
     this.#reconnect();
   }
 
-  /** Without a synchronous standby, a former primary goes on committing, so no failure reveals that another host was promoted. */
+  /**
+   * Periodically probes the other hosts. Without a synchronous standby, a former primary keeps
+   * committing, so no failure reveals that another host was promoted.
+   */
   checkForPromotionIfDue(): void {
     const nowMs = this.#clock.monotonicMs();
     if (!this.#server || nowMs - this.#promotionCheckedAtMs < PROMOTION_CHECK_EVERY_MS) return;
@@ -135,7 +144,10 @@ export class Connections {
       );
   }
 
-  /** A promoted server that lacks a write is left to the search that follows if the primary in use fails. */
+  /**
+   * A promoted server that lacks a write is not followed here. It is considered by the host search that
+   * runs if the current primary fails.
+   */
   #onOtherPrimary({ address, identity, content, latest = 'present' }: Primary): void {
     this.#otherPrimaries.delete(address);
     if (!identity || content === CONTENT.none || address === this.#address) return;
@@ -146,8 +158,8 @@ export class Connections {
   }
 
   /**
-   * Call this if the server lacks a transaction. Returns true if all connections were opened after that was first noticed. Otherwise they
-   * are dropped, because they may lead to a former primary, and the caller must look again.
+   * Call this if the server lacks a transaction. Returns true if all connections were opened after that was first noticed.
+   * Otherwise the connections are dropped, because they may lead to a former primary, and the caller must check again.
    */
   confirmsLossOf(ref: TransactionRef): boolean {
     const { transaction } = ref;
@@ -159,7 +171,10 @@ export class Connections {
     return false;
   }
 
-  /** Opens a connection outside the pool. The caller ends it. @throws PostgresFailure */
+  /**
+   * Opens a connection outside the pool. The caller must close it.
+   * @throws PostgresFailure
+   */
   async open(statementTimeoutMs = this.settings.statementTimeoutMs): Promise<Connection> {
     await this.#findAddress();
     const settings = { ...this.settings, ...this.#address, statementTimeoutMs };
@@ -173,7 +188,10 @@ export class Connections {
     }
   }
 
-  /** Lends a connection from the pool. @throws PostgresFailure */
+  /**
+   * Runs `use` with a connection from the pool.
+   * @throws PostgresFailure
+   */
   async borrow<Result>(use: (connection: Connection) => Promise<Result>): Promise<Result> {
     const client = await this.#fromPool();
     try {
@@ -193,24 +211,24 @@ export class Connections {
     const failure = failureOf(error);
     if (!this.#open.has(client) || failure.kind === 'refused' || failure.kind === 'full') return failure;
     this.#doubtAddress();
-    // The other connections lead to the same server, and each would need a timeout of its own to notice.
+    // The other connections lead to the same server, and each would need its own timeout to detect the failure.
     if (!failure.isFromServer) this.#dropAll();
     return failure;
   }
 
-  /** Closes one connection at once. Its pending statements fail, which says nothing about the server. */
+  /** Closes one connection immediately. Its pending statements fail, which does not count as a server failure. */
   drop(client: Client): void {
     this.#open.delete(client);
     drop(client);
   }
 
-  /** Closes one connection in the background. Over TLS, the server would log two errors if it were just dropped. */
+  /** Closes one connection gracefully in the background. Over TLS, the server would log two errors if the connection were just dropped. */
   end(client: Client): void {
     const cancel = this.#clock.timer(CLOSE_TIMEOUT_MS, () => drop(client));
     client.end().then(cancel, cancel);
   }
 
-  /** Closes all connections properly, or drops them if the server does not respond in time. */
+  /** Closes all connections gracefully, or drops them if the server does not respond in time. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const probe of this.#probes) drop(probe);
@@ -224,7 +242,7 @@ export class Connections {
   }
 
   async #fromPool(): Promise<PoolClient> {
-    // A doubt alone does not hold up reads on the connections that still work.
+    // A `doubted` address does not delay reads while pooled connections still work.
     if (this.#isClosed || (this.#needsSearch && ![...this.#open].some((client) => this.#pooled.has(client))))
       await this.#findAddress();
     this.#pool ??= this.#newPool();
@@ -238,7 +256,7 @@ export class Connections {
 
   #newPool(): Pool {
     const { settings } = this;
-    // Made in advance, because the pool could not report a certificate that cannot be read.
+    // Built in advance, because the pool could not report an unreadable certificate.
     const configs = new Map(this.#addresses.map((address) => [address, clientConfig({ ...settings, ...address })]));
     const currentConfig = () => configs.get(this.#address) as ClientConfig;
     const open = this.#open;
@@ -252,7 +270,7 @@ export class Connections {
       max: settings.poolSize,
       idleTimeoutMillis: POOL_IDLE_MS,
       connectionTimeoutMillis: currentConfig().connectionTimeoutMillis,
-      // With `verify` instead, the pool would lose the connection for good if its caller timed out meanwhile.
+      // With the `verify` hook instead, the pool would leak the connection if its caller timed out in the meantime.
       // oxlint-disable-next-line typescript/no-misused-promises -- The pool awaits this hook, although its type says void.
       onConnect: (client) => this.#admitToPool(client as Client),
     });
@@ -309,12 +327,12 @@ export class Connections {
     if ((await contentOf(client, schema)) === CONTENT.data) return undefined;
     return {
       reason: 'the server is another PostgreSQL installation, and has no data of this store',
-      // In a list of hosts, the real primary is probably just down.
+      // With a list of hosts, the real primary is probably just down.
       problem: this.#addresses.length === 1 ? EMPTY_DATABASE : undefined,
     };
   }
 
-  /** Must be the last check, because a promotion may become known during the others. */
+  /** Must be the last check, because a promotion may become known during the other checks. */
   async #replaced(client: Client, server: ServerIdentity, isNeeded: boolean): Promise<Rejection | undefined> {
     const { newest, latest } = this.timelines;
     if (!this.#isReplaced(server, newest)) return undefined;
@@ -324,8 +342,9 @@ export class Connections {
   }
 
   /**
-   * Whether `server` is a former primary. Behind a single address, one that was started after the promotion does not count, because an
-   * operator has pointed the address to it, as after a restore. In a list of hosts, it may just have rebooted.
+   * Whether `server` is a former primary. Behind a single address, a server that was started after the
+   * promotion does not count, because an operator has pointed the address to it, for example after a
+   * restore. In a list of hosts, such a server may just have rebooted.
    */
   #isReplaced(server: ServerIdentity | undefined, by: Timeline | undefined): boolean {
     if (!server || !by || !isNewer(by, server)) return false;
@@ -373,7 +392,7 @@ export class Connections {
     }
   }
 
-  /** The open connections stay, because the server may only have reached its connection limit. */
+  /** Open connections are kept, because the server may only have reached its connection limit. */
   #failedToConnect(error: unknown): PostgresFailure {
     this.#doubtAddress();
     return failureOf(error);
@@ -399,7 +418,7 @@ export class Connections {
 
 function trackIn(clients: Set<Client>, client: Client): Client {
   clients.add(client);
-  // Without a listener, an error would end the process. Callers get it with the response that they wait for.
+  // Without a listener, an error would end the process. Callers receive the error through their pending query.
   client.on('error', () => undefined);
   // Deferred, so that the statements which fail with the connection are reported first.
   client.once('end', () => setImmediate(() => clients.delete(client)));

@@ -1,7 +1,7 @@
 import type { Log } from '../../ports/log.ts';
 import type { StatementResult } from './pipeline.ts';
 
-/** In the order in which `SAFEGUARDS` returns the settings, from `FIRST_CELL` on. */
+/** Each unsafe setting with its risk, in the order in which `SAFEGUARDS` returns the settings, starting at `FIRST_CELL`. */
 const DANGERS = [
   ['fsync', 'a crash of the database host can corrupt the whole database'],
   ['full_page_writes', 'a crash of the database host can corrupt pages, unless its file system writes them atomically'],
@@ -10,8 +10,8 @@ const DANGERS = [
 const FIRST_CELL = 2;
 
 /**
- * Warns if the server's settings let a crash destroy committed data, or let damage go unnoticed. Only its operator can change them, at any
- * time.
+ * Warns if the server's settings let a crash destroy committed data, or let corruption go undetected.
+ * Only the server's operator can change these settings, and may do so at any time.
  */
 export class CrashSafety {
   readonly #log: Pick<Log, 'warn'> | undefined;
@@ -21,7 +21,7 @@ export class CrashSafety {
     this.#log = log;
   }
 
-  /** `safeguards` is the answer to the statement `SAFEGUARDS`. */
+  /** Checks the result of the `SAFEGUARDS` statement. */
   check({ rows: [cells = []] }: StatementResult): void {
     for (const [at, [setting, danger]] of DANGERS.entries()) {
       const isOff = cells[FIRST_CELL + at] === 'off';

@@ -1,3 +1,5 @@
+// Finds dead (deleted or expired) rows in PostgreSQL, using the index table `dead_rows`.
+
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import { type DeadOrder, deadPlaceOf, parseDeadPlace } from '../../ports/dead-place.ts';
@@ -13,10 +15,10 @@ const START: DeadOrder = { deadFromMs: 0, sequence: 0 as Sequence };
 const LAST_KEY = '\u{10ffff}' as RecordKey;
 /** An entry that is due within this time is always kept up to date (`dead-statements.ts`). */
 const CLOCK_JUMP_MS = 60_000;
-/** What a step of the walk reads at most. */
+/** The limits for one step of the background scan. */
 const STEP = { rowsMax: 1_000, bytesMax: 1024 * 1024 };
 
-/** `noted` and `deadFromMs` are of the entry, `sequence` and `record` of the row that its key has now. */
+/** The indexed sequence and `deadFromMs` come from the `dead_rows` entry. `sequence` and `record` come from the key's current row. */
 type PageCells = readonly [
   key: Buffer,
   noted: Sequence,
@@ -27,8 +29,8 @@ type PageCells = readonly [
 ];
 
 /**
- * The statements that note which of these rows are dead or will be; none if all have values without a TTL. `addFound` is for rows that
- * were read, `put` for those that the same transaction writes.
+ * Returns the statements that record which of these rows are dead or will expire. There are none if all rows have values
+ * without a TTL. `addFound` is for rows that were read, `put` for rows that the same transaction writes.
  */
 export function recordDeadRows(
   statements: DeadStatements,
@@ -52,15 +54,15 @@ export function recordDeadRows(
 }
 
 /**
- * Finds dead rows in a table of their own, not in a column of the records: an index for that column could only be made while all
- * writes wait. Earlier releases do not write to the table. Once none of them can any more, a slow walk through all records completes it
- * (see `0003_dead_rows` in migrations.ts).
+ * Tracks dead rows in a separate table, not in a column of the records, because an index on that column could only be
+ * built while blocking all writes. Earlier releases do not write to the table. Once they are locked out, a slow
+ * background scan of all records backfills it (see `0003_dead_rows` in `migrations.ts`).
  */
 export class DeadRows {
   readonly #reads: PostgresReads;
   readonly #statements: DeadStatements;
   readonly #walk = new BackgroundSteps(() => this.#step());
-  /** Up to this time, each entry has the time at which its present row dies. */
+  /** Up to this time, each entry has the correct deletion or expiry time of its key's current row. */
   #correctedToMs = 0;
   #correcting: Promise<void> | undefined;
 
@@ -71,14 +73,14 @@ export class DeadRows {
 
   async page(atMs: number, place: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
     if (place === undefined) this.#walk.start();
-    // The entry of a renewed value still has its old time, which may be before `place`.
+    // The entry of a value whose TTL was renewed still has the old expiry time, which may be before `place`.
     while (this.#correctedToMs < atMs) {
       this.#correcting ??= this.#correctUpTo(atMs).finally(() => {
         this.#correcting = undefined;
       });
       await this.#correcting;
     }
-    // If the clock has gone back, entries before the earlier time can become outdated again.
+    // If the clock has jumped back, entries before the previously corrected time can become stale again.
     if (atMs > 0 && atMs < this.#correctedToMs - CLOCK_JUMP_MS) this.#correctedToMs = 0;
     return this.#page(atMs, place, limits);
   }
@@ -103,7 +105,10 @@ export class DeadRows {
     };
   }
 
-  /** Notes the present rows of these keys instead, and removes the entries of those that have none, or a value without a TTL. */
+  /**
+   * Replaces stale entries with entries for the keys' current rows. Removes the entries of keys that
+   * have no row, or a value without a TTL.
+   */
   async #correct(stale: readonly PageCells[]): Promise<void> {
     if (stale.length === 0) return;
     await this.#addFound(stale.flatMap(rowsIn));
@@ -116,7 +121,9 @@ export class DeadRows {
       await this.#reads.run(statement, ...values);
   }
 
-  /** Several nodes may do this at once. They go on from the same place, and add the same entries. */
+  /**
+   * One step of the backfill scan. Several nodes may run it concurrently: they continue from the same position, and add the same entries.
+   */
   async #step(): Promise<boolean> {
     const { walkPlace, moveWalk, endWalk } = this.#statements;
     const [row] = await this.#reads.run(walkPlace);
@@ -131,13 +138,13 @@ export class DeadRows {
     return !isComplete;
   }
 
-  /** Waits for the current step of the walk. */
+  /** Stops the backfill scan, and waits for its current step. */
   stop(): Promise<void> {
     return this.#walk.stop();
   }
 }
 
-/** The present row of an entry's key. */
+/** The current row of an entry's key, if any. */
 function rowsIn([key, , sequence, record]: PageCells): readonly StoredRow[] {
   return sequence === null || record === null ? [] : [{ key: key.toString('utf8') as RecordKey, sequence, record }];
 }

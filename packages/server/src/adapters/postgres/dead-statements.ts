@@ -1,23 +1,30 @@
+// SQL statements for `dead_rows`, the index table of deleted and expiring rows.
+
 import { bytesOf } from './rows.ts';
 import { named } from './statement.ts';
 
 /**
- * The place of a walk below all keys. If a cluster goes back to release 0.2.0, its nodes find it, look through all records, and note those
- * whose entries they do not see. Nodes of this release leave it alone.
+ * A scan position below all keys. If a cluster is rolled back to release 0.2.0, its nodes find this position, scan all
+ * records, and add entries for the rows whose entries they cannot see. Nodes of this release ignore it.
  */
 const ONLY_FOR_OLDER = '\\x00';
 
-/** Above all times and sequences. Negating them would reverse their order, and make inserts into the index slow. */
+/**
+ * An offset larger than all times and sequences, subtracted to make them negative. Negating them
+ * instead would reverse their order, and make inserts into the index slow.
+ */
 export const HIDDEN = 2 ** 53;
 
 export type DeadStatements = Readonly<ReturnType<typeof deadStatementsFor>>;
 
 /**
- * Statements for the table `dead_rows`, which has an entry for each row that is dead, or will be at a known time. There are two kinds:
- * - A deleted row has its time and its sequence. Release 0.2.0 writes all entries like this. It updates them with each write, and deletes
- *   one that is due if its key has another row by then.
- * - A value with a TTL has both less `HIDDEN`. 0.2.0 does not look at negative numbers. The entry stays while the value is written again
- *   and only lives longer, and is corrected once it is due. To update it each time would cost the database half as much as the write.
+ * Statements for the table `dead_rows`, which has an entry for each row that is dead, or will be at a
+ * known time. There are two kinds of entry:
+ * - For a deleted row, the entry has the row's time and sequence. Release 0.2.0 writes all entries like this. It
+ * updates them with each write, and deletes a due entry if its key has another row by then.
+ * - For a value with a TTL, `HIDDEN` is subtracted from both numbers, because 0.2.0 ignores negative numbers. The
+ * entry stays unchanged while rewrites only extend the value's lifetime, and is corrected once it is due.
+ * Updating it each time would cost the database half as much as the write itself.
  */
 export function deadStatementsFor(schema: string) {
   const table = `"${schema}".dead_rows`;
@@ -25,8 +32,8 @@ export function deadStatementsFor(schema: string) {
   const given = 'SELECT * FROM unnest($1::bytea[], $2::bigint[], $3::bigint[]) AS given (key, dead_from, sequence)';
   const update = 'ON CONFLICT (key) DO UPDATE SET dead_from = excluded.dead_from, sequence = excluded.sequence';
   return {
-    // An entry that is due within a minute is always updated, because `DeadRows` may be correcting it. `OFFSET 0` keeps this a search for
-    // each key: the plan for a join, made while the table was small, could read it whole. Without `WITH`, Citus fails on `now()`.
+    // An entry that is due within a minute is always updated, because `DeadRows` may be correcting it. `OFFSET 0` forces a lookup
+    // per key: a join plan, made while the table was small, could scan the whole table. Without `WITH`, Citus fails on `now()`.
     put: named(
       'dead_put',
       `WITH wanted AS MATERIALIZED (${given} WHERE given.dead_from >= 0
@@ -61,8 +68,8 @@ export function deadStatementsFor(schema: string) {
 }
 
 /**
- * $1: the time; $2, $3: time and sequence of the entry before; $4: maximum of rows; $5: maximum of bytes. An entry is stale if its key
- * has another row, or none.
+ * $1: the time; $2, $3: time and sequence of the previous entry; $4: row limit; $5: byte limit. An
+ * entry is stale if its key has another row, or none.
  */
 function pageText(schema: string): string {
   return `SELECT key, noted, sequence, record, dead_from, found FROM (
@@ -75,7 +82,7 @@ function pageText(schema: string): string {
     ) AS measured WHERE place = 1 OR bytes_before < $5 ORDER BY dead_from, noted`;
 }
 
-/** The first entries of one kind, whose numbers are stored less `less`. */
+/** Selects the first entries of one kind, whose numbers are stored with `offset` subtracted. */
 function entriesText(schema: string, offset: number): string {
   return `(SELECT key, dead_from + ${offset} AS dead_from, sequence + ${offset} AS noted FROM "${schema}".dead_rows AS entry
     WHERE dead_from <= $1::bigint - ${offset} AND (dead_from, sequence) > ($2::bigint - ${offset}, $3::bigint - ${offset})

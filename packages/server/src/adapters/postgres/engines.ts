@@ -7,11 +7,11 @@ import { BEGIN } from './statements.ts';
 export interface DistributedEngine {
   /** Matches what `version()` returns. */
   readonly banner: RegExp;
-  /** Whether a primary key is hashed unless it says `ASC`, which PostgreSQL does not allow there. */
+  /** Whether a primary key is hashed unless it is declared `ASC`, which PostgreSQL does not allow in a primary key. */
   readonly hashesKeys: boolean;
-  /** An expression for the isolation level that a transaction really has. */
+  /** An SQL expression for a transaction's effective isolation level. */
   readonly isolation: string;
-  /** Unless this is true, the engine silently replaces `READ COMMITTED` with another level. */
+  /** The name of a server setting. Unless that setting is true, the engine silently replaces `READ COMMITTED` with another level. */
   readonly readCommittedSetting: string;
 }
 
@@ -30,7 +30,10 @@ const ENGINES: readonly DistributedEngine[] = [
   },
 ];
 
-/** Returns `undefined` for PostgreSQL, and for every engine that is treated like it. @throws PostgresFailure */
+/**
+ * Returns `undefined` for PostgreSQL, and for every engine that is treated like it.
+ * @throws PostgresFailure
+ */
 export async function distributedEngineOf(client: ClientBase): Promise<DistributedEngine | undefined> {
   const result = await client
     .query<{ banner: string }>('SELECT pg_catalog.version() AS banner')
@@ -39,8 +42,9 @@ export async function distributedEngineOf(client: ClientBase): Promise<Distribut
 }
 
 /**
- * With one snapshot for a whole transaction, a node does not see what was committed while it waited for the store's lock. It could then
- * take a commit whose answer was lost for undone, and apply its writes twice.
+ * Checks that the engine really provides `READ COMMITTED`. With one snapshot for a whole transaction, a node
+ * does not see what was committed while it waited for the store's lock. It could then assume that a commit
+ * whose response was lost had been rolled back, and apply its writes twice.
  * @throws PostgresFailure
  */
 export async function ensureReadCommitted(client: ClientBase): Promise<void> {

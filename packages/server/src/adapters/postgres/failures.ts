@@ -10,7 +10,7 @@ import { StoreFailedError, StoreFullError } from '../../ports/store.ts';
  */
 export type FailureKind = 'undone' | 'lost' | 'full' | 'refused';
 
-/** Its message contains no key, value or password. The driver's own errors may quote them. */
+/** A classified database failure. Its message contains no key, value or password, whereas the driver's own errors may quote them. */
 export class PostgresFailure extends Error {
   override readonly name = 'PostgresFailure';
   readonly kind: FailureKind;
@@ -27,7 +27,7 @@ export class PostgresFailure extends Error {
   }
 }
 
-/** A standby cannot be written, and may lag behind what was committed. */
+/** A standby is read-only, and may lag behind what was committed. */
 export function standbyFailure(): PostgresFailure {
   return new PostgresFailure('lost', 'the server is a standby');
 }
@@ -40,7 +40,7 @@ export function failureOf(error: unknown): PostgresFailure {
   return new PostgresFailure(isProgrammingError(error) ? 'refused' : 'lost', reason, code);
 }
 
-/** A bug in this program, which a new connection does not fix. */
+/** Whether the error is a bug in Meridian, which a new connection does not fix. */
 function isProgrammingError(error: unknown): boolean {
   return error instanceof TypeError || error instanceof RangeError || error instanceof SyntaxError;
 }
@@ -74,10 +74,10 @@ const LOST: ReadonlySet<string> = new Set(['25006', '25P01', '25P02', '25P03', '
 /** Connection errors, lack of resources, operator intervention, system errors, internal errors. */
 const LOST_CLASSES: ReadonlySet<string> = new Set(['08', '53', '57', '58', 'XX']);
 
-/** Messages about wrong data and violated constraints quote values. */
+/** Error classes whose messages are withheld: messages about invalid data and violated constraints quote values. */
 const REDACTED_CLASSES: ReadonlySet<string> = new Set(['21', '22', '23']);
 
-/** When a store is opened, these are reported at once: waiting does not change credentials, databases or privileges. */
+/** When a store is opened, these errors are reported immediately: waiting does not change credentials, databases or privileges. */
 const PERMANENT_CLASSES: ReadonlySet<string> = new Set(['28', '3D', '42']);
 
 export function isPermanent({ kind, code = '' }: PostgresFailure): boolean {

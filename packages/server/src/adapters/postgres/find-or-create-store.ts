@@ -28,9 +28,9 @@ export interface Opening {
 }
 
 /**
- * Waits a while for the database, migrates its schema, and creates the store if there is none. If several nodes open it
- * at once, `isNew` is true for one of them.
- * @throws StoreOpenError with one line that names the database
+ * Waits a while for the database, migrates its schema, and creates the store if there is none. If
+ * several nodes open the store concurrently, `isNew` is true for one of them.
+ * @throws StoreOpenError with a one-line message that names the database
  */
 export async function findOrCreateStore(
   options: OpeningOptions,
@@ -38,7 +38,7 @@ export async function findOrCreateStore(
   retries: Retries,
 ): Promise<Opening> {
   const { connections, storeName, random } = options;
-  // The same id for all attempts: if the answer to the creation was lost, the id shows that this node created the store.
+  // The same id for all attempts: if the response to the creation was lost, the id shows that this node created the store.
   const id = storeIdFor(storeName, random.id(ID_LENGTH));
   try {
     return await retries.run(async () => {
@@ -77,7 +77,7 @@ async function findOrCreate(
   const session = await Session.open(connections);
   try {
     if (session.safeguards && !session.storesElsewhere) crashSafety.check(session.safeguards);
-    // This needs no safeguards: the server writes its log in order, so it is on disk before the first transaction is.
+    // This needs no durability safeguards: the server writes its log in order, so this row is on disk before the first transaction is.
     await session.run(bind(statements.createStore, storeName));
     const owner = (await session.run(bind(statements.readName)))[0]?.rows[0]?.[0] as StoreName | undefined;
     if (owner !== storeName) throw otherStore(connections.settings, owner ?? ('' as StoreName), storeName);

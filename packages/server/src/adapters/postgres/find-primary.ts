@@ -11,16 +11,16 @@ export interface Primary {
   readonly address: Address;
   readonly identity: ServerIdentity | undefined;
   readonly content: Content;
-  /** Whether it has the latest transaction that this process knows of, if there is one. */
+  /** Whether the host has the latest transaction known to this process, if there is such a transaction. */
   readonly latest: TransactionPresence | undefined;
-  /** Whether its commits wait for no standby. Otherwise it may respond, and yet never commit again. */
+  /** Whether the host commits without waiting for a standby. Otherwise it may respond, and yet never commit again. */
   readonly commitsAlone: boolean;
 }
 
 /**
- * Probes all hosts at once. Among the primaries that hold the store, it returns the first on the newest timeline. libpq takes the first
- * host that says it is a primary, but so may a former primary or a reinstalled server. An older timeline wins only if it can still commit, and has a
- * write that the newer one lacks.
+ * Probes all hosts concurrently. Among the primaries that hold the store, returns the first on the newest timeline. libpq
+ * takes the first host that reports being a primary, but a former primary or a reinstalled server may report that too. An
+ * older timeline wins only if it can still commit, and has a write that the newer timeline lacks.
  * @param probe resolves if the host is a usable primary
  * @param system the database cluster in use so far, which is preferred to others
  * @throws PostgresFailure with the reason for each host

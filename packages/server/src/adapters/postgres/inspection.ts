@@ -1,3 +1,5 @@
+// Periodically checks the PostgreSQL server's replication and Citus setup, and produces warnings for operators.
+
 import type { Clock } from '../../ports/clock.ts';
 import type { DatabaseWarning } from '../../ports/store.ts';
 import { askWorker, isDistributed } from './citus.ts';
@@ -54,7 +56,7 @@ export class Inspection {
     this.#clock = clock;
   }
 
-  /** Never rejects: after a failure, the last result stays. */
+  /** Never rejects: after a failure, the previous result is kept. */
   runIfDue(): Promise<void> | undefined {
     if (this.#clock.monotonicMs() < this.#dueAtMs) return undefined;
     this.#running ??= this.#inspect()

@@ -1,3 +1,5 @@
+// A node's cache of large PostgreSQL rows, which the database validates on every read instead of sending them again.
+
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { StoredRow, TransactionRef } from '../../ports/store.ts';
@@ -5,11 +7,11 @@ import type { CommitChanges } from '../commit-batch.ts';
 import { bigintArray, textArray } from './binary-array.ts';
 import { type Cells, keyBytes, rowOf } from './rows.ts';
 
-/** The database sends a smaller record about as fast as it confirms one. */
+/** The minimum size of a cached record. The database sends a smaller record about as fast as it validates a cached copy. */
 export const LARGE_RECORD_BYTES = 16 * 1024;
-/** The memory for all copies of one store. */
+/** The memory limit for all cached copies of one store. */
 export const LARGE_ROWS_BYTES_MAX = 32 * 1024 * 1024;
-/** So that one record cannot evict all others. */
+/** Keeps a single record from evicting all others. */
 const RECORD_BYTES_MAX = LARGE_ROWS_BYTES_MAX / 4;
 /** An upper estimate for the objects and the transaction name of one copy. */
 const OVERHEAD_BYTES = 1024;
@@ -20,9 +22,12 @@ interface Copy {
   readonly witness: TransactionRef;
 }
 
-/** The copies for the keys of one statement. */
+/** The cached copies for the keys of one statement. */
 export interface Recalled {
-  /** The last parameters of a statement that omits confirmed records. `undefined` if there is no copy to confirm. */
+  /**
+   * The trailing parameters for a statement that omits records whose cached copy is still valid.
+   * `undefined` if there is no copy to validate.
+   */
   readonly parameters: readonly Buffer[] | undefined;
   /** Parses the rows that the statement has found in the state `found`, and fills in the omitted records. */
   readonly complete: (found: TransactionRef, resultRows: readonly Cells[]) => Map<RecordKey, StoredRow>;
@@ -31,9 +36,10 @@ export interface Recalled {
 }
 
 /**
- * Copies of the large rows that this node has read or written. Every read still asks the database, which omits a record if the row has
- * the copy's sequence and the copy's witness is in its history. The sequence alone would not do, because a database that has lost commits
- * assigns it again. So a copy needs no invalidation, and an outdated one only takes memory.
+ * Cached copies of the large rows that this node has read or written. Every read still queries the database,
+ * which omits a record if the row has the copy's sequence and the copy's witness transaction is in the
+ * database's history. The sequence alone is not enough, because a database that has lost commits reuses
+ * sequences. A copy thus needs no invalidation, and a stale copy only takes memory.
  */
 export class LargeRows {
   /** Least recently used first. */
@@ -101,7 +107,7 @@ function parametersOf(copies: readonly Copy[]): readonly Buffer[] {
   return [
     bigintArray(copies.map(({ row }) => row.sequence)),
     bigintArray(copies.map(({ witness }) => witness.version)),
-    // The first transaction of a store has no name, so the store's id is compared too.
+    // A store's first transaction has no name, so the store's id is compared too.
     textArray(copies.map(({ witness }) => `${witness.id} ${witness.transaction}`)),
   ];
 }
@@ -122,8 +128,8 @@ function confirmed(key: RecordKey, sequence: Sequence, copies: readonly Copy[]):
 }
 
 /**
- * A row that retains nothing else. The original may refer to the row that it has replaced, directly or through a `WeakMap`, and its key
- * and record may be slices of a much larger request.
+ * Copies a row so that it retains no other memory. The original may refer to the row that it has replaced,
+ * directly or through a `WeakMap`, and its key and record may be slices of a much larger request.
  */
 function detached({ key, sequence, record }: StoredRow): StoredRow {
   const own = Buffer.allocUnsafeSlow(record.length);

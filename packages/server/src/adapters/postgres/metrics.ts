@@ -1,6 +1,6 @@
 import type { AdapterMetric } from '../../ports/adapter-metric.ts';
 
-/** Counted since the database was opened. `COUNTERS` says what each counts. */
+/** Counters since the database was opened. `COUNTERS` describes each counter. */
 export type PostgresCounters = ReturnType<typeof newCounters>;
 
 export function newCounters() {
@@ -8,7 +8,7 @@ export function newCounters() {
     transactions: 0,
     retries: 0,
     doubts: 0,
-    // Connections opened for transactions: the first, and one after each that was lost.
+    // Connections opened for transactions: the initial connection, plus one after each lost connection.
     connections: 0,
     readsDisconnected: 0,
     poolWaits: 0,

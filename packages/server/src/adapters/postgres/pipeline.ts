@@ -1,3 +1,5 @@
+// Sends several SQL statements to PostgreSQL in one round trip.
+
 import { type Client, type ClientBase, type Connection, Query } from 'pg';
 import type { Cells } from './rows.ts';
 import type { Statement } from './statement.ts';
@@ -20,29 +22,30 @@ export function bind(statement: Statement, ...values: readonly Parameter[]): Bou
   return { statement, values };
 }
 
-/** Names of the statements that each connection has prepared. `null` if it must prepare none. */
+/** The names of the statements that each connection has prepared. `null` if the connection must not prepare statements. */
 const preparedOn = new WeakMap<Connection, Set<string> | null>();
 
-/** Has this client send each statement anew, because its next one may reach another session. */
+/** Disables prepared statements for this client, because its next statement may reach another server session. */
 export function prepareNothingOn(client: ClientBase): void {
   preparedOn.set((client as Client).connection, null);
 }
 
 /**
- * Sends several statements with a single `Sync` after the last. The server runs them in order, stops at the first that
- * fails, and answers all at once. The driver's own queries send a `Sync` each, ask for column types that are known
- * here, and record a stack trace each. That would cost a seventh of the processor time of a transaction with 32 rows,
- * and a fifth with 4.
- *
- * Between two `Sync` messages no server timeout applies: if the client stops sending there, its locks stay. So long
- * statements must come first, and what follows them must fit into one network packet.
+ * Sends several statements with a single `Sync` after the last. The server runs them in order, stops at the first failure, and
+ * returns all results together. The driver's own queries each send a `Sync`, request column types that are already known here,
+ * and capture a stack trace. That would cost a seventh of the CPU time of a transaction with 32 rows, and a fifth with 4 rows.
+ * Between two `Sync` messages no server timeout applies: if the client stops sending there, its locks stay held. So
+ * long statements must come first, and what follows them must fit into one network packet.
  */
 export class StatementPipeline extends Query {
   readonly #statements: readonly BoundStatement[];
   readonly #results: StatementResult[] = [];
   #prepared: Set<string> | undefined;
   #rows: Cells[] = [];
-  /** The first row that could not be read. The rest is still read, because the next query must not receive it. */
+  /**
+   * The error from the first row that could not be parsed. The remaining rows are still read, because
+   * the next query must not receive them.
+   */
   #fault: unknown;
   /** Set by the caller. */
   callback: ((error: unknown, results?: readonly StatementResult[]) => void) | undefined;

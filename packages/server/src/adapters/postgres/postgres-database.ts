@@ -1,3 +1,5 @@
+// Assembles the PostgreSQL implementation of `SharedDatabase` from its connections, transactions and reads.
+
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { StoreFailedError } from '../../ports/store.ts';
@@ -23,7 +25,7 @@ import { PostgresTransactions } from './transactions.ts';
 export interface PostgresDatabaseOptions extends Omit<OpeningOptions, 'crashSafety' | 'connections'> {
   readonly settings: PostgresSettings;
   readonly clock: Clock;
-  /** The node that opens the database. It keeps nodes of other clusters out. */
+  /** The node that opens the database. Used to lock out nodes of other clusters. */
   readonly databaseUser?: DatabaseUser;
   /** Gets a warning if the primary changes, or the server's settings let a crash destroy committed data. */
   readonly log?: Pick<Log, 'warn'>;
@@ -44,7 +46,7 @@ const SCHEMA = /^[a-z_][a-z0-9_]{0,62}$/;
 
 /**
  * Opens the store in this database, or creates it.
- * @throws StoreOpenError with one line that says what is wrong, and names host, port and database
+ * @throws StoreOpenError with a one-line description of the problem that names host, port and database
  */
 export async function openPostgresDatabase(options: PostgresDatabaseOptions): Promise<PostgresDatabase> {
   const { settings, clock, random, log, databaseUser: user } = options;
@@ -127,7 +129,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     readState: (seen) =>
       whileOpen(() => {
         connections.timelines.see(seen);
-        // The store polls its state while it is in use, so these need no timer that would keep an idle database awake.
+        // The store polls its state while it is in use, so these checks need no timer, which would keep an idle database awake.
         void inspection.runIfDue();
         void presence?.renewIfDue();
         connections.checkForPromotionIfDue();

@@ -1,5 +1,6 @@
-// Nodes of different clusters cannot connect to each other, so each running node keeps a row in its database. An advisory lock would not
-// work behind a pooler, and would end when an idle node disconnects. The rows are in `notes`, where earlier releases ignore them.
+// Detects two clusters sharing one database. Nodes of different clusters cannot connect to each other, so each running node
+// keeps a presence row in its database. An advisory lock would not work behind a pooler, and would be released when an idle
+// node disconnects. The rows are in the table "notes", where earlier releases ignore them.
 
 import type { Clock } from '../../ports/clock.ts';
 import { StoreOpenError } from '../../ports/store.ts';
@@ -16,7 +17,7 @@ const CHECK_MS = 1_000;
 const RESTORE_MS = 4 * CHECK_MS;
 const AFTER_FAILURE_MS = 10_000;
 const RENEW_MS = 600_000;
-/** An idle node renews its row only when it wakes. The rest allows for clock skew. */
+/** How long a row stays valid. An idle node renews its row only when it wakes. The extra margin allows for clock skew. */
 const VALID_MS = IDLE_MS_MAX + 3 * RENEW_MS;
 const ALL_ROWS = "tag LIKE 'node:%'";
 /** A lost row is restored anyway, and waiting for a stopped standby would block a read connection. */
@@ -27,14 +28,14 @@ export interface DatabaseUser {
   readonly node: string;
   /** Identifies the node's configuration, apart from the cluster name. */
   readonly fingerprint: string;
-  /** Those of all nodes of this store in its cluster file. */
+  /** The fingerprints of all nodes of this store in the node's cluster file. */
   readonly clusterFingerprints: readonly string[];
-  /** Whether a store with these notes has recorded the node's cluster name. No other cluster can then keep it out. */
+  /** Whether a store with these metadata entries has recorded the node's cluster name. If so, no other cluster can lock the node out. */
   owns(metadataEntries: ReadonlyMap<string, string>): boolean;
 }
 
 interface Entry extends Pick<DatabaseUser, 'cluster' | 'node' | 'fingerprint'> {
-  /** Differs in a copy of the database. */
+  /** Identifies the database. The value differs in a copy of the database. */
   readonly database: string;
   readonly atMs: number;
 }
@@ -72,7 +73,8 @@ export class Presence {
   }
 
   /**
-   * Rows also remain after a crash, and in copies of the database. Those that may be such leftovers are deleted, to see if they return.
+   * Checks that no other cluster uses this database. Rows also remain after a crash, and in copies of the
+   * database. Possible leftovers are deleted, to see whether a running node restores them.
    * @throws StoreOpenError IN_USE if a node of another cluster runs on this database
    */
   async rejectOtherClusters(): Promise<void> {

@@ -24,11 +24,11 @@ import type { Statements } from './statements.ts';
 
 const NO_STATE =
   'the table "turns" of its database is empty: restore it, or restart all nodes of this store, which then keep its records and bootstrap';
-/** Upper limits of a page: the server measures every row of it, and this process briefly holds its bytes twice. */
+/** Upper limits of a page: the server measures every row in the page, and this process briefly holds its bytes twice. */
 const PAGE_ROWS_MAX = 16_384;
 const PAGE_BYTES_MAX = 32 * 1024 * 1024;
 
-/** The first cells of each row of a view. */
+/** The leading cells of each row that a `view` statement returns. */
 type ViewCells = [id: StoreId, version: number, transaction: string, seenTransaction: string | null];
 
 export interface ReadsOptions {
@@ -39,9 +39,7 @@ export interface ReadsOptions {
   readonly counters: PostgresCounters;
 }
 
-/**
- * Reads committed data through a connection pool. Each read is one statement, so it sees one state and can be repeated.
- */
+/** Reads committed data through a connection pool. Each read is one statement, so it sees one consistent state and can be retried. */
 export class PostgresReads {
   readonly #options: ReadsOptions;
   #hasState = true;
@@ -55,7 +53,7 @@ export class PostgresReads {
     return this.#confirmingLoss(seen, () => this.#get(keys, seen));
   }
 
-  /** For operators, while the database responds but its `turns` table is empty. */
+  /** A message for operators, set while the database responds but its "turns" table is empty. */
   get problem(): string | undefined {
     return this.#hasState ? undefined : NO_STATE;
   }
@@ -70,7 +68,8 @@ export class PostgresReads {
   ): Promise<Found> {
     const found = await read();
     if (found.hasSeen) return found;
-    // Repeated even if another read has replaced the connections, because this response may have arrived just before.
+    // The read is retried even if another read has already replaced the connections, because this response
+    // may have arrived just before that.
     this.#options.connections.confirmsLossOf(seen);
     return read();
   }
@@ -145,7 +144,7 @@ export async function rowsOf(
   ...statements: readonly BoundStatement[]
 ): Promise<readonly Cells[]> {
   const results = await new Promise<readonly StatementResult[]>((resolve, reject) => {
-    // The statements of a pipeline are one transaction, so the settings hold for the read.
+    // The statements of a pipeline form one transaction, so the local settings apply to the read.
     const pipeline = local ? new StatementPipeline(local, ...statements) : new StatementPipeline(...statements);
     pipeline.callback = (error, all) => (error ? reject(error as Error) : resolve(all ?? []));
     client.query(pipeline);
@@ -154,7 +153,7 @@ export async function rowsOf(
   return (results.at(-1) as StatementResult).rows;
 }
 
-/** Maximum of rows, maximum of bytes, and one row more, which shows whether there are further rows. */
+/** The parameters of a page query: the row limit, the byte limit, and the row limit plus one, which reveals whether more rows follow. */
 export function pageValues({ rowsMax, bytesMax }: PageLimits): [number, number, number] {
   const rows = Math.max(1, Math.floor(Math.min(rowsMax, PAGE_ROWS_MAX)));
   return [rows, Math.floor(Math.min(bytesMax, PAGE_BYTES_MAX)), rows + 1];

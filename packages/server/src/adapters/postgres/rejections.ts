@@ -8,9 +8,9 @@ import { hasTransaction } from './store-content.ts';
 import type { Timelines } from './timelines.ts';
 
 export interface Rejection {
-  /** For errors, after the server's address. */
+  /** The text for error messages, where it follows the server's address. */
   readonly reason: string;
-  /** For `meridian status`, with the remedy. */
+  /** The text for `meridian status`, including the remedy. */
   readonly problem?: string | undefined;
 }
 
@@ -23,7 +23,7 @@ export async function commitsAlone(client: ClientBase): Promise<boolean> {
   return (await client.query(NEEDS_STANDBY).catch(ignoreUnsupported))?.rows.length === 0;
 }
 
-/** For `meridian status`. Hosts are numbered from 1, in the order of the URL. */
+/** A message for `meridian status`. Hosts are numbered from 1, in the order of the URL. */
 export function promotedWithoutWrites(host: number, inUse: number): string {
   return `host ${host} of its database URL was promoted, but lacks writes of host ${inUse}, which is in use: before restarting any node, rebuild host ${host} as a standby or stop it and remove it from the URL; to fail over and discard those writes, stop host ${inUse}`;
 }
@@ -40,8 +40,9 @@ export function formerPrimary(server: ServerIdentity, newest: Timeline | undefin
 }
 
 /**
- * A promoted server that lacks writes is normally followed, as after a failover to a lagging standby. But if it cannot commit, that would
- * only cause stale reads. And if the nodes have abandoned it, the writes since then are the valid ones.
+ * Checks whether a promoted server must be rejected. A promoted server that lacks writes is normally followed, as
+ * after a failover to a lagging standby. But if it cannot commit, following it would only cause stale reads. And if
+ * the nodes have abandoned it, the writes made since then are the valid history.
  */
 export async function mistakenPromotion(
   client: ClientBase,

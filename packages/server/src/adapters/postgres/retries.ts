@@ -9,11 +9,11 @@ const TEMPORARY: ReadonlySet<FailureKind> = new Set(['undone', 'lost']);
 export interface RetriesOptions {
   readonly clock: Clock;
   readonly random: Random;
-  /** No new attempt begins after this time. */
+  /** No new attempt starts after this time. */
   readonly withinMs: number;
 }
 
-/** Repeats attempts that failed for a temporary reason, with growing pauses. */
+/** Retries operations after transient failures, with exponential backoff. */
 export class Retries {
   readonly #options: RetriesOptions;
   readonly #pauses = new Set<() => void>();
@@ -23,7 +23,7 @@ export class Retries {
     this.#options = options;
   }
 
-  /** Rejects with the first permanent failure, or with the last one before the time was over. */
+  /** Rejects with the first permanent failure, or with the last failure before the deadline. */
   async run<Result>(attempt: () => Promise<Result>, onRetry: () => void = () => undefined): Promise<Result> {
     const { clock, random, withinMs } = this.#options;
     const deadlineMs = clock.monotonicMs() + withinMs;
@@ -40,7 +40,7 @@ export class Retries {
     }
   }
 
-  /** Attempts in progress are not repeated. */
+  /** Stops retrying. Attempts in progress are not retried. */
   stop(): void {
     this.#isStopped = true;
     for (const wake of this.#pauses) wake();

@@ -1,10 +1,12 @@
+// Converts between PostgreSQL's result cells and stored rows.
+
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import type { StoredRow } from '../../ports/store.ts';
 
-/** The cells of a row, converted as its statement says. */
+/** The cells of a row, converted by its statement's column functions. */
 export type Cells = readonly unknown[];
 
-/** The indexes of some engines refuse longer keys. LMDB has the same limit. */
+/** The indexes of some engines reject longer keys. LMDB has the same limit. */
 export const POSTGRES_KEY_BYTES_MAX = 1978;
 
 export function keyBytes(key: RecordKey): Buffer {
@@ -18,8 +20,8 @@ export function rowOf(cells: Cells): StoredRow {
 }
 
 /**
- * Results come as text, because the driver's binary mode reads bytes as UTF-8. PostgreSQL writes bytes in hexadecimal,
- * which Node decodes at about 500 MB/s.
+ * Decodes a `bytea` cell. Results arrive as text, because the driver's binary mode reads bytes as UTF-8.
+ * PostgreSQL writes bytes in hexadecimal, which Node decodes at about 500 MB/s.
  */
 export function bytesOf(text: string): Uint8Array {
   if (!text.startsWith('\\x')) throw new TypeError('the database did not send bytes in hexadecimal');

@@ -18,7 +18,10 @@ const TIMELINE_DIGITS = 8;
 /** How some engines report a function that they do not support. */
 const UNSUPPORTED: ReadonlySet<string | undefined> = new Set(['0A000', 'XX000']);
 
-/** Returns `undefined` if the engine has no timelines, or hides them. @throws PostgresFailure */
+/**
+ * Returns `undefined` if the engine has no timelines, or hides them.
+ * @throws PostgresFailure
+ */
 export async function identityOf(client: ClientBase): Promise<ServerIdentity | undefined> {
   try {
     const { rows } = await client.query<[string, string, string, string]>({ text: IDENTITY, rowMode: 'array' });

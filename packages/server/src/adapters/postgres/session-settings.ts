@@ -1,5 +1,6 @@
-// A connection of its own gets Meridian's settings once. A pooler may lend each transaction another session, which other programs use too.
-// There the settings hold only within each transaction, and no statement stays prepared.
+// Applies Meridian's session settings. A direct connection gets them once. A pooler may give each
+// transaction a different session, which other programs use too. Behind a pooler, the settings
+// therefore apply only within each transaction, and no statement stays prepared.
 
 import type { ClientBase, QueryResult } from 'pg';
 import { failureOf, PostgresFailure, standbyFailure } from './failures.ts';
@@ -15,8 +16,8 @@ const IS_STANDBY = 'pg_catalog.pg_is_in_recovery()';
 const LZ4: Setting = ['default_toast_compression', 'lz4'];
 
 /**
- * Applies the settings that every session needs. Behind a pooler it changes nothing, and returns the statement that has to apply them in
- * each transaction. An engine that does not know a setting is used without it (docs/operations/postgres.md).
+ * Applies the settings that every session needs. Behind a pooler it changes nothing, and returns the statement that must apply
+ * them in each transaction. An engine that does not support a setting is used without it (docs/operations/postgres.md).
  * @throws PostgresFailure if the connection is lost, or the server is a standby
  */
 export async function setUpSession(
@@ -26,7 +27,8 @@ export async function setUpSession(
   const isPooled = settings.isPooled || (await isBehindPooler(client, settings));
   const wanted = sessionSettings(settings);
   const ask = (text: string) => client.query({ text, rowMode: 'array' }).then(({ rows }) => rows, ignoreUnsupported);
-  // Outside a transaction, a local setting ends at once. So behind a pooler this only tests whether the engine has it.
+  // Outside a transaction, a local setting expires immediately. So behind a pooler this only tests
+  // whether the engine supports the setting.
   const [recovery, lz4, ...results] = await Promise.all([
     ask(`SELECT ${IS_STANDBY}`),
     ask(lz4IfAvailable(isPooled)),
@@ -43,7 +45,10 @@ export async function setUpSession(
   });
 }
 
-/** Checks the answer to the statement of `setUpSession`, because a pooler can change its server at any time. @throws PostgresFailure */
+/**
+ * Throws if the result of the statement from `setUpSession` shows a standby, because a pooler can switch servers at any time.
+ * @throws PostgresFailure
+ */
 export function rejectStandby({ rows }: Pick<StatementResult, 'rows'>): void {
   if (rows[0]?.[0] === 't' || rows[0]?.[0] === true) throw standbyFailure();
 }
@@ -54,13 +59,16 @@ export async function ensurePrimary(client: ClientBase): Promise<void> {
   if (result) rejectStandby(result);
 }
 
-/** The test of libpq's `target_session_attrs=read-write`. @throws PostgresFailure */
+/**
+ * The same check as libpq's `target_session_attrs=read-write`.
+ * @throws PostgresFailure
+ */
 export async function rejectReadOnly(client: ClientBase): Promise<void> {
   const { rows } = await client.query({ text: 'SHOW transaction_read_only', rowMode: 'array' });
   if (rows[0]?.[0] === 'on') throw new PostgresFailure('lost', 'the server is read-only');
 }
 
-/** A pooler makes up the process id that a connection is told when it opens, because its sessions change. */
+/** A pooler sends a fake process id when a connection opens, because the connection's server session changes. */
 async function isBehindPooler(client: ClientBase, { statementTimeoutMs }: PostgresSettings): Promise<boolean> {
   // The timeout of the database role may be too short even for this.
   const text = `SET LOCAL statement_timeout = ${statementTimeoutMs}; SELECT pg_catalog.pg_backend_pid() AS pid`;
@@ -68,7 +76,10 @@ async function isBehindPooler(client: ClientBase, { statementTimeoutMs }: Postgr
   return Number(results?.[1]?.rows[0]?.pid) !== (client as ClientBase & { processID?: number }).processID;
 }
 
-/** Returns a row if it has applied `LZ4`. An operator's choice is kept, because a standby may be built without lz4, and could not read it. */
+/**
+ * Builds a query that returns a row if it has applied `LZ4`. An operator's explicit setting is kept,
+ * because a standby may be built without lz4, and could not read the data.
+ */
 function lz4IfAvailable(isLocal: boolean): string {
   const [name, value] = LZ4;
   return `SELECT pg_catalog.set_config(name, '${value}', ${isLocal}) FROM pg_catalog.pg_settings
@@ -85,21 +96,24 @@ function sessionSettings({ statementTimeoutMs }: PostgresSettings): readonly Set
     ['lock_timeout', LOCK_TIMEOUT_MS],
     ['idle_in_transaction_session_timeout', IDLE_IN_TRANSACTION_MS],
     ['tcp_user_timeout', UNSENT_BYTES_MS],
-    // A role may have these timeouts against forgotten sessions and transactions. This program ends its own.
+    // A role may have these timeouts to end forgotten sessions and transactions. Meridian ends its own.
     ['idle_session_timeout', 0],
     ['transaction_timeout', 0],
     // All statements name their schema, so nobody can replace the engine's functions with their own.
     ['search_path', 'pg_catalog'],
     ['bytea_output', 'hex'],
-    // Every statement here can use an index. Without these settings, a plan made while the tables were small would scan
-    // whole tables until they are next analysed, and a bitmap scan would read a whole range before its first row.
+    // Every statement here can use an index. Without these settings, a plan made while the tables were small would scan whole
+    // tables until they are next analysed, and a bitmap scan would read a whole range before returning its first row.
     ['enable_seqscan', 'off'],
     ['enable_bitmapscan', 'off'],
     ['jit', 'off'],
   ];
 }
 
-/** Ignores the error of an engine that does not know the statement. @throws PostgresFailure for every other error */
+/**
+ * Ignores the error from an engine that does not support the statement.
+ * @throws PostgresFailure for every other error
+ */
 export function ignoreUnsupported(error: unknown): undefined {
   const failure = failureOf(error);
   if (failure.kind !== 'refused' && failure.code !== FEATURE_NOT_SUPPORTED) throw failure;

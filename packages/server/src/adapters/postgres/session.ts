@@ -10,7 +10,7 @@ import { BEGIN, COMMIT, SAFEGUARDS, STORES_ELSEWHERE } from './statements.ts';
 /** SQLSTATE of a general warning. */
 const GENERAL_WARNING = '01000';
 
-/** A connection that sends statements without waiting for earlier answers. */
+/** A connection that pipelines statements, without waiting for earlier responses. */
 export class Session {
   readonly #client: Client;
   readonly #connections: Connections;
@@ -40,7 +40,7 @@ export class Session {
     const session = new Session(client, connections);
     try {
       const [safeguards, elsewhere] = await Promise.all([
-        // Outside a transaction these statements change nothing, so this only tests whether the engine has them.
+        // Outside a transaction these statements change nothing, so this only tests whether the engine supports them.
         session.#runIfSupported(SAFEGUARDS),
         session.#runIfSupported(STORES_ELSEWHERE),
         ensureReadCommitted(client),
@@ -64,12 +64,12 @@ export class Session {
     return this.#begin;
   }
 
-  /** The answer to `SAFEGUARDS` when the session was opened. `undefined` if the engine lacks what it asks for. */
+  /** The result of `SAFEGUARDS` when the session was opened. `undefined` if the engine does not support that statement. */
   get safeguards(): StatementResult | undefined {
     return this.#safeguards;
   }
 
-  /** Whether a crash of the server's machine cannot damage what is committed, whatever its settings. */
+  /** Whether a crash of the server's machine cannot corrupt committed data, regardless of the server's settings. */
   get storesElsewhere(): boolean {
     return this.#storesElsewhere;
   }
@@ -79,7 +79,7 @@ export class Session {
   }
 
   /**
-   * Runs all statements, or those before the first that fails. Long statements must come first: see `StatementPipeline`.
+   * Runs the statements in order, and stops at the first failure. Long statements must come first: see `StatementPipeline`.
    * @throws PostgresFailure
    */
   run(...statements: readonly BoundStatement[]): Promise<readonly StatementResult[]> {
@@ -100,8 +100,7 @@ export class Session {
   }
 
   /**
-   * Commits. `warned` means that the server has committed, but somebody cancelled its wait for the standbys that must
-   * have the commit too.
+   * Commits. `warned` means that the server has committed, but its wait for the synchronous standbys was cancelled.
    * @throws PostgresFailure
    */
   async commit(): Promise<'committed' | 'undone' | 'warned'> {
@@ -111,7 +110,7 @@ export class Session {
     return this.#isWarned ? 'warned' : 'committed';
   }
 
-  /** Sends everything that `send` asks for in one write to the socket. */
+  /** Sends all statements that `send` issues in one socket write. */
   together<Sent>(send: () => Sent): Sent {
     const { stream } = this.#client.connection;
     stream.cork();
@@ -122,13 +121,13 @@ export class Session {
     }
   }
 
-  /** Closes the connection at once. Pending statements fail. */
+  /** Closes the connection immediately. Pending statements fail. */
   drop(): void {
     this.#isLost = true;
     this.#connections.drop(this.#client);
   }
 
-  /** Closes the connection properly, or drops it if the server does not answer in time. */
+  /** Closes the connection gracefully, or drops it if the server does not respond in time. */
   end(): void {
     if (!this.#isLost) this.#connections.end(this.#client);
     this.#isLost = true;

@@ -1,3 +1,5 @@
+// Connection settings and timeouts for PostgreSQL stores.
+
 import type { TlsFiles } from '../system/tls-files.ts';
 
 /** How connections are encrypted, in the terms of libpq. */
@@ -24,11 +26,11 @@ export interface PostgresSettings extends Address {
   readonly tls: PostgresTls;
   /** Whether the login is tied to the server's certificate. Needs TLS. */
   readonly channelBinding?: 'prefer' | 'require' | undefined;
-  /** Sent to the server with the login. Some hosts choose the cluster by it. */
+  /** Sent to the server at login. Some hosting providers use it to select the cluster. */
   readonly options?: string | undefined;
   readonly applicationName?: string | undefined;
   readonly connectTimeoutMs?: number | undefined;
-  /** True if the host is known to be a pooler. Otherwise each connection finds that out. */
+  /** True if the host is known to be a pooler. Otherwise each connection detects whether it is. */
   readonly isPooled?: boolean | undefined;
   /** The PostgreSQL schema of the tables. */
   readonly schema: string;
@@ -37,7 +39,7 @@ export interface PostgresSettings extends Address {
   readonly statementTimeoutMs: number;
 }
 
-/** The database for messages: without user and password. */
+/** Describes the database for messages, without user and password. */
 export function placeOf(settings: PostgresSettings): string {
   return `${addressesOf(settings).map(addressText).join()}/${settings.database}`;
 }
@@ -51,9 +53,9 @@ export function addressText({ host, port }: Address): string {
 }
 
 /**
- * If a node freezes during a transaction (SIGSTOP, a machine that hangs), the server ends its session after this time,
- * so that other nodes can write. Far longer than a transaction takes, and what an application still accepts for a write. A node that was
- * only paused repeats its transaction.
+ * If a node freezes during a transaction (SIGSTOP, a hung machine), the server ends its session after this time,
+ * so that other nodes can write. This is far longer than a transaction takes, yet still an acceptable write
+ * latency for an application. A node that was only paused retries its transaction.
  */
 export const IDLE_IN_TRANSACTION_MS = 2_000;
 /** How long a transaction waits for the store's lock: longer than a frozen node can hold it. */
@@ -61,7 +63,10 @@ export const LOCK_TIMEOUT_MS = 4_000;
 /** Also ends a session whose client stops reading: the server does not check its other timeouts while it sends. */
 export const UNSENT_BYTES_MS = 4_000;
 export const CONNECT_TIMEOUT_MS = 3_000;
-/** A distributed engine needs seconds to create even an empty table or index, because all its servers must learn of it. */
+/**
+ * The timeout for DDL statements. A distributed engine needs seconds to create even an empty table or
+ * index, because the change must reach all its servers.
+ */
 export const DEFINITION_TIMEOUT_MS = 120_000;
 /** How much longer than the server's own statement timeout a client waits before it drops the connection. */
 export const RESPONSE_GRACE_MS = 1_000;
@@ -69,14 +74,14 @@ export const RESPONSE_GRACE_MS = 1_000;
 export const CLOSE_TIMEOUT_MS = 2_000;
 export const KEEP_ALIVE_MS = 10_000;
 export const POOL_IDLE_MS = 60_000;
-/** No new attempt of a transaction or a read begins after this time. */
+/** No new attempt of a transaction or a read starts after this time. */
 export const RETRY_MS = 5_000;
 export const OPEN_MS = 10_000;
-/** Pauses between attempts: the first, and the longest. */
+/** The initial and the maximum backoff between attempts. */
 export const PAUSE_MS_MIN = 10;
 export const PAUSE_MS_MAX = 500;
 /**
- * How many transactions the database remembers, to look up one whose answer was lost. At 2,000 transactions a second
- * this is 10 seconds: twice as long as a lookup is tried.
+ * How many transactions the database retains, to look up the outcome of a commit whose response was lost. At
+ * 2,000 transactions per second this is 10 seconds: twice as long as a lookup is retried.
  */
 export const TRANSACTIONS_KEPT = 20_000;

@@ -1,3 +1,5 @@
+// Parses and encodes a PostgreSQL store's state: its id, sequence, replication positions and metadata entries.
+
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { TransactionRef } from '../../ports/store.ts';
@@ -5,9 +7,9 @@ import type { FoundState } from '../shared-store/shared-database.ts';
 import { PostgresFailure } from './failures.ts';
 import type { StatementResult } from './pipeline.ts';
 
-/** Notes that were read before. */
+/** The metadata entries from an earlier read. */
 export interface KnownMetadata {
-  /** A random name that changes with the notes. A number could occur again in a database restored from a backup. */
+  /** A random tag that changes with the metadata entries. A counter could repeat in a database that was restored from a backup. */
   readonly tag: string;
   readonly notes: ReadonlyMap<string, string>;
 }
@@ -23,15 +25,15 @@ const NO_METADATA: ReadonlyMap<string, string> = new Map();
 type StateCells = [StoreId, Sequence, number, string, string | null, string, string, string | null];
 
 /**
- * Parses the row of the latest transaction, which holds the store's state. Every transaction reads it, so positions are
- * parsed only if they changed, and notes are sent only if they changed: a note may be a whole layout.
+ * Parses the row of the latest transaction, which holds the store's state. Every transaction reads this row, so positions are
+ * parsed only if they changed, and metadata entries are sent only if they changed: one entry may hold a whole layout.
  */
 export class StateRow {
   #known: KnownMetadata = { tag: '', notes: NO_METADATA };
   #positionsText = '';
   #positions: ReadonlyMap<StoreId, StreamPosition> = new Map();
 
-  /** Pass its tag to the statement that reads the row, and pass it to `parse` with the answer. */
+  /** The cached metadata entries. Pass their tag to the statement that reads the row, and pass this object to `parse` with the result. */
   get known(): KnownMetadata {
     return this.#known;
   }
@@ -41,7 +43,7 @@ export class StateRow {
     const cells = rows[0] as StateCells | undefined;
     if (cells === undefined) throw new PostgresFailure('refused', NO_STORE);
     const [id, sequence, version, transaction, seenTransaction, positionsText, metadataTag, metadataText] = cells;
-    // The tag of a store that never had notes has no row.
+    // If a store never had metadata entries, its tag has no row.
     const notes =
       metadataText === null
         ? metadataTag === known.tag

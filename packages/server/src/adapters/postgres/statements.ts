@@ -1,22 +1,22 @@
+// The SQL statements that read and write a store in PostgreSQL.
+
 import { deadStatementsFor } from './dead-statements.ts';
 import { asText, bytesOf } from './rows.ts';
 import { named, type Statement } from './statement.ts';
 
 /**
- * The isolation level is set here because the operator may have changed the default. The rows must be read as they are
- * once the lock is held, not as they were when the transaction began. See `ensureReadCommitted` for engines that
- * give another level instead.
+ * The isolation level is set here because the operator may have changed the default. The rows must be read as they are once the
+ * lock is held, not as they were when the transaction began. See `ensureReadCommitted` for engines that substitute another level.
  */
 export const BEGIN: Statement = { name: 'begin', text: 'BEGIN ISOLATION LEVEL READ COMMITTED' };
 /**
- * Follows `BEGIN` in every write transaction, because both settings can change during a session, and a connection
- * pooler may have lent the session to another client:
- * - `synchronous_commit`: with `off`, a crash would lose acknowledged writes. Other values choose which standbys must
- *   have a commit. They are left as they are, because with all of them the server waits for its own disk.
+ * Follows `BEGIN` in every write transaction, because both settings can change during a session, and a
+ * connection pooler may have given the session to another client:
+ * - `synchronous_commit`: with `off`, a crash would lose acknowledged writes. Other values choose which standbys must have
+ * a commit. They are left unchanged, because with all of them the server waits for its own disk.
  * - `client_min_messages`: a cancelled wait for standbys is reported only as a warning.
- *
- * It also returns whether the server itself protects its commits from a crash and from damage. No session can change that. The last
- * cell says whether Citus is loaded.
+ * The statement also returns whether the server itself protects its commits from crashes and
+ * corruption. No session can change that. The last cell says whether Citus is loaded.
  */
 export const SAFEGUARDS: Statement = {
   name: 'safeguards',
@@ -27,8 +27,8 @@ export const SAFEGUARDS: Statement = {
     current_setting('citus.version', true)`,
 };
 /**
- * Finds a row on Neon and Amazon Aurora. They keep committed changes outside the server, which therefore runs with \`fsync\` or
- * \`full_page_writes\` off.
+ * Returns a row on Neon and Amazon Aurora. They store committed changes outside the server, which
+ * therefore runs with `fsync` or `full_page_writes` off.
  */
 export const STORES_ELSEWHERE: Statement = {
   name: 'stores_elsewhere',
@@ -79,7 +79,7 @@ export function statementsFor(schema: string) {
       'make_store',
       `INSERT INTO "${schema}".store (one, name) VALUES (1, $1) ON CONFLICT (one) DO NOTHING`,
     ),
-    // Records exist already if only this table has lost its rows. Their sequences are unique, and must not be used again.
+    // Records already exist if only this table has lost its rows. Their sequences are unique, and must not be reused.
     createTransaction: named(
       'make_turn',
       `INSERT INTO "${schema}".turns (version, writer, id, sequence, positions, notes_tag)
@@ -98,7 +98,7 @@ function rowsStatement(name: string, schema: string, record: string): Statement 
   return named(name, text, [bytesOf, Number, bytesOf]);
 }
 
-/** Rows, and the state that they belong to. Without rows, only the state. */
+/** Selects rows together with the state that they belong to. If no row matches, it returns only the state. */
 function viewStatement(name: string, schema: string, record: string): Statement {
   return named(
     name,
@@ -111,8 +111,9 @@ function viewStatement(name: string, schema: string, record: string): Statement 
 }
 
 /**
- * A row's record, or NULL if the node's copy is current (see `LargeRows`). The server then does not even read the record. The three
- * parameters from number `first` on list the sequences of the copies, and the versions and names of their witnesses.
+ * Selects a row's record, or NULL if the node's cached copy is current (see `LargeRows`). The server then
+ * does not even read the record. The three parameters starting at number `first` list the sequences of the
+ * copies, and the versions and names of their witness transactions.
  */
 function recordUnlessKept(schema: string, first: number): string {
   return `CASE WHEN records.sequence = ANY(ARRAY(
@@ -123,8 +124,8 @@ function recordUnlessKept(schema: string, first: number): string {
 }
 
 /**
- * Returns each row with the number of rows found, up to the limit and one more. The page also ends after a number of
- * bytes, which PostgreSQL knows without reading the long values.
+ * Returns each row with the number of rows found, up to the limit plus one. The page also ends after a
+ * number of bytes, which PostgreSQL can compute without reading the long values.
  */
 function pageText(rows: string, order: string): string {
   return `SELECT key, sequence, record, found FROM (
@@ -135,13 +136,13 @@ function pageText(rows: string, order: string): string {
     ) AS measured WHERE place = 1 OR (place <= $2 AND bytes_before < $3)`;
 }
 
-/** $1: from; $2: maximum of rows; $3: maximum of bytes; $4: $2 + 1; $5: to */
+/** $1: from; $2: row limit; $3: byte limit; $4: $2 + 1; $5: to */
 function scanText(schema: string, order: 'key' | 'key DESC'): string {
   const rows = `SELECT key, sequence, record FROM "${schema}".records WHERE key >= $1 AND key < $5 ORDER BY ${order} LIMIT $4`;
   return `${pageText(rows, order)} ORDER BY ${order}`;
 }
 
-/** $1: after; $2, $3 and $4: as above. One statement is one view, so the store's sequence matches the rows. */
+/** $1: after; $2, $3 and $4: as above. A single statement sees one snapshot, so the store's sequence matches the rows. */
 function changesText(schema: string): string {
   const rows = `SELECT key, sequence, record FROM "${schema}".records WHERE sequence > $1 ORDER BY sequence LIMIT $4`;
   return `SELECT head.sequence, page.key, page.sequence, page.record, page.found

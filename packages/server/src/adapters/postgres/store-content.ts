@@ -1,9 +1,9 @@
-// What a server holds of the store, checked before a connection to it is used.
+// Checks which of the store's data a server holds, before a connection to that server is used.
 
 import type { ClientBase } from 'pg';
 import type { TransactionRef } from '../../ports/store.ts';
 
-/** In order of preference. A node whose start was rejected leaves an `empty` store behind. */
+/** In ascending order of preference. A node whose startup was rejected leaves an `empty` store behind. */
 export const CONTENT = { none: 0, empty: 1, data: 2 } as const;
 export type Content = (typeof CONTENT)[keyof typeof CONTENT];
 
@@ -16,12 +16,12 @@ export async function contentOf(client: ClientBase, schema: string): Promise<Con
   return Number(rows[0].sequence) > 0 ? CONTENT.data : CONTENT.empty;
 }
 
-/** A transaction that is too old to be remembered counts as present. */
+/** A transaction that is too old to be retained counts as present. */
 export async function hasTransaction(client: ClientBase, schema: string, ref: TransactionRef): Promise<boolean> {
   return (await findTransaction(client, schema, ref)) !== 'absent';
 }
 
-/** `unknown` if the server remembers only later versions, which may belong to another history. */
+/** `unknown` if the server retains only later versions, which may belong to another history. */
 export type TransactionPresence = 'present' | 'unknown' | 'absent';
 
 export async function findTransaction(
@@ -40,7 +40,7 @@ export async function findTransaction(
   return Number(version) > ref.version ? 'unknown' : 'absent';
 }
 
-/** Asked first, because the server would log each query of a missing table as an error. */
+/** Checked first, because the server would log each query of a missing table as an error. */
 async function hasTables(client: ClientBase, schema: string): Promise<boolean> {
   const { rows } = await client.query(
     `SELECT 1 FROM information_schema.tables WHERE table_schema = '${schema}' AND table_name = 'turns'`,

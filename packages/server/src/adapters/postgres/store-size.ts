@@ -1,3 +1,5 @@
+// Measures the record count and disk usage of a PostgreSQL store.
+
 import type { StoreMetrics } from '../../ports/store.ts';
 import { askWorker } from './citus.ts';
 import type { PostgresReads } from './reads.ts';
@@ -8,16 +10,14 @@ const COUNTED_MAX = 10_000;
 
 // `%L` stands for the name of the table.
 const SIZE = named('size', 'SELECT pg_total_relation_size(%L::regclass)');
-/** Rows per page when the table was last analysed, times its present size. PostgreSQL's planner estimates the same way. */
+/** Rows per page when the table was last analysed, times its current size. PostgreSQL's planner estimates the same way. */
 const ESTIMATE = named(
   'estimate',
   `SELECT round(reltuples::numeric / relpages * (pg_relation_size(oid) / current_setting('block_size')::int))::bigint
     FROM pg_class WHERE oid = %L::regclass AND relpages > 0 AND reltuples > 0`,
 );
 
-/**
- * `bytesUsed` is 0 on an engine that cannot tell. `bytesFree` is unknown: a server does not tell how much room its disks have.
- */
+/** `bytesUsed` is 0 on an engine that cannot report it. `bytesFree` is unknown, because a server does not report its free disk space. */
 export async function measureStore(reads: PostgresReads, schema: string, isOnWorker: boolean): Promise<StoreMetrics> {
   const table = `"${schema}".records`;
   const ask = async (name: string, text: string) => (await reads.run({ name, text }))[0]?.[0];

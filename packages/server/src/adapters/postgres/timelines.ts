@@ -5,11 +5,14 @@ import { isNewer, isSameTimeline, type ServerIdentity } from './server-identity.
 /** How long a promoted server must be unreachable before it is abandoned. Until then, it may just be restarting. */
 export const GONE_MS = 10_000;
 
-/** Tracks the newest timeline of a database, and whether this process could return from it without losing a transaction. */
+/**
+ * Tracks a database's newest PostgreSQL timeline (each promotion starts a new timeline), and whether
+ * this process could return to the previous timeline without losing a transaction.
+ */
 export class Timelines {
   newest: Timeline | undefined;
   unused: UnusedTimeline | undefined;
-  /** The latest transaction that this process knows of. */
+  /** The latest transaction known to this process. */
   latest: TransactionRef | undefined;
   /** The last transaction that a server was found to lack. */
   missed: TransactionRef | undefined;
@@ -18,7 +21,7 @@ export class Timelines {
   #previous: Timeline | undefined;
   #connectedAtMs: number | undefined;
   #learnedAtMs = 0;
-  /** Since when the previous primary has been the only one to respond. */
+  /** The time since which only the previous primary has responded. */
   #goneSinceMs: number | undefined;
   #returned: { readonly to: Timeline; readonly atVersion: number; firstCommit?: TransactionRef } | undefined;
 
@@ -35,7 +38,7 @@ export class Timelines {
   }
 
   follow(timeline: Timeline): void {
-    // The first sighting stays, because it is nearest to the promotion.
+    // The first observation of a timeline is kept, because it is closest in time to the promotion.
     if (isSameTimeline(timeline, this.newest)) return;
     this.#previous = this.newest;
     this.newest = timeline;
@@ -54,7 +57,7 @@ export class Timelines {
     if (this.#goneSinceMs !== undefined) this.unused = this.#goneSinceMs = undefined;
   }
 
-  /** A former primary has responded while this process needed a connection. `isComplete` says whether it has `latest`. */
+  /** A former primary has responded while this process needed a connection. `isComplete` says whether that server has `latest`. */
   onFormerPrimary(server: ServerIdentity, isComplete: boolean): void {
     if (!this.newest || !isSameTimeline(server, this.#previous)) return;
     const nowMs = this.#clock.monotonicMs();
@@ -70,14 +73,14 @@ export class Timelines {
   }
 
   /**
-   * The transaction that this server must have, if it may be one that was abandoned. Its timeline's number does not tell, because without
-   * a WAL archive the next promotion uses that number again.
+   * The transaction that this server must have, if it may be an abandoned server. The timeline number cannot
+   * identify such a server, because without a WAL archive the next promotion reuses that number.
    */
   requiredOf(server: ServerIdentity | undefined): TransactionRef | undefined {
     return isNewer(server, this.#returned?.to) ? this.#returned?.firstCommit : undefined;
   }
 
-  /** `unused` stays, because the other nodes may still wait for this one's confirmation. */
+  /** `unused` is kept, because the other nodes may still be waiting for this node's confirmation. */
   #returnTo(server: ServerIdentity): void {
     if (!this.#previous) return;
     this.#returned = { to: this.#previous, atVersion: this.latest?.version ?? 0 };

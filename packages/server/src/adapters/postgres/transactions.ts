@@ -57,7 +57,7 @@ class UnknownOutcome extends Error {
   }
 }
 
-/** Wraps what `decide` threw, to tell it from a failure of the database. */
+/** Wraps an error that `decide` threw, to distinguish it from a database failure. */
 class DecisionFailure extends Error {
   override readonly name = 'DecisionFailure';
 
@@ -73,7 +73,7 @@ class DecisionFailure extends Error {
  */
 export class PostgresTransactions {
   readonly #options: TransactionsOptions;
-  /** Begins the name of each transaction. */
+  /** The prefix of each transaction's name. */
   readonly #processId: string;
   #attempts = 0;
   readonly #stateRow = new StateRow();
@@ -88,7 +88,7 @@ export class PostgresTransactions {
     this.#processId = options.random.id(PROCESS_ID_LENGTH);
   }
 
-  /** @throws StoreFullError, StoreFailedError, or what `decide` throws */
+  /** @throws StoreFullError, StoreFailedError, or the error that `decide` throws */
   run(keys: readonly RecordKey[], decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
     const transaction = this.#previous.then(() => this.#runNow(keys, decide, latest));
     this.#previous = transaction.catch(() => undefined);
@@ -97,7 +97,7 @@ export class PostgresTransactions {
     return transaction;
   }
 
-  /** Like the pool for reads: some databases only sleep while nobody is connected. */
+  /** Closes the session when it is idle, as the read pool does, because some databases suspend only while no client is connected. */
   #endWhenIdle(delayMs: number): void {
     const { clock } = this.#options;
     this.#cancelIdle ??= clock.timer(delayMs, () => {
@@ -155,7 +155,7 @@ export class PostgresTransactions {
       if (!(error instanceof UnknownOutcome)) throw error;
       this.#options.counters.doubts++;
       if (await this.#lookUpOutcome(error)) return error.after;
-      // It was certainly not committed. If the server gave the reason, that decides whether to try again.
+      // The transaction was definitely not committed. If the server reported the reason, that reason decides whether to retry.
       const { kind, message, code, isFromServer } = error.failure;
       throw new PostgresFailure(isFromServer && kind !== 'lost' ? kind : 'undone', message, code);
     }
@@ -216,14 +216,14 @@ export class PostgresTransactions {
   }
 
   async #commit(session: Session, found: FoundRow, changes: CommitChanges): Promise<SharedState> {
-    // Each attempt has its own name, so that one that was undone is never mistaken for a later one with the same version.
+    // Each attempt has its own name, so that a rolled-back attempt is never mistaken for a later attempt with the same version.
     const transaction = `${this.#processId}.${(this.#attempts++).toString(36)}`;
     const after: SharedState = { ...changes.after, version: found.state.version + 1, transaction };
     const [written, committed] = await Promise.allSettled(
       session.together(() => [this.#write(session, found, after, changes), session.commit()] as const),
     );
-    // If the server refused a statement, the transaction is undone, whatever the answer to the commit. An error of kind
-    // `lost` proves nothing: a proxy may have sent it, and does not know about the commit.
+    // If the server rejected a statement, the transaction is rolled back, regardless of the response to the commit. An error of
+    // kind `lost` proves nothing: it may come from a proxy, which does not know the commit's outcome.
     const rejection = written.status === 'rejected' ? failureOf(written.reason) : undefined;
     if (rejection?.isFromServer && rejection.kind !== 'lost') throw rejection;
     if (committed.status === 'fulfilled') {
@@ -236,9 +236,7 @@ export class PostgresTransactions {
     throw new UnknownOutcome(after, failure);
   }
 
-  /**
-   * Builds all statements before it sends the first. If building one failed later, the commit would follow only a part.
-   */
+  /** Builds all statements before sending the first. If building a later statement failed, only part of the changes would be committed. */
   #write(session: Session, found: FoundRow, after: SharedState, changes: CommitChanges): Promise<unknown> {
     const { statements, random, transactionsKept } = this.#options;
     const groups = writeStatements(statements, random, { found, after, changes, transactionsKept });
@@ -246,10 +244,9 @@ export class PostgresTransactions {
   }
 
   /**
-   * Finds out whether a transaction was committed. It held the lock on the store's row, so once this session gets that
-   * lock, the transaction has ended. If its connection broke unnoticed, the server ends it after
-   * `IDLE_IN_TRANSACTION_MS`.
-   * @throws StoreFailedError with `isDoubtful` if the database does not answer in time
+   * Determines whether a transaction was committed. The transaction held the lock on the store's row, so it has ended once this
+   * session gets that lock. If its connection broke undetected, the server ends it after `IDLE_IN_TRANSACTION_MS`.
+   * @throws StoreFailedError with `isDoubtful` if the database does not respond in time
    */
   async #lookUpOutcome({ after, failure }: UnknownOutcome): Promise<boolean> {
     try {
@@ -277,8 +274,8 @@ export class PostgresTransactions {
       const [last, found] = results ?? [];
       const name = found?.rows[0]?.[0];
       const isCommitted = name === after.transaction;
-      // If its session ended while it waited for the standbys, the commit is visible before they have it. This
-      // session's own commit waits for them: it comes after all earlier ones.
+      // If the transaction's session ended while it waited for the standbys, the commit is visible before they have it.
+      // This session's own commit waits for the standbys, and comes after all earlier commits.
       if (!isCommitted) await session.run(bind(ROLLBACK));
       else if ((await session.commit()) === 'warned') throw NOT_ON_STANDBYS;
       const { state } = this.#stateRow.parse(last as StatementResult, known, after);
@@ -292,7 +289,7 @@ export class PostgresTransactions {
 
   /** Rolls back, or drops the session if it cannot be used any more. */
   async #rollBack(session: Session, error: unknown): Promise<void> {
-    // On a former primary, a commit waits for its standby for ever and keeps the lock. Only a new connection finds the new primary.
+    // On a former primary, a commit waits for its standby forever and keeps the lock. Only a new connection finds the new primary.
     const isUsable =
       error instanceof DecisionFailure ||
       (error instanceof PostgresFailure && error.kind === 'undone' && !isTimeout(error));
@@ -307,7 +304,7 @@ export class PostgresTransactions {
     if (this.#session && !this.#session.isLost) return this.#session;
     this.#options.counters.connections++;
     this.#session = await Session.open(this.#options.connections).catch((error: unknown) => {
-      // Always worth another attempt: somebody may be replacing a password or a certificate.
+      // Always worth a retry: an operator may be rotating a password or a certificate.
       const { message, code } = failureOf(error);
       throw new PostgresFailure('lost', message, code);
     });
@@ -323,7 +320,7 @@ function decideOn(transaction: SharedTransaction, decide: TransactionDecision): 
   }
 }
 
-/** Waits for all answers, then throws the first failure: in a transaction, the later ones only follow from it. */
+/** Waits for all results, then throws the first failure: in a transaction, later failures are only its consequences. */
 async function allOf<Result>(results: readonly Promise<Result>[]): Promise<Result[]> {
   const settled = await Promise.allSettled(results);
   const failed = settled.find((result) => result.status === 'rejected');

@@ -10,9 +10,9 @@ import { type FoundRow, metadataTextOf, positionsTextOf } from './state-row.ts';
 import type { Statements } from './statements.ts';
 
 const METADATA_TAG_LENGTH = 12;
-/** Old transactions are deleted in groups, by both ends of their range, so that the server does not scan below it. */
+/** Old transactions are deleted in groups, with both ends of the range specified, so that the server does not scan below the range. */
 const DELETED_AT_ONCE = 64;
-/** CockroachDB refuses a message of more than 16 MiB. Half of that leaves room for the keys. */
+/** CockroachDB rejects a message of more than 16 MiB. Half of that leaves room for the keys. */
 const PUT_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface WrittenTransaction {
@@ -63,7 +63,7 @@ function putOf(statements: Statements, rows: readonly StoredRow[]): BoundStateme
   return bind(statements.put, keys, sequences, byteaArray(rows.map(({ record }) => record)));
 }
 
-/** The records of a part have at most `PUT_BYTES_MAX` bytes, unless it has only one. */
+/** Splits rows into chunks with at most `PUT_BYTES_MAX` bytes of records each, unless a chunk has only one record. */
 function chunksOf(rows: readonly StoredRow[]): readonly StoredRow[][] {
   const chunks: StoredRow[][] = [];
   let bytes = 0;

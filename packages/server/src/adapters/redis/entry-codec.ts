@@ -5,10 +5,11 @@ import type { VersionVector } from '@meridian/core/record/causality/version-vect
 import type { CacheEntry, CacheLease, CacheLookup } from '../../ports/cache.ts';
 
 /*
- * The format of a value. It begins with what the scripts compare, as decimal digits, which Lua can read:
+ * The format of a value in the Redis cache. It starts with the fields that the Lua scripts compare, as
+ * decimal digits, which Lua can read:
  *   kind (R record, N none, L lease) | sequence | own claim | time     1 + 3 x 16 characters
- * After that, a lease has its token. An entry has its claims, its key, its record, and a CRC-32 of all that comes before. The
- * key is included so that the answer to another request is never used by mistake.
+ * After that, a lease has its token. An entry has its claims, its key, its record, and a CRC-32 of all preceding
+ * bytes. The key is included so that the reply to another request is never used by mistake.
  */
 const DIGITS = 16;
 export const HEADER_BYTES = 1 + 3 * DIGITS;
@@ -35,12 +36,12 @@ export function encodeEntry(store: StoreId, key: RecordKey, entry: CacheEntry): 
   return value;
 }
 
-/** The value that a reader leaves if it found nothing. `reached` is explained at `Cache.look`. */
+/** Encodes the lease that a reader stores after a cache miss. `reached` is explained at `Cache.look`. */
 export function encodeLease(reached: Sequence, token: string): string {
   return `L${digits(reached)}${digits(0)}${digits(0)}${token}`;
 }
 
-/** Returns an empty result if the value is damaged, has another format, or belongs to another key. */
+/** Decodes the result of a lookup. Returns an empty result if the value is corrupt, has another format, or belongs to another key. */
 export function decodeLookup(key: RecordKey, value: Buffer): CacheLookup {
   const [kind] = value;
   const sequence = number(value, 1);

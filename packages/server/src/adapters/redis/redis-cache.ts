@@ -13,7 +13,7 @@ import { decodeLookup, encodeEntry, encodeLease } from './entry-codec.ts';
 import { RedisConnection, type RedisServers } from './redis-connection.ts';
 import { type CacheScript, LOOKUP, PUT, WRITTEN } from './scripts.ts';
 
-/** The format of the values. It is part of each key, so that nodes of two versions do not read each other's entries. */
+/** The format version of the values. It is part of each key, so that nodes of two versions do not read each other's entries. */
 const FORMAT_VERSION = '2';
 /** A reader that takes longer than this between its lookup and its fill does not fill the cache. */
 const LEASE_MS = 10_000;
@@ -23,7 +23,7 @@ const OUTCOMES: Readonly<Record<string, CacheOutcome>> = { K: 'kept', Y: 'younge
 export interface RedisCacheOptions extends RedisServers {
   /** How long an entry lives. */
   readonly ttlMs: number;
-  /** Begins the name of each key. */
+  /** The prefix of each Redis key. */
   readonly prefix: string;
   readonly clock: Clock;
   readonly random: Random;
@@ -45,7 +45,7 @@ export class RedisCache implements Cache {
   readonly #isCluster: boolean;
   readonly #ttlMs: number;
   readonly #prefix: string;
-  /** Makes the leases of this process different from all others. */
+  /** Makes this process's lease tokens unique. */
   readonly #tokenBase: string;
   #tokens = 0;
 
@@ -94,7 +94,7 @@ export class RedisCache implements Cache {
 
   async probe(): Promise<void> {
     this.#connection.replaceIfStalled();
-    // A new key makes each probe write, which a replica rejects. It also spreads the probes over the servers of a cluster.
+    // A new key forces each probe to write, which a Redis replica rejects. It also spreads the probes over the servers of a cluster.
     const redisKey = `${this.#prefix}${FORMAT_VERSION}:probe:${this.#tokenBase}.${this.#tokens++}`;
     await this.#run(LOOKUP, [redisKey], [String(LEASE_MS), 'probe']);
   }
@@ -109,7 +109,7 @@ export class RedisCache implements Cache {
     const ttl = String(this.#ttlMs);
     const letters = await this.#each(PUT, redisKeys, (from, to) => {
       const some = from === 0 && to === puts.length ? puts : puts.slice(from, to);
-      // In one buffer, because the client would write each value to the socket separately.
+      // The values go in one buffer, because the client would otherwise write each value to the socket separately.
       const values = Buffer.concat(some.map(({ value }) => value));
       return [ttl, values, ...some.flatMap(({ how, value }) => [how, String(value.length)])];
     });
@@ -126,7 +126,7 @@ export class RedisCache implements Cache {
     else await this.#connection.send(redisKeys[0], ['UNLINK', ...redisKeys]);
   }
 
-  /** Returns one answer or error for each place. Keys on different servers of a cluster cannot share a command. */
+  /** Returns one reply or error per Redis key. Keys on different servers of a cluster cannot share a command. */
   async #each(
     script: CacheScript,
     redisKeys: readonly string[],

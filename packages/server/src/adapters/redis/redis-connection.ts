@@ -11,11 +11,11 @@ export interface RedisServer {
 }
 
 export interface RedisServers {
-  /** One server, or some servers of a cluster, from which the client finds the others. */
+  /** One server, or seed servers of a cluster, from which the client discovers the others. */
   readonly servers: readonly RedisServer[];
   readonly isCluster: boolean;
   readonly isTls: boolean;
-  /** Certificates, if Node's own authorities are not enough, or if the server wants a client certificate. */
+  /** Certificates, if Node's built-in CA certificates are not enough, or if the server requires a client certificate. */
   readonly tls?: Pick<ConnectionOptions, 'ca' | 'cert' | 'key'>;
   readonly user: string | undefined;
   readonly password: string | undefined;
@@ -23,20 +23,20 @@ export interface RedisServers {
 }
 
 const CONNECT_TIMEOUT_MS = 2_000;
-/** A connection without any traffic for this time is dead: a working one has pings. */
+/** A connection without any traffic for this long is dead, because a working connection carries pings. */
 const SILENCE_MS_MAX = 6_000;
 const PING_EVERY_MS = 2_000;
 const RECONNECT_MS_MIN = 50;
 const RECONNECT_MS_MAX = 1_000;
-/** How many commands may wait for an answer on one connection. Further ones are refused. */
+/** How many commands may await a reply on one connection. Further commands are rejected. */
 const COMMANDS_WAITING_MAX = 8_192;
-/** The pause before the client tries again to reach any server of a cluster. */
+/** The delay before the client retries to reach any server of a cluster. */
 const DISCOVER_AGAIN_MS = 1_000;
-/** An answer that is this late will not come: the network may have dropped the connection without a sign. */
+/** A reply that is this late will not arrive: the network may have dropped the connection silently. */
 const STALLED_MS = 5_000;
 /**
- * The errors of a replica, and of a primary that its replicas have left. Before Redis 7, a script's error has the code
- * in the middle, after a hyphen.
+ * Matches the errors of a replica, and of a primary that has lost its replicas. Before Redis 7, a
+ * script's error has the code in the middle, after a hyphen.
  */
 const DEMOTED = /(?:^| -)(READONLY|MASTERDOWN|NOREPLICAS) /;
 
@@ -48,8 +48,8 @@ interface Client {
 }
 
 /**
- * Sends commands to Redis, or to a Redis Cluster, over one connection to each server. A command fails at once if there
- * is no connection. Connections are made and restored in the background.
+ * Sends commands to Redis, or to a Redis Cluster, over one connection per server. A command fails immediately
+ * if there is no connection. Connections are opened and restored in the background.
  */
 export class RedisConnection {
   readonly #servers: RedisServers;
@@ -69,8 +69,8 @@ export class RedisConnection {
   }
 
   /**
-   * @throws CacheFailedError. Of errors from Redis it contains only the first word, because the rest may quote what was sent.
-   * @throws CacheDemotedError, and reconnects, because the address may lead to a new primary by now. The caller must back off.
+   * @throws CacheFailedError, which contains only the first word of a Redis error, because the rest may quote what was sent.
+   * @throws CacheDemotedError, and reconnects, because the address may point to a new primary by now. The caller must back off.
    */
   async send(firstKey: string | undefined, command: (string | Buffer)[]): Promise<unknown> {
     const number = this.#sent++;
@@ -79,7 +79,7 @@ export class RedisConnection {
     try {
       return await client.send(firstKey, command);
     } catch (error) {
-      // The client of a cluster follows a failover by itself.
+      // The cluster client follows a failover by itself.
       const code = this.#servers.isCluster ? undefined : DEMOTED.exec((error as Error).message)?.[1];
       if (code === undefined) throw new CacheFailedError(this.#problemOf(error));
       this.#lastProblem = code;
@@ -90,7 +90,7 @@ export class RedisConnection {
     }
   }
 
-  /** Replaces the connection if an answer is so late that it will not come. */
+  /** Replaces the connection if a reply is so late that it will not arrive. */
   replaceIfStalled(): void {
     const [oldestMs] = this.#waitingSinceMs.values();
     if (oldestMs !== undefined && this.#clock.monotonicMs() - oldestMs >= STALLED_MS) this.#replace();
@@ -120,7 +120,7 @@ export class RedisConnection {
     return client;
   }
 
-  /** The client of a single server reconnects by itself. That of a cluster gives up if it finds no server. */
+  /** The standalone client reconnects by itself, but the cluster client gives up if it finds no server. */
   #connect(client: Client): void {
     client.connect().catch((error: unknown) => {
       this.#lastProblem = describe(error);
@@ -136,7 +136,7 @@ export class RedisConnection {
   }
 }
 
-/** Returns a code, the first word or the class of an error. Its whole message may contain what must not be logged. */
+/** Returns an error's code, first word or class name. The full message may contain data that must not be logged. */
 function describe(error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException;
   return code ?? /^[A-Z]{2,}(?= )/.exec(message)?.[0] ?? (error as Error).constructor.name;
@@ -181,14 +181,12 @@ function standaloneClient(servers: RedisServers, onError: (error: unknown) => vo
   };
 }
 
-/**
- * Adds the name that TLS asks for, because a server may have a certificate for each of its names. IP addresses have none.
- */
+/** Adds the TLS server name (SNI), because a server may have a certificate for each of its names. IP addresses get no server name. */
 function withServerName(server: RedisServer): RedisServer & { readonly servername?: string } {
   return isIP(server.host) === 0 ? { ...server, servername: server.host } : { ...server };
 }
 
-/** Reads an address as the cluster writes it: the port follows the last colon. */
+/** Parses an address in Redis Cluster's format: the port follows the last colon. */
 function serverAt(address: string): RedisServer {
   const colon = address.lastIndexOf(':');
   return { host: address.slice(0, colon), port: Number(address.slice(colon + 1)) };

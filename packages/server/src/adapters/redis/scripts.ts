@@ -1,16 +1,18 @@
+// The Lua scripts that read and write cache entries atomically in Redis.
+
 import { createHash } from 'node:crypto';
 
-/** A Lua script. Redis runs it as a whole, without other commands in between. `sha` is its name in Redis. */
+/** A Lua script, which Redis runs atomically. `sha` identifies it in Redis. */
 export interface CacheScript {
   readonly source: string;
   readonly sha: string;
 }
 
 /**
- * KEYS: the places to read. ARGV: TTL of a lease in ms; the lease to leave at places without a value. Returns the
- * value at each place. A place is empty for the caller if a full server without eviction has refused the lease, or if
- * it holds a value of another type from another program, which must not make the other keys fail. Any other
- * error is returned, because a server that takes no writes would otherwise look like an empty cache.
+ * KEYS: the keys to read. ARGV: TTL of a lease in ms; the lease to store at keys without a value. Returns the value at
+ * each key. A key appears empty to the caller if a full server without eviction has rejected the lease, or if it holds a
+ * value of another type from another program, which must not make the other keys fail. Any other error is returned,
+ * because a server that accepts no writes would otherwise look like an empty cache.
  */
 export const LOOKUP = script(`
 local found = {}
@@ -33,16 +35,16 @@ return found
 export const WRITTEN = '*';
 
 /**
- * KEYS: the places to write. ARGV: TTL of an entry in ms; all entries in one string; then for each place the lease
- * of the reader (empty if it had none) or `WRITTEN`, and the length of its entry. Returns one letter for each place: K
- * kept, Y something newer is there, A nothing is there that the entry may replace, D removed. The offsets are those of
- * entry-codec.ts. Lua's numbers are exact up to 2^53.
- *
- * - Only its holders can fill a lease. A committed write may be late, and the key may have been written or removed again
- *   before the lease began. So it ends the lease, unless the lease's sequence shows that its holder knew that write already.
- * - A reader's "no record" has only the sequence that its node knew of. A record with a higher one was either removed before
- *   the read, or written after it. Whichever of the two comes second removes the entry, because a miss is right in both cases.
- * - If a full server without eviction refuses the entry, the old one is removed, because it is outdated.
+ * KEYS: the keys to write. ARGV: TTL of an entry in ms; all entries in one string; then, per key, the reader's lease (empty if it
+ * had none) or `WRITTEN`, and the length of the entry. Returns one letter per key: K kept, Y a newer value exists, A nothing
+ * exists that the entry may replace, D removed. The offsets are those of `entry-codec.ts`. Lua's numbers are exact up to 2^53.
+ * - Only a lease's holders can fill it. A committed write may arrive late, and the key may have been
+ * written or removed again before the lease started. So the write ends the lease, unless the lease's
+ * sequence shows that its holder already knew of that write.
+ * - A reader's "no record" has only the sequence known to the reader's node. A record with a higher
+ * sequence was either removed before the read, or written after it. Whichever of the two entries arrives
+ * second removes the cached entry, because a miss is correct in both cases.
+ * - If a full server without eviction rejects the entry, the old entry is removed, because it is stale.
  */
 export const PUT = script(`
 local function part(text, from) return tonumber(string.sub(text, from, from + 15)) end

@@ -6,13 +6,15 @@ interface Reached {
 }
 
 /**
- * Tells as of which time this node knows every commit of the store, whichever node made it. For that it needs to know which
- * sequence the store had reached at some time. Once it has all commits up to there, it is up to date as of that time.
+ * Tracks the time as of which this node has every commit of the store, regardless of which node made it.
+ * This requires reports of the sequence that the store had reached at a given time. Once the node has
+ * all commits up to that sequence, it is up to date as of that time.
  */
 export class CaughtUpTime {
   #asOfMs: number;
   /**
-   * What this node waits for. Later reports are ignored until then: a node that lags would otherwise never catch up.
+   * The report that this node is catching up to. Later reports are ignored until then, because a lagging
+   * node would otherwise never catch up.
    */
   #awaited: Reached | undefined;
 
@@ -38,9 +40,7 @@ export class CaughtUpTime {
     return this.#asOfMs;
   }
 
-  /**
-   * Stops waiting: the database has lost commits, or the store has a new id, so the awaited sequence may never come.
-   */
+  /** Stops waiting: the database has lost commits, or the store has a new id, so the awaited sequence may never be reached. */
   forget(): void {
     this.#awaited = undefined;
   }

@@ -4,7 +4,7 @@ import { EMPTY_DATABASE, type FoundState, type SharedRows, type SharedState } fr
 
 export interface KnownStateOptions {
   readonly state: SharedState;
-  /** The store has a new id; `renewedAt` is the sequence that it had reached under the old one. */
+  /** Called when the store has a new id. `renewedAt` is the sequence that it had reached under the old id. */
   readonly onNewId: (renewedAt: Sequence) => void;
   /** Called each time the database is found to have lost commits. */
   readonly onLostCommits: () => void;
@@ -13,8 +13,8 @@ export interface KnownStateOptions {
 }
 
 /**
- * What this node knows of the store: its state, and the latest transaction that any node has reported. If the database does
- * not have that transaction, it has lost commits: somebody restored a backup, or it failed over to a standby that lagged.
+ * This node's knowledge of a shared store: its state, and the latest transaction that any node has reported. If the database does
+ * not have that transaction, it has lost commits: it was restored from a backup, or it failed over to a lagging standby.
  */
 export class KnownState {
   /** Why the last state was rejected, if it was. */
@@ -39,32 +39,34 @@ export class KnownState {
   }
 
   /**
-   * The latest transaction that this node knows, whichever node made it. The database has lost commits if it is missing there.
+   * The latest transaction known to this node, regardless of which node made it. If the database lacks it, the database has lost commits.
    */
   get seen(): TransactionRef {
     return this.#seen;
   }
 
   /**
-   * The same as `seen`, except while the store waits for a new id: then the lost transaction, so that other nodes notice too.
+   * The same as `seen`, except while the store waits for a new id. Then it is the lost transaction, so
+   * that other nodes detect the loss too.
    */
   get latest(): TransactionRef {
     return this.#isRegressed && this.#lost ? this.#lost : this.#seen;
   }
 
-  /** Counts losses and new ids. An answer that was requested in an earlier epoch proves nothing in this one. */
+  /** Counts commit losses and id changes. A response that was requested in an earlier epoch proves nothing in the current epoch. */
   get epoch(): number {
     return this.#epoch;
   }
 
   /**
-   * While true, nothing may be written: the store could give a sequence that was lost to another record. Ends with a new id.
+   * While true, nothing may be written, because the store could reuse a lost sequence for another
+   * record. Cleared when the store gets a new id.
    */
   get isRegressed(): boolean {
     return this.#isRegressed;
   }
 
-  /** `listener` gets the sequence that the store had reached. If commits were lost already, it is called at once. */
+  /** `listener` gets the sequence that the store had reached. If commits were already lost, it is called immediately. */
   onRegressed(listener: (seen: Sequence) => void): void {
     this.#listeners.push(listener);
     if (this.#isRegressed) this.#options.guard(() => listener(this.#lostFrom));
@@ -76,8 +78,8 @@ export class KnownState {
   }
 
   /**
-   * Compares a state that was requested in `epoch` with what is known. Returns false if it shows that commits were lost.
-   * @throws StoreFailedError if the database's address now leads to an empty store, or to one of another cluster
+   * Compares a state that was requested in `epoch` with the known state. Returns false if it shows that commits were lost.
+   * @throws StoreFailedError if the database's address now leads to an empty store, or to another cluster's store
    */
   check(found: FoundState, epoch: number): boolean {
     this.rejection = found.id === this.#state.id ? undefined : rejectionOf(found, this.#state);
@@ -88,7 +90,7 @@ export class KnownState {
     return !hasLost;
   }
 
-  /** Ignores older states: answers may arrive in another order than their transactions. */
+  /** Ignores older states, because responses may arrive in a different order than their transactions. */
   update(found: SharedState): void {
     const known = this.#state;
     if (found.id === known.id ? found.version <= known.version : known.positions.has(found.id)) return;
@@ -104,14 +106,14 @@ export class KnownState {
     this.#epoch += 1;
   }
 
-  /** `ref` must be of a transaction that the database still has. */
+  /** Records a transaction as seen. The database must still have that transaction. */
   see(ref: TransactionRef): void {
     if (ref.id !== this.#seen.id || ref.version > this.#seen.version) this.#seen = refOf(ref);
   }
 
   /**
    * Whether these rows include everything that this node has seen. They do not if the database has lost commits. An
-   * unknown id means that another node has noticed this, and renewed the store.
+   * unknown id means that another node has detected the loss, and given the store a new id.
    */
   covers(view: SharedRows): boolean {
     if (view.id !== this.#state.id || !view.hasSeen) return false;
@@ -119,7 +121,7 @@ export class KnownState {
     return true;
   }
 
-  /** Only the sequence has changed. */
+  /** Advances only the sequence, and leaves the rest of the state unchanged. */
   advanceTo(sequence: Sequence): void {
     if (sequence > this.#state.sequence) this.#state = { ...this.#state, sequence };
   }
@@ -139,8 +141,8 @@ export class KnownState {
 }
 
 /**
- * Whether `found` shows that the database has lost commits. A new id alone does not, because another node may have
- * renewed the store; an id that the store had before does.
+ * Whether `found` shows that the database has lost commits. A new id alone does not show that, because
+ * another node may have renewed the store's id. A former id of the store does.
  */
 function isOlder(found: FoundState, known: SharedState): boolean {
   return found.id === known.id ? !found.hasSeen : known.positions.has(found.id);
@@ -150,7 +152,7 @@ function refOf({ id, version, transaction }: TransactionRef): TransactionRef {
   return { id, version, transaction };
 }
 
-/** Why a state with another id is not that of the known store. */
+/** Returns the reason why a state with a different id cannot belong to the known store, if there is such a reason. */
 function rejectionOf(found: SharedState, known: SharedState): string | undefined {
   const [theirs, ours] = [found, known].map(({ notes }) => notes.get(CLUSTER_ID_METADATA));
   if (theirs && ours && theirs !== ours)

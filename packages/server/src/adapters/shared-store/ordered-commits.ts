@@ -1,12 +1,12 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import type { StoreCommit } from '../../ports/store.ts';
 
-/** How many commits wait for an earlier one. Further ones are dropped, and read from the index later. */
+/** How many out-of-order commits are buffered. Further commits are dropped, and read from the index later. */
 const EARLY_MAX = 256;
 
 /**
- * Delivers commits in the order of their sequences. This process knows its own commits at once and those of other nodes
- * later, so commits after a missing one wait until it arrives, or until it is read from the index.
+ * Delivers commits in sequence order. This process sees its own commits immediately and other nodes' commits later, so
+ * commits after a gap are buffered until the missing commit arrives or is read from the index.
  */
 export class OrderedCommits {
   readonly #deliver: (commit: StoreCommit) => void;
@@ -28,7 +28,7 @@ export class OrderedCommits {
     return this.#early.size > 0;
   }
 
-  /** Adds a whole commit of any node. One that was delivered before is ignored. */
+  /** Adds a whole commit from any node. A commit that was already delivered is ignored. */
   add(commit: StoreCommit): void {
     if (commit.upTo <= this.#deliveredTo) return;
     if (commit.from !== this.#deliveredTo) {
@@ -52,9 +52,7 @@ export class OrderedCommits {
     return true;
   }
 
-  /**
-   * Starts again from the first commit. Needed if the database has lost commits: some of those delivered may be among them.
-   */
+  /** Restarts from the first commit. Needed if the database has lost commits, which may include commits that were already delivered. */
   reset(): void {
     this.#early.clear();
     this.#deliveredTo = NO_SEQUENCE;

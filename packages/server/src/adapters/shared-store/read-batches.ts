@@ -7,28 +7,28 @@ import type { SharedDatabase, SharedRows } from './shared-database.ts';
 export const LOST_TRANSACTIONS = 'the database has lost transactions that this node has already seen';
 const OTHER_ID = "the id of the store has just changed, so the database's response was not used";
 
-/** Keys of one statement. */
+/** The maximum number of keys per statement. */
 const KEYS_MAX = 256;
 /**
- * How many bytes one statement should return. All connections of the pool share one thread that reads the answers, and
- * the server cancels a statement whose answer is not read in time.
+ * How many bytes one statement should return. All connections of the pool share one thread that reads the
+ * results, and the server cancels a statement whose result is not read in time.
  */
 const BYTES_MAX = 4 * 1024 * 1024;
-/** Keys of the first statement, before the size of any record is known. */
+/** The key limit for the first statement, before the size of any record is known. */
 const FIRST_KEYS_MAX = 1;
 
 export interface ReadBatchesOptions {
   readonly database: Pick<SharedDatabase, 'get'>;
   readonly clock: Pick<Clock, 'soon'>;
-  /** The latest transaction that this node knows when a statement is sent. */
+  /** The latest transaction known to this node when a statement is sent. */
   readonly seen: () => TransactionRef;
   /** Whether these rows are as recent as what this node has already seen of the store. */
   readonly isRecent: (view: SharedRows) => boolean;
 }
 
 /**
- * Reads the keys that are asked for in one tick with one statement, or with several if the records read lately were
- * large. A statement is always sent after the reads that it serves have begun.
+ * Batches the reads of one tick into one statement, or into several if recently read records were
+ * large. A statement is always sent after the reads that it serves have started.
  */
 export class ReadBatches {
   readonly #options: ReadBatchesOptions;
@@ -57,7 +57,7 @@ export class ReadBatches {
     return row;
   }
 
-  /** Sends one statement at once, so the rows are of one moment. */
+  /** Sends a single statement immediately, so the rows come from one snapshot. */
   async readTogether(keys: readonly RecordKey[]): Promise<readonly (StoredRow | undefined)[]> {
     const { database, seen, isRecent } = this.#options;
     let view: SharedRows;
@@ -68,14 +68,14 @@ export class ReadBatches {
       throw failure;
     }
     this.#adapt(keys.length, view);
-    // The read is not repeated under a new id, because its caller may have relied on the store being bootstrapped.
+    // The read is not retried under a new id, because its caller may have relied on the store being bootstrapped.
     if (!isRecent(view)) throw new StoreFailedError(view.id === seen().id ? LOST_TRANSACTIONS : OTHER_ID);
     return keys.map((key) => view.rows.get(key));
   }
 
   /**
-   * Drops at once to the number of keys that fits records of this size. Grows only by the number of keys just read, so
-   * the next statement is at most twice as large as one that succeeded.
+   * Adapts the key limit. It drops immediately to the number of keys that fits records of this size. It grows only by the
+   * number of keys just read, so the next statement is at most twice as large as one that succeeded.
    */
   #adapt(keys: number, { rows }: SharedRows): void {
     let bytes = 0;
@@ -85,7 +85,8 @@ export class ReadBatches {
   }
 
   /**
-   * A failed statement may have been too large, so the next ones are a quarter of it. Small ones failed for another reason.
+   * A failed statement may have been too large, so later statements are limited to a quarter of its
+   * size. Small statements failed for another reason.
    */
   #shrink(keys: number): void {
     if (keys * 4 >= this.#keysMax) this.#keysMax = Math.min(this.#keysMax, Math.ceil(keys / 4));

@@ -1,3 +1,5 @@
+// The interface to the database behind a store that several nodes share.
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { Shared, Store, StoredRow, TransactionRef } from '../../ports/store.ts';
 import type { CommitChanges, RowSource, StoreState } from '../commit-batch.ts';
@@ -8,11 +10,11 @@ export const EMPTY_DATABASE =
 /** A store's state in the database. */
 export interface SharedState extends StoreState, TransactionRef {}
 
-/** The answer to a caller that named the latest transaction it has seen. */
+/** The result for a caller that passed the latest transaction it has seen. */
 interface Found {
   /**
-   * False if the database has lost commits: it has the same store id, but not the transaction that the caller has seen.
-   * A transaction that is too old to be remembered counts as there.
+   * False if the database has lost commits: it has the same store id, but not the transaction that the
+   * caller has seen. A transaction that is too old to be retained counts as present.
    */
   readonly hasSeen: boolean;
 }
@@ -39,29 +41,29 @@ export interface SharedRows extends TransactionRef, Found {
 export type TransactionDecision = (transaction: SharedTransaction) => CommitChanges | undefined;
 
 /**
- * Returns the latest transaction that the caller knows. Called for each attempt. `isReconnected` is true for the first
- * attempt on a connection, so that the caller can ask other nodes first.
+ * Returns the latest transaction known to the caller. Called for each attempt. `isReconnected` is true for
+ * the first attempt on a connection, so that the caller can ask other nodes first.
  */
 export type LatestTransaction = (isReconnected: boolean) => TransactionRef | Promise<TransactionRef>;
 
 /**
- * The database under a store that several nodes share. Only one write transaction runs at a time, over all nodes: it
- * holds the store's lock from before it reads until it is durable. So sequences follow the order of commits, and
- * whoever sees one also sees all below it.
+ * The database behind a store that several nodes share. Only one write transaction runs at a time, across all
+ * nodes: it holds the store's lock from before it reads until it is durable. So sequences follow commit
+ * order, and a reader that sees one sequence also sees all lower sequences.
  */
 export interface SharedDatabase
   extends Pick<Store, 'scan' | 'changes' | 'deadRows' | 'requireVersion' | 'metrics'>,
     Pick<Shared, 'timeline' | 'followTimeline' | 'unusedTimeline' | 'rejection' | 'otherPrimary' | 'warnings'> {
-  /** Whether opening it has created the store. */
+  /** Whether opening the database created the store. */
   readonly isNew: boolean;
-  /** The state when it was opened. */
+  /** The store's state when the database was opened. */
   readonly state: SharedState;
-  /** The longest record key that it can store, in bytes of UTF-8. */
+  /** The longest record key that the database can store, in UTF-8 bytes. */
   readonly keyBytesMax: number;
   /**
-   * Runs one transaction: reads the state and the rows of `keys`, decides, writes, commits. If the database rolled it
-   * back (deadlock, serialization failure, connection lost before the commit, lock timeout), it is tried again.
-   * Resolves with the new state once the outcome is certain, even if the connection was lost during the commit.
+   * Runs one transaction: reads the state and the rows of `keys`, decides, writes, commits. If the database rolled it back
+   * (deadlock, serialization failure, connection lost before the commit, lock timeout), it is retried. Resolves with the new
+   * state once the outcome is certain, even if the connection was lost during the commit.
    * @throws StoreFullError, StoreFailedError: nothing was written, unless `isDoubtful`
    */
   transact(keys: readonly RecordKey[], decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState>;

@@ -38,11 +38,11 @@ export interface SharedStoreOptions {
   readonly storeName: StoreName;
   readonly clock: Clock;
   readonly random: Random;
-  /** Gets errors of work in the background. */
+  /** Receives errors from background work. */
   readonly onError?: (error: unknown) => void;
 }
 
-/** A store that several nodes have open at once. The database isolates their transactions. */
+/** A store that several nodes have open concurrently. The database isolates their transactions. */
 export class SharedStore implements Store {
   readonly isNew: boolean;
   readonly shared: SharedView;
@@ -105,7 +105,7 @@ export class SharedStore implements Store {
   }
 
   update<Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result> {
-    // Checked here, because a transaction also contains the updates of others, which must not fail with this one.
+    // Checked here, because a transaction also contains other callers' updates, which must not fail along with this update.
     for (const key of keys) {
       const bytes = Buffer.byteLength(key);
       if (bytes === 0 || bytes > this.#database.keyBytesMax)
@@ -128,7 +128,7 @@ export class SharedStore implements Store {
 
   async deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
     if (this.shared.isResting()) return { rows: [], next: undefined };
-    // Asked again and again, so this is no use of the store.
+    // This is polled continuously, so it does not count as use that keeps the store from going idle.
     const page = await this.shared.whileOpen(() =>
       this.shared.readRecent(() => this.#database.deadRows(atMs, after, limits)),
     );

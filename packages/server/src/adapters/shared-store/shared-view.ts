@@ -19,30 +19,31 @@ import { OrderedCommits } from './ordered-commits.ts';
 import { LOST_TRANSACTIONS } from './read-batches.ts';
 import type { FoundState, SharedDatabase, SharedRows, SharedState } from './shared-database.ts';
 
-/** How often to ask the database for commits of other nodes, in case they do not report them. */
+/** How often the database is polled for other nodes' commits, in case those nodes do not report them. */
 const POLL_MS = 500;
 /**
- * If nobody has used the store for this long, it rests: it does not ask the database any more, because some databases scale to zero if they
- * are left alone for five minutes. Other nodes report their commits, and whatever the database has lost is noticed at its next use.
+ * A store that is unused for this long goes idle: it stops polling the database, because some
+ * databases scale to zero after five minutes without queries. Other nodes report their commits, and
+ * any commits that the database has lost are detected at its next use.
  */
 const IDLE_AFTER_MS = 60_000;
-/** A resting store asks again for a while after this time, also to remove what has expired. */
+/** After this time, an idle store resumes polling for a while, partly to remove expired rows. */
 export const IDLE_MS_MAX = 3_600_000;
-/** The other nodes of the store report how far it is with each ping. Without that, it does not rest. */
+/** The store's other nodes report its sequence with each ping. Without a report within this time, the store does not go idle. */
 const REPORTED_MS = 5_000;
 /**
  * How long a missing commit is awaited before it is read from the index. Usually its node just has not reported it yet.
  */
 const GAP_MS = 5;
 /**
- * The database answers in milliseconds. After so many polls without an answer it counts as unavailable: a second or more. Polls are counted,
- * not time, because the answer may wait while this process is paused.
+ * The database normally responds in milliseconds. After this many polls without a response (a second or more), it counts as
+ * unavailable. Polls are counted instead of time, because the response may be waiting while this process is paused.
  */
 const SILENT_POLLS = 3;
-/** The time that another node needs to notice a loss with its next poll, and to give the store a new id. */
+/** The time that another node needs to detect a loss with its next poll, and to give the store a new id. */
 const LOSS_DETECTION_MS = 2 * POLL_MS;
 const LOSS_CHECK_EVERY_MS = 50;
-/** New ids come from fail-overs, one at a time, so more attempts are not needed. */
+/** New ids come from failovers, one at a time, so more attempts are not needed. */
 const READ_ATTEMPTS = 3;
 /** How much of the index is read at a time to get other nodes' commits. */
 const INDEX_PAGE: PageLimits = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
@@ -50,8 +51,8 @@ const NOTICE_ROWS_MAX = 512;
 const NOTICE_BYTES_MAX = 512 * 1024;
 
 /**
- * What this node sees of a store that other nodes write to as well. It learns of their commits from their notices and from the database,
- * delivers all commits in order, and notices if the database has lost some.
+ * This node's view of a store that other nodes also write to. It receives their commits from their notices and from
+ * the database, delivers all commits in order, and detects if the database has lost commits.
  */
 export class SharedView implements Shared {
   readonly #database: SharedDatabase;
@@ -62,18 +63,18 @@ export class SharedView implements Shared {
   readonly #changeListeners: ((notice: CommitNotice) => void)[] = [];
   readonly known: KnownState;
   readonly #caughtUp: CaughtUpTime;
-  /** The last transaction that the current one has found in the database. */
+  /** The latest transaction that the running transaction found in the database. */
   #found: TransactionRef;
   #latestOfOthers: () => Promise<readonly (TransactionRef | undefined)[]> = () => Promise.resolve([]);
-  /** Whether a request for the database's state has no answer yet, and how many polls have begun since. */
+  /** Whether a request for the database's state is still unanswered, and how many polls have started since it was sent. */
   #isAwaited = false;
   #silentPolls = 0;
   #usedAtMs: number;
   metadataAsOfMs = Number.NEGATIVE_INFINITY;
   wokeAtMs = Number.NEGATIVE_INFINITY;
-  /** What the other nodes of the store have reported last. */
+  /** The latest report from the store's other nodes. */
   #others = { sequence: NO_SEQUENCE, atMs: Number.NEGATIVE_INFINITY };
-  /** Whether rows wait to be removed. */
+  /** Whether dead rows are waiting to be removed. */
   hasDeadRows = false;
   #readingMetadata: { readonly askedAtMs: number; readonly done: Promise<void> } | undefined;
   #refreshing: Promise<void> | undefined;
@@ -174,7 +175,7 @@ export class SharedView implements Shared {
     this.#cancelGap?.();
   }
 
-  /** Keeps the store from resting. */
+  /** Keeps the store from going idle. */
   onUse(): void {
     this.#usedAtMs = this.#clock.monotonicMs();
   }
@@ -219,9 +220,9 @@ export class SharedView implements Shared {
   }
 
   /**
-   * Checks that the database has every transaction that the other nodes know, and this node's own: a later one does not
-   * prove that an earlier one is still there. Reports under another store id are ignored, because the database shows
-   * the current id.
+   * Checks that the database has every transaction known to the other nodes, and this node's own: a later transaction does not
+   * prove that an earlier one still exists. Reports under another store id are ignored, because the database shows the current
+   * id.
    */
   async checkWithOthers(): Promise<void> {
     const { epoch, seen } = this.known;
@@ -238,7 +239,10 @@ export class SharedView implements Shared {
     if (responses.includes(undefined)) await this.#awaitLossDetectionByOthers(epoch, beganAtMs + LOSS_DETECTION_MS);
   }
 
-  /** A node that cannot be asked may still reach the database. If its commits are lost, it gives the store a new id by itself. */
+  /**
+   * Gives unreachable nodes time to detect a loss. Such a node may still reach the database. If its
+   * commits are lost, it gives the store a new id by itself.
+   */
   async #awaitLossDetectionByOthers(epoch: number, untilMs: number): Promise<void> {
     const isSettled = (): boolean => this.known.isRegressed || this.known.epoch !== epoch || this.#isClosed;
     while (!isSettled() && this.#clock.monotonicMs() < untilMs) {
@@ -252,7 +256,7 @@ export class SharedView implements Shared {
     this.#commits.reset();
   }
 
-  /** From `renewedAt` on, the renewed store has other rows than those that were delivered. */
+  /** After `renewedAt`, the rows under the new id differ from the rows that were delivered. */
   #onNewId(renewedAt: Sequence): void {
     this.#caughtUp.forget();
     if (renewedAt < this.#commits.deliveredTo) this.#commits.reset();
@@ -296,7 +300,8 @@ export class SharedView implements Shared {
     const isOurs = store === state.id && store === seen.id;
     const ahead = transaction.version - seen.version;
     const isNext = ahead === 1 && transaction.before === seen.transaction;
-    // It does not follow the transaction that this node knows, so the database has lost one of the two. Ask it which.
+    // The notice does not follow the latest transaction known to this node, so the database has lost one
+    // of the two. A refresh determines which.
     const isOther = (ahead === 1 && !isNext) || (ahead === 0 && transaction.name !== seen.transaction);
     if (!isOurs || isOther || ahead > 1 || changesState || !rows) this.#refreshInBackground();
     if (!isOurs || isOther) return;
@@ -324,7 +329,7 @@ export class SharedView implements Shared {
 
   #refreshInBackground(): void {
     if (this.#isClosed) return;
-    // Errors are ignored: whoever needs the database gets them too, and the next poll comes soon.
+    // Errors are ignored: any caller that needs the database gets them too, and the next poll comes soon.
     this.refresh().catch(() => undefined);
   }
 
@@ -346,7 +351,10 @@ export class SharedView implements Shared {
     return this.#refreshNext;
   }
 
-  /** Does not wait for `refresh`, which may have much of the index to read. */
+  /**
+   * Rereads the metadata entries unless they are at most `ageMs` old. Does not wait for `refresh`, which
+   * may have much of the index to read.
+   */
   refreshMetadata(ageMs: number): Promise<void> | undefined {
     const askedAtMs = this.#clock.monotonicMs();
     if (this.#isRecent(this.metadataAsOfMs, askedAtMs, ageMs)) return undefined;

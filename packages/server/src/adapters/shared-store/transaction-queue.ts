@@ -1,3 +1,5 @@
+// Group commit for a shared store: batches queued updates into database transactions.
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { type Decide, StoreFailedError, type TransactionRef, type UpdateQueue } from '../../ports/store.ts';
@@ -15,9 +17,9 @@ interface Request extends BatchedUpdate {
 export interface TransactionQueueOptions {
   readonly database: Pick<SharedDatabase, 'transact'>;
   readonly clock: Clock;
-  /** The latest transaction that this node knows. */
+  /** The latest transaction known to this node. */
   readonly seen: () => TransactionRef;
-  /** Resolves when `seen` includes what the other nodes know. Never rejects. */
+  /** Resolves once `seen` includes the transactions known to the other nodes. Never rejects. */
   readonly askOthers: () => Promise<void>;
   /** Checks the state that a transaction has found. Returns whether records may be written. */
   readonly onTransaction: (state: FoundState) => boolean;
@@ -26,53 +28,53 @@ export interface TransactionQueueOptions {
 }
 
 /**
- * How long the next transaction waits for clients that were just answered to write again. A transaction costs much, however
+ * How long the next transaction waits for clients that just got a response to write again. A transaction is expensive, however
  * little it writes. This is longer than their next requests need to arrive, and shorter than a transaction takes.
  */
 const GATHER_MS = 1;
 /**
- * With this many writers or more, a transaction takes half of them. The others get their answers and send their next
- * requests meanwhile. With fewer writers, a second transaction costs more than it gains.
+ * With this many writers or more, a transaction takes half of them. Meanwhile, the others receive their responses and
+ * send their next requests. With fewer writers, a second transaction costs more than it gains.
  */
 const HALVED_FROM = 40;
 const NO_KEYS: readonly RecordKey[] = [];
 /**
- * How much may wait, counted in requests and their keys: 64 full transactions, or 32,768 updates of one key. A node
- * accepts fewer writes than that, and refuses further ones with a clearer error.
+ * The queue limit, counted in requests plus their keys: 64 full transactions, or 32,768 single-key updates. A
+ * node accepts fewer writes than that, and rejects further writes with a clearer error.
  */
 const WAITING_MAX = 64 * COMMIT_KEYS_MAX;
-/**
- * Transactions take milliseconds. One that fails after this time was retried or hung, so the database is unavailable.
- */
+/** Transactions take milliseconds. A transaction that fails after this time was retried or hung, so the database is unavailable. */
 const UNAVAILABLE_AFTER_MS = 1_000;
 /** How many bytes a transaction should read. More would use much memory, and make other nodes wait. */
 const READ_BYTES_MAX = 32 * 1024 * 1024;
-/** Keys of the first transaction, before the size of any record is known: 256 MiB if all had the largest value. */
+/** The key limit for the first transaction, before the size of any record is known: 256 MiB if all keys had the largest value. */
 const FIRST_KEYS_MAX = 32;
-/** Never reached, because a transaction is full before. */
+/** A ceiling for the adaptive key limit. A transaction never reaches it, because it is full before then. */
 const ANY_KEYS_MAX = 2 * COMMIT_KEYS_MAX;
 
-/** A transaction found less than this node knows by now. It is repeated, and compares with the newer state. */
+/**
+ * A transaction found an older state than this node has since learned of. The transaction is retried, and compared with the newer state.
+ */
 class NewerStateKnown extends Error {
   override readonly name = 'NewerStateKnown';
 }
 
 /**
- * Puts the updates that arrive during one transaction into the next. No update resolves or rejects before its transaction
- * is durable, not even one that failed or wrote nothing: it may have read what others wrote in the same transaction.
+ * Batches the updates that arrive during one transaction into the next. No update resolves or rejects before its transaction is
+ * durable, not even an update that failed or wrote nothing: it may have read what other updates wrote in the same transaction.
  */
 export class DatabaseTransactionQueue implements UpdateQueue {
   readonly #options: TransactionQueueOptions;
   #queue: Request[] = [];
-  /** How much waits, counted as in `WAITING_MAX`. */
+  /** The size of the queue, counted as in `WAITING_MAX`. */
   #waiting = 0;
   #readKeysMax = FIRST_KEYS_MAX;
-  /** Only one transaction runs at a time. A second would wait for the first, contain less, and hold up other nodes. */
+  /** Only one transaction runs at a time. A second would wait for the first, contain fewer updates, and delay other nodes. */
   #isRunning = false;
   #isScheduled = false;
   /**
-   * How many of the clients that were answered last are expected to write again. Clients that wait for each answer do
-   * so at once.
+   * How many of the clients that just got a response are expected to write again. Clients that wait for
+   * each response write again immediately.
    */
   #expected = 0;
   #cancelGather: CancelTimer | undefined;
@@ -85,8 +87,8 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 
   /**
-   * Rejects at once if too much waits already, except for an update without keys, which moves positions.
-   * @throws StoreFailedError, StoreFullError, or what `decide` throws
+   * Rejects immediately if the queue is full, except for an update without keys, which advances positions.
+   * @throws StoreFailedError, StoreFullError, or the error that `decide` throws
    */
   update<Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result> {
     return this.#enqueue(keys, decide, undefined);
@@ -101,16 +103,14 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     return this.#enqueue(NO_KEYS, decide, undefined, true);
   }
 
-  /**
-   * Resolves when the amendment is durable. Amendments are few, and a store under load needs them, so none is refused.
-   */
+  /** Resolves when the amendment is durable. Amendments are rare, and a store under load needs them, so a full queue never rejects them. */
   amend<Result>(amendment: Amendment<Result>): Promise<Result> {
     return this.#enqueue(NO_KEYS, undefined, amendment);
   }
 
   /**
-   * Refuses new updates. Resolves when all earlier ones are settled. If the database is unavailable, they fail with the
-   * first transaction that fails.
+   * Rejects new updates. Resolves when all earlier updates are settled. If the database is unavailable,
+   * they fail with the first transaction that fails.
    */
   close(): Promise<void> {
     this.#isClosed = true;
@@ -225,9 +225,9 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 
   /**
-   * If the database is unavailable, everything that waits fails with the transaction. Otherwise 512 updates would fail
-   * every five seconds while thousands arrive, and clients would give up first. None of them was in a transaction, so
-   * none was written. After a failure that came at once, the others are still tried, unless the queue is closing.
+   * If the database is unavailable, all queued updates fail along with the transaction. Otherwise 512 updates would fail every
+   * five seconds while thousands arrive, and clients would give up first. None of the queued updates was in a transaction, so
+   * none was written. After an immediate failure, the queued updates are still attempted, unless the queue is closing.
    */
   #onStoreFailed(cause: StoreFailedError, tookMs: number): void {
     if (tookMs < UNAVAILABLE_AFTER_MS && !this.#isClosed) return;
@@ -237,8 +237,8 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 
   /**
-   * Drops at once to the number of keys that fits records of this size. Grows only by the number of keys just read, so
-   * the next transaction reads at most twice as many. If no records came, they may have been too large.
+   * Adapts the key limit. It drops immediately to the number of keys that fits records of this size. It grows only by the number
+   * of keys just read, so the next transaction reads at most twice as many. If no records arrived, they may have been too large.
    */
   #adapt(keys: number, bytesPerKey: number | undefined): void {
     if (keys === 0) return;
@@ -279,7 +279,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     for (const request of requests) this.#waiting += sizeOf(request);
   }
 
-  /** Returns how many requests it has run. If one is large, the rest wait for the next transaction. */
+  /** Runs the requests, and returns how many ran. If a request is large, the rest wait for the next transaction. */
   #decide(
     transaction: SharedTransaction,
     taken: readonly Request[],
@@ -302,7 +302,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 }
 
-/** Whether this node knows of a transaction that `found` lacks. While `found` is locked, nobody can add one. */
+/** Whether this node has seen a transaction that `found` lacks. While `found` is locked, no node can add a transaction. */
 function lacks(found: TransactionRef, seen: TransactionRef): boolean {
   if (found.id !== seen.id) return false;
   return found.version < seen.version || (found.version === seen.version && found.transaction !== seen.transaction);
@@ -312,7 +312,7 @@ function sizeOf({ keys }: BatchedUpdate): number {
   return 1 + keys.length;
 }
 
-/** The average size of what was read or written, whichever is larger: what was written is read the next time. */
+/** The average bytes per key read or written, whichever is larger, because written records are read the next time. */
 function bytesPerKeyOf(
   transaction: SharedTransaction,
   keys: readonly RecordKey[],

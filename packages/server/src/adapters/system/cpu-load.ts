@@ -2,14 +2,14 @@ import { availableParallelism, cpus } from 'node:os';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { CpuStats } from '../../ports/machine.ts';
 
-/** Times in milliseconds, which only grow, and the cores that this process may use. */
+/** Cumulative CPU times in milliseconds, and the number of cores that this process may use. */
 export interface CpuCounters {
   readonly cores: number;
-  /** How long the event loop has worked. */
+  /** The event loop's active time. */
   readonly loopMs: number;
-  /** Of all threads of this process. */
+  /** The CPU time of all threads of this process. */
   readonly processMs: number;
-  /** Of all cores of the machine. `undefined` if the system does not tell it. */
+  /** The idle time of all cores of the machine. `undefined` if the system does not report it. */
   readonly idleMs: number | undefined;
 }
 
@@ -55,7 +55,7 @@ export class CpuLoad {
     return (100 * (last.processMs - first.processMs)) / (last.atMs - first.atMs);
   }
 
-  /** `null` in the first ten seconds, in which any node is busy with its start. */
+  /** Returns `null` in the first ten seconds, during which every node is busy starting up. */
   stats(): CpuStats | null {
     const [before] = this.#samples;
     const now = this.#read();

@@ -1,3 +1,5 @@
+// An exclusive, cross-process lock on a file.
+
 import { closeSync, openSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { DatabaseSync } from 'node:sqlite';
@@ -21,7 +23,7 @@ export interface FileLock {
  * @throws the system's error if the file cannot be opened or locked
  */
 export function lockFile(path: string): FileLock | undefined {
-  // Node has SQLite since version 22. For older versions, `lockBytes` locks the same bytes, so both exclude each other.
+  // Node has SQLite since version 22. For older versions, `lockBytes` locks the same bytes, so the two methods exclude each other.
   const sqlite = process.getBuiltinModule?.('node:sqlite');
   return sqlite ? lockWithSqlite(new sqlite.DatabaseSync(path, { timeout: 0 })) : lockBytes(path);
 }

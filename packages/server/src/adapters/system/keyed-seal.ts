@@ -1,3 +1,5 @@
+// Signs and verifies tokens with a keyed MAC.
+
 import { hash } from 'node:crypto';
 import type { Seal } from '../../ports/seal.ts';
 import { KEY_BYTES } from './derive-key.ts';
@@ -7,14 +9,12 @@ const MAC_CHARS = 22;
 
 /**
  * The MAC is a single hash over the key, the purpose and the payload: SHA-256 of `<key><length of
- * purpose>:<purpose><payload text>`, cut to 132 bits. Every read computes it twice. It takes half the time of HMAC's
- * two nested hashes, and a fifth of a `createHmac` object. It is secure for three reasons:
- * - A hash over a secret prefix can only be extended by an attacker who sees its whole state. Half of the digest does
- *   not show it (Coron et al., *Merkle-Damgård Revisited*, 2005: the chopped construction).
- * - The key has a fixed length, and the length of the purpose is included, so no two pairs of purpose and payload give
- *   the same input.
- * - It covers the payload's text instead of its bytes, because Node's base64url decoder accepts several texts for the
- *   same bytes.
+ * purpose>:<purpose><payload text>`, truncated to 132 bits. Every read computes it twice. It takes half the time of
+ * HMAC's two nested hashes, and a fifth of the time of a `createHmac` object. It is secure for three reasons:
+ * - A length-extension attack on a hash with a secret prefix needs the hash's whole state. Half of the digest does not
+ * reveal that state (Coron et al., *Merkle-Damgård Revisited*, 2005: the chopped construction).
+ * - The key has a fixed length, and the length of the purpose is included, so no two pairs of purpose and payload give the same input.
+ * - The MAC covers the payload's text instead of its bytes, because Node's base64url decoder accepts several texts for the same bytes.
  */
 export function keyedSeal(key: Uint8Array): Seal {
   if (key.length < KEY_BYTES) throw new RangeError(`a sealing key must have at least ${KEY_BYTES} bytes`);
@@ -22,7 +22,7 @@ export function keyedSeal(key: Uint8Array): Seal {
   const mac = (purpose: string, payloadText: string): string =>
     hash('sha256', `${keyText}${purpose.length}:${purpose}${payloadText}`, 'base64url');
 
-  /** An answer seals the same payload twice, for two purposes. */
+  /** Caches the last encoded payload, because a response signs the same payload twice, for two purposes. */
   let last: { readonly payload: Uint8Array; readonly text: string } = { payload: new Uint8Array(), text: '' };
 
   return {
@@ -41,7 +41,7 @@ export function keyedSeal(key: Uint8Array): Seal {
   };
 }
 
-/** Compares every character, so that the time it takes reveals nothing about the right MAC. */
+/** Compares in constant time, so that the duration reveals nothing about the correct MAC. */
 function endsWithMac(text: string, from: number, expected: string): boolean {
   let difference = 0;
   for (let at = 0; at < MAC_CHARS; at++) difference |= text.charCodeAt(from + at) ^ expected.charCodeAt(at);

@@ -1,10 +1,12 @@
+// Measures the machine's disk sync latency and the process's open files.
+
 import { open, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
 const SYNCS = 5;
 const PAGE = new Uint8Array(4096);
 
-/** Times a few syncs of a file of its own in this folder, and returns the median. `null` if it cannot write there. */
+/** Times a few syncs of a temporary file in this directory, and returns the median. Returns `null` if the directory is not writable. */
 export async function syncMsIn(directory: string): Promise<number | null> {
   const path = join(directory, 'sync-test');
   const file = await open(path, 'w', 0o600).catch(() => undefined);
@@ -26,7 +28,7 @@ export async function syncMsIn(directory: string): Promise<number | null> {
   }
 }
 
-/** Only Linux tells these figures. */
+/** The number of open files and their limit. Only Linux reports them. */
 export async function openFileStats(): Promise<{
   readonly openFiles: number | null;
   readonly openFilesMax: number | null;

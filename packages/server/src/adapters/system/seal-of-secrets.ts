@@ -2,7 +2,7 @@ import type { Seal } from '../../ports/seal.ts';
 import { deriveKey } from './derive-key.ts';
 import { keyedSeal } from './keyed-seal.ts';
 
-/** Seals with the first of the cluster's secrets, and opens what was sealed with any of them. */
+/** Signs tokens with the first of the cluster's secrets, and accepts tokens that were signed with any of them. */
 export function sealOfSecrets([first, ...more]: readonly [Uint8Array, ...Uint8Array[]]): Seal {
   const [own, ...others] = [first, ...more].map((secret) => keyedSeal(deriveKey(secret, 'tokens'))) as [
     Seal,

@@ -13,7 +13,7 @@ export const systemClock: Clock = {
   },
 };
 
-/** Node can fire up to 0.8 ms early, because it counts whole milliseconds. This then waits for the rest. */
+/** Node's timers can fire up to 0.8 ms early, because they count whole milliseconds. This timer then waits for the remainder. */
 function startTimer(delayMs: number, fire: () => void): CancelTimer {
   const dueMs = performance.now() + delayMs;
   let handle = setTimeout(check, waitFor(delayMs));

@@ -4,11 +4,12 @@ import tls, { type ConnectionOptions } from 'node:tls';
 /** Paths of PEM files, named as in libpq. */
 export interface TlsFiles {
   /**
-   * `sslrootcert`: the authorities that may sign the server's certificate. `system` means those that this machine trusts,
-   * or those of Node if the machine has none, as in a slim image. In libpq, too, it means the roots of the TLS library.
+   * `sslrootcert`: the CA certificates that may sign the server's certificate. `system` means the CAs that this machine trusts,
+   * or Node's built-in CAs if the machine has none, as in a slim image. In libpq, too, it means the TLS library's CA
+   * certificates.
    */
   readonly rootCertificate?: string | undefined;
-  /** `sslcert` and `sslkey`: for a server that wants a client certificate. */
+  /** `sslcert` and `sslkey`: for a server that requires a client certificate. */
   readonly certificate?: string | undefined;
   readonly key?: string | undefined;
 }
@@ -23,7 +24,10 @@ export class UnreadableFile extends Error {
   }
 }
 
-/** Returns the files' contents as Node's TLS options. @throws UnreadableFile */
+/**
+ * Returns the files' contents as Node's TLS options.
+ * @throws UnreadableFile
+ */
 export function readTlsFiles({ rootCertificate, certificate, key }: TlsFiles): ConnectionOptions {
   return {
     ...(rootCertificate === undefined ? {} : { ca: authorities(rootCertificate) }),
@@ -34,7 +38,7 @@ export function readTlsFiles({ rootCertificate, certificate, key }: TlsFiles): C
 
 function authorities(rootCertificate: string): string[] | Buffer {
   if (rootCertificate !== 'system') return read('the root certificate', rootCertificate);
-  // Not a named import: versions of Node without this function could not load the file.
+  // Not a named import, because versions of Node without this function could not load this module.
   const systemCertificates = tls.getCACertificates?.('system');
   if (systemCertificates) return systemCertificates.length > 0 ? systemCertificates : tls.getCACertificates('default');
   const code = 'Node 22.15 or newer is needed; or name the file that contains them';

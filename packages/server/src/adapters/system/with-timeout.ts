@@ -1,6 +1,6 @@
 /**
- * Gives `work` a signal that aborts with `stop`, or with a `TimeoutError` after `timeoutMs`. `AbortSignal.any` would be
- * shorter, but Node 20 and 22.15 collect its timeout as garbage, and the work then waits for ever (nodejs/node#57736).
+ * Gives `work` a signal that aborts with `stop`, or with a `TimeoutError` after `timeoutMs`. `AbortSignal.any` would be shorter,
+ * but Node 20 and 22.15 garbage-collect its timeout, and the work then waits forever (nodejs/node#57736).
  */
 export async function withTimeout<Result>(
   timeoutMs: number,

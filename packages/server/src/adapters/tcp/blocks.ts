@@ -3,26 +3,28 @@ import { compress, expand } from '../compression/codings.ts';
 import type { LinkMetrics } from './metrics.ts';
 
 /**
- * Between regions, where traffic costs money, what is sent is divided into blocks, and compressed where that makes them smaller. A block has a
- * header like a frame, with its first bit set. The second bit says that it is compressed. Frames may go on from one block to the next.
- *
- * A node that can read blocks says so: it sends an empty one to each node of another region that speaks version 11 of the protocol. From then
- * on, that node sends it only blocks. Node 20 has no zstd, so a node that runs on it gets none.
+ * Between regions, where traffic costs money, the byte stream is divided into blocks, which are
+ * compressed if that makes them smaller. A block has the same header as a frame, with the first bit set.
+ * The second bit marks a compressed block. A frame may span several blocks.
+ * A node that can read blocks announces this by sending an empty block to each node of another region that supports protocol
+ * version 11. From then on, that peer sends it only blocks. Node 20 has no zstd, so a node that runs on Node 20 receives no
+ * blocks.
  */
 export const BLOCK_FLAG = 0x80000000;
 export const COMPRESSED_FLAG = 0x40000000;
 const LENGTH_MASK = 0x3fffffff;
-/** How much is sent in one block. It takes less than a millisecond to compress, and the time is checked before each. */
+/** The maximum size of a block. This much takes less than a millisecond to compress, and the time budget is checked before each block. */
 export const BLOCK_BYTES = 128 * 1024;
-/** Shorter ones hardly become smaller. */
+/** Shorter blocks hardly compress. */
 const COMPRESSED_FROM_BYTES = 256;
-/** The share of the processor's time that compressing may take. Under more load, some blocks are sent uncompressed. */
+/** The fraction of CPU time that compression may use. Under higher load, some blocks are sent uncompressed. */
 const TIME_SHARE_MAX = 0.05;
-/** So much of this time can be saved up while little is sent. It is also the longest that requests have to wait for it. */
+/** How much unused compression time can accumulate while little is sent. This is also the longest that compression can delay requests. */
 const TIME_SAVED_MS_MAX = 20;
 /**
- * Node makes a new context of zstd for each block, at both ends. For a short block that costs far more than the compression, and saves few
- * bytes. So its time counts several times, and it leaves half of the saved time to long blocks.
+ * Node creates a new zstd context for each block, at both ends. For a short block that costs far more
+ * than the compression itself, which saves few bytes. So a short block's time counts several times
+ * over, and half of the accumulated budget is reserved for long blocks.
  */
 const SHORT = { bytes: 8 * 1024, cost: 10 };
 
@@ -34,7 +36,7 @@ function headerOf(length: number, isCompressed: boolean): Buffer {
   return header;
 }
 
-/** Divides what is sent to one peer into blocks. */
+/** Divides the byte stream to one peer into blocks. */
 export class BlockWriter {
   readonly #clock: Clock;
   readonly #link: LinkMetrics;
@@ -47,7 +49,7 @@ export class BlockWriter {
     this.#atMs = clock.monotonicMs();
   }
 
-  /** Returns the same bytes as blocks. */
+  /** Encodes the chunks as blocks. */
   write(chunks: readonly Uint8Array[]): Uint8Array[] {
     const blocks: Uint8Array[] = [];
     let block: Uint8Array[] = [];
@@ -75,7 +77,7 @@ export class BlockWriter {
     this.#atMs = nowMs;
     const isShort = length < SHORT.bytes;
     if (length >= COMPRESSED_FROM_BYTES && this.#savedMs > (isShort ? TIME_SAVED_MS_MAX / 2 : 0)) {
-      // Without a checksum, most damaged blocks would be read as something else.
+      // Without a checksum, most corrupt blocks would decompress to wrong data.
       const compressed = compress(
         pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces),
         'zstd',
@@ -96,18 +98,21 @@ export interface Block {
   readonly isCompressed: boolean;
 }
 
-/** What the header of a frame says if it is that of a block. */
+/** Parses a frame header as a block header. Returns `undefined` if it is not a block's header. */
 export function blockIn(header: number): Block | undefined {
   if (header < BLOCK_FLAG) return undefined;
   return { length: header & LENGTH_MASK, isCompressed: (header & COMPRESSED_FLAG) !== 0 };
 }
 
-/** The bytes that were put into a block. @throws if they are not what the other side has compressed, or too many */
+/**
+ * Returns a block's original bytes.
+ * @throws if the block is corrupt, or decompresses to too many bytes
+ */
 export function openBlock(bytes: Uint8Array, { isCompressed }: Block): Uint8Array {
   if (!isCompressed) return bytes;
   const buffer = expand(bytes, 'zstd', BLOCK_BYTES);
   if (typeof buffer === 'string')
     throw new RangeError(`a compressed block is ${buffer === 'damaged' ? buffer : 'too large'}`);
-  // As in `PeerConnection`, a plain view.
+  // Return a plain `Uint8Array` view, as in `PeerConnection`.
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
 }

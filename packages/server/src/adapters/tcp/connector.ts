@@ -12,14 +12,14 @@ export interface DialTarget {
 }
 
 export interface DialAttempt extends DialTarget {
-  /** The node that is to carry the connection. */
+  /** The node that relays the connection, if any. */
   readonly relay?: DialTarget | undefined;
   readonly intent: DialPurpose;
   onProved(connection: PeerConnection, version: number): void;
   onFailed(reason: string): void;
 }
 
-/** Opens a socket, or takes that of a relay, and begins the handshake on it. */
+/** Opens a socket, or uses a relay's socket, and starts the handshake on it. */
 export function dial(
   address: TcpPeer,
   handshake: DialerHandshake,
@@ -39,9 +39,9 @@ export function dial(
 }
 
 /**
- * Makes the connections that a node has besides its regular one to a peer: for bulk data, in place of a silent one, and through a relay. A
- * failure here is not reported to operators, because the regular attempts find the same cause. Once a connection is proved, it belongs to
- * the transport like any other.
+ * Opens a node's additional connections to a peer, besides the regular connection: for bulk data, to replace a silent
+ * connection, and through a relay. A failure here is not reported to operators, because the regular attempts find the
+ * same cause. Once a connection is authenticated, the transport owns it like any other.
  */
 export class Connector {
   readonly #dependencies: ConnectionDependencies;
@@ -60,7 +60,7 @@ export class Connector {
     this.#tls = tls;
   }
 
-  /** Calls one of the attempt's functions once, unless it is stopped first. */
+  /** Calls exactly one of the attempt's callbacks, unless the connector is stopped first. */
   connect(attempt: DialAttempt): void {
     const { relay, address, intent } = attempt;
     if (!relay) {

@@ -13,26 +13,27 @@ export interface TcpPeer extends Address {
   readonly node: NodeName;
 }
 
-/** A peer that this node connects to: connected, connecting, or waiting for the next attempt. */
+/** The dial state for a peer that this node connects to: connected, connecting, or waiting for the next attempt. */
 export class Dialer {
   readonly node: NodeName;
   /**
-   * The peer has the smaller name, so it is the one to connect. This node only dials it while it does not: the peer ends every such
-   * handshake, but its reason tells whether it refuses this node. A peer that does not know this node would never connect to say so.
+   * Whether the peer has the smaller name, and so is the side that connects. This node dials it only while the
+   * peer has not connected. The peer ends every such handshake, but its reason reveals whether it rejects this
+   * node. A peer that does not know this node would never connect to report that.
    */
   readonly isPassive: boolean;
-  /** Tried in turn until one of them is the peer's. The first is the one to try next. */
+  /** Tried in rotation until an address reaches the peer. The first address is tried next. */
   addresses: readonly TcpPeer[];
   failures = 0;
   connection: PeerConnection | undefined;
   provedAtMs: number | undefined;
-  /** The peer has said that it can use TLS. It must say so again after each connection, because it may have restarted. */
+  /** Whether the peer has offered TLS. It must offer TLS again after each connection, because it may have restarted. */
   offersTls = false;
-  /** Why the peer refused this node the last time that it could be reached. */
+  /** Why the peer rejected this node when it was last reachable. */
   rejection: string | undefined;
-  /** Since when the peer has refused this node, because another one of its name is connected. */
+  /** The time since which the peer has rejected this node because another node with the same name is connected. */
   secondSinceMs: number | undefined;
-  /** A connection is being made on a route that has passed its probe. No other attempt may take its place. */
+  /** Whether a connection is being opened on a route that has passed its probe. No other attempt may replace it. */
   isMoving = false;
   cancelRetry: CancelTimer | undefined;
   /** Reasons already logged since the peer was last connected, so that each is logged once. */
@@ -44,7 +45,10 @@ export class Dialer {
     this.addresses = addresses;
   }
 
-  /** After a connection or an attempt has ended: chooses the address of the next attempt, and returns the pause before it. */
+  /**
+   * Call it after a connection or an attempt has ended. Chooses the address for the next attempt, and
+   * returns the delay before that attempt.
+   */
   nextPauseMs(nowMs: number, limits: TcpLimits, random: Random): number {
     const { settledMs, backoffMinMs, backoffMaxMs, passiveDialMs } = limits;
     if (this.provedAtMs === undefined) this.addresses = [...this.addresses.slice(1), ...this.addresses.slice(0, 1)];
@@ -53,18 +57,18 @@ export class Dialer {
   }
 }
 
-/** Rejections that last until an operator changes one of the two nodes. */
+/** Rejections that persist until an operator reconfigures one of the two nodes. */
 const CONFIGURATION_REJECTIONS: ReadonlySet<Rejection> = new Set(['version', 'cluster', 'secret', 'second-node']);
 
-/** What the node is told of a handshake that a peer, or this node, has ended. */
+/** Describes a failed handshake to the node, whether the peer or this node ended it. */
 export function rejectionOf(rejection: Rejection, reason: string): ConnectionRejection {
-  // A proxy without a server behind it makes TLS fail too, so that counts only if the peer says it.
+  // A proxy without a server behind it also makes TLS fail, so a TLS failure counts only if the peer reports it.
   const isOfSettings =
     CONFIGURATION_REJECTIONS.has(rejection) || (rejection === 'tls' && reason.startsWith(PEER_REJECTED));
   return { reason, isStranger: rejection === 'unknown-node', isOfSettings };
 }
 
-/** In any order. */
+/** Whether both lists have the same addresses, in any order. */
 export function isSameList(one: readonly TcpPeer[], other: readonly TcpPeer[]): boolean {
   const isIn = (place: TcpPeer): boolean => one.some((known) => isSameAddress(known, place));
   return one.length === other.length && other.every(isIn);

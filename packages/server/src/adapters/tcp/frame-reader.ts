@@ -1,29 +1,27 @@
 import { BLOCK_BYTES, type Block, blockIn } from './blocks.ts';
 import { FRAME_HEADER_BYTES } from './message-codec.ts';
 
-/**
- * Gets the frame `bytes[from..to)`. `isOwned` is true if `bytes` contains nothing else. Returns whether to go on reading.
- */
+/** Receives the frame `bytes[from..to)`. `isOwned` is true if `bytes` contains nothing else. Returns whether to continue reading. */
 export type TakeFrame = (bytes: Uint8Array, from: number, to: number, isOwned: boolean) => boolean;
 
-/** Gets a block without its header. The bytes are valid only during the call. Returns whether to go on reading. */
+/** Receives a block without its header. The bytes are valid only during the call. Returns whether to continue reading. */
 export type TakeBlock = (bytes: Uint8Array, block: Block) => boolean;
 
 /**
- * Splits a stream of bytes into frames. A frame that lies within one chunk is passed on without a copy. One that spans
- * chunks is put together in a buffer of its size. Nothing else is kept, so a peer can use the memory of one frame at most.
+ * Splits a byte stream into frames. A frame within one chunk is passed on without a copy. A frame that spans chunks is
+ * assembled in a buffer of its size. Nothing else is buffered, so a peer can occupy at most one frame's memory.
  */
 export class FrameReader {
   /** Can be raised between frames. */
   bytesMax: number;
-  /** Without it, a block counts as a frame that is too large. */
+  /** If unset, a block counts as an oversized frame. */
   takeBlock: TakeBlock | undefined;
   readonly #take: TakeFrame;
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES);
   #headerFilled = 0;
   #frame: Uint8Array | undefined;
   #filled = 0;
-  /** Set while the frame that arrives is a block. */
+  /** Set while the incoming frame is a block. */
   #block: Block | undefined;
 
   constructor(bytesMax: number, take: TakeFrame) {

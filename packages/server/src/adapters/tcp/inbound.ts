@@ -13,9 +13,9 @@ import type { TransportContext } from './transport-context.ts';
 export class Inbound {
   readonly #context: TransportContext;
   readonly #isOutbound: (connection: PeerConnection) => boolean;
-  /** Incoming connections without a proof, oldest first. */
+  /** Incoming connections that are not authenticated yet, oldest first. */
   readonly #unproved = new Set<PeerConnection>();
-  /** The latest incoming probe of each peer and route. The end of one that has failed may never arrive here. */
+  /** The latest incoming probe per peer and route. This node may never see a failed probe's connection close. */
   readonly #probes = new Map<string, PeerConnection>();
   #server: Server | undefined;
 
@@ -41,7 +41,7 @@ export class Inbound {
     );
   }
 
-  /** Stops listening at once, and resolves when all accepted sockets have closed. */
+  /** Stops listening immediately, and resolves when all accepted sockets have closed. */
   async stop(): Promise<void> {
     const server = this.#server;
     const serverClosed = server?.listening ? new Promise((done) => server.close(done)) : undefined;
@@ -68,7 +68,10 @@ export class Inbound {
     );
   }
 
-  /** A node that has restarted or moved may have left a dead connection behind. One that is alive belongs to another node. */
+  /**
+   * Decides whether to admit an authenticated connection. A node that has restarted or moved may have left a dead connection
+   * behind. If the existing connection is still alive, it belongs to another node with the same name.
+   */
   admit(connection: PeerConnection, peer: NodeName, decide: (rejection?: HandshakeStep) => void): void {
     const { purpose } = connection;
     const link = this.#context.live.get(peer);
@@ -95,7 +98,7 @@ export class Inbound {
       });
   }
 
-  /** The connection no longer counts against `unprovedMax`. */
+  /** Stops counting the connection against `unprovedMax`. */
   onHandshakeEnded(connection: PeerConnection): void {
     this.#unproved.delete(connection);
   }

@@ -3,54 +3,57 @@ import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Limits of the transport. They hold whatever a peer does. */
+/** Limits of the transport. They hold regardless of what a peer does. */
 export interface TcpLimits {
-  /** The largest frame from a peer that has proved itself. */
+  /** The largest frame from an authenticated peer. */
   readonly frameBytesMax: number;
-  /** The largest frame before the proof. A hello with the longest names takes less than 1 KiB. */
+  /** The largest frame before authentication. A hello with the longest names takes less than 1 KiB. */
   readonly handshakeFrameBytesMax: number;
-  /** How much may wait for one connection. Checked before a message is added, so one frame can exceed it. */
+  /** How many bytes may be queued for one connection. Checked before a message is added, so one frame can exceed it. */
   readonly bytesBufferedMax: number;
-  /** Time from the connection's start until both sides have proved themselves. */
+  /** The time allowed from the start of a connection until both sides have authenticated. */
   readonly handshakeMs: number;
-  /** A peer is disconnected if data waits for it, but it reads nothing for this time. */
+  /** A peer is disconnected if data is queued for it, but it reads nothing for this long. */
   readonly stallMs: number;
   /**
-   * A peer is disconnected if it was sent something, but sends nothing back for this time. Nodes answer pings twice a
-   * second, so the connection must be broken. TCP itself would repeat packets less and less often, up to two minutes
-   * apart, and so stay silent after the network is back. A new connection works at once.
+   * A peer is disconnected if it was sent something, but sends nothing back for this long. Nodes respond to pings twice per
+   * second, so the connection must be broken. TCP itself would retransmit less and less often, up to two minutes apart, and
+   * so stay silent after the network has recovered. A new connection works immediately.
    */
   readonly silentMs: number;
-  /** Already after this much silence, a second connection is made. It replaces the first unless that has brought something by then. */
+  /** After this shorter silence, a second connection is opened. It replaces the first, unless the first has received data by then. */
   readonly redialMs: number;
-  /** How many connections this node carries for others. Each pair of nodes needs two. */
+  /** How many connections this node relays for other nodes. Each pair of nodes needs two. */
   readonly relayedMax: number;
   /**
-   * If a peer connects again, and its former connection brings nothing for this time, the new one replaces it. Otherwise there are two
-   * nodes of one name, and the second is refused. Peers send pings twice a second.
+   * If a peer reconnects, and its previous connection receives nothing for this long, the new connection replaces it.
+   * Otherwise two nodes have the same name, and the second is rejected. Peers send pings twice per second.
    */
   readonly quietMs: number;
-  /** A node that was refused as the second of its name for this long is one: its former connections would have ended by then. */
+  /**
+   * A node that has been rejected as a duplicate name for this long really is a duplicate: its own
+   * previous connections would have ended by then.
+   */
   readonly secondMs: number;
-  /** How long a closing connection may take to send a refusal, or what waits when this node stops. */
+  /** How long a closing connection may take to send a rejection, or its queued data when this node stops. */
   readonly lingerMs: number;
   /**
-   * How many connections may be without proof. Beyond that, the address with most of them loses its oldest. A proof
-   * takes two round trips, so honest peers are not affected.
+   * How many connections may be unauthenticated. Beyond that, the address with the most such connections loses
+   * its oldest. Authentication takes two round trips, so legitimate peers are not affected.
    */
   readonly unprovedMax: number;
   readonly backoffMinMs: number;
   /**
-   * Must be well below `FIRST_GREETING_MS` of node/runtime/limits.ts, the second that a restarted node waits for others. All
-   * others may connect to it, and if none does in time, its store takes a new id.
+   * Must be well below `FIRST_HELLO_MS` of node/runtime/limits.ts, the one second for which a restarted node waits for other
+   * nodes. It may depend on all other nodes dialing it, and if none does so in time, its store takes a new id.
    */
   readonly backoffMaxMs: number;
   /**
-   * A node that has waited this long for a peer to connect asks that peer whether it would be accepted. Peers that can connect do so
-   * sooner, and a new node has the answer before it says that it is ready.
+   * A node that has waited this long for a peer to connect dials that peer to check whether it would be accepted.
+   * Peers that can connect do so sooner, and a new node has the result before it reports ready.
    */
   readonly passiveDialMs: number;
-  /** After a connection that lasted this long, the next pause is the shortest again. */
+  /** After a connection has lasted this long, the backoff is reset to its minimum. */
   readonly settledMs: number;
 }
 

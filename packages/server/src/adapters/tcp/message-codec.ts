@@ -1,3 +1,5 @@
+// Encodes and decodes the messages between nodes with msgpack.
+
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { checkMessage, type Message } from '@meridian/core/protocol/messages';
 import { Packr, RESERVE_START_SPACE, RESET_BUFFER_MODE, Unpackr } from 'msgpackr';
@@ -7,9 +9,9 @@ import { messageBytesAtMost } from './message-size.ts';
 
 /** Each frame begins with its length in four bytes, big-endian. */
 export const FRAME_HEADER_BYTES = 4;
-/** Small messages are packed here, each over the last, and copied out at once. */
+/** Small messages are packed into a scratch buffer of this size. Each overwrites the previous message, and is copied out immediately. */
 const SCRATCH_BYTES = 64 * 1024;
-/** msgpackr wants this much free space behind a message, or it allocates a larger buffer. */
+/** msgpackr needs this much free space after a message, or it allocates a larger buffer. */
 const SLACK_BYTES = 4 * 1024;
 
 const packr = new Packr({ useRecords: false });
@@ -23,7 +25,7 @@ packr.useBuffer(scratch);
 /** `packSmall` takes messages of at most this size. */
 export const SMALL_BYTES_MAX = 16 * 1024;
 
-/** Returns the message's bytes without a header. Copy them: the next call of this module overwrites them. */
+/** Returns the message's bytes without a header. Copy them: the next call into this module overwrites them. */
 export function packSmall(message: Message): Uint8Array {
   return packr.pack(message, RESET_BUFFER_MODE);
 }
@@ -43,9 +45,9 @@ export function packLarge(message: Message, bytesAtMost: number): Uint8Array {
 }
 
 /**
- * Reads one message. If `isOwned`, its byte arrays are views on `bytes`. Otherwise they are copies, because a view
- * would keep a whole chunk with other frames in memory.
- * @throws MalformedBytes if it is not a message. The error contains none of its bytes.
+ * Decodes one message. If `isOwned`, its byte arrays are views on `bytes`. Otherwise they are copies,
+ * because a view would keep a whole chunk with other frames in memory.
+ * @throws MalformedBytes if the bytes are not a message. The error contains none of the bytes.
  */
 export function unpackMessage(bytes: Uint8Array, from: number, to: number, isOwned: boolean): Message {
   if (!isPlainMessage(bytes, from, to)) throw new MalformedBytes('a frame without a plain list of values');

@@ -1,4 +1,6 @@
-/** Messages are at most five lists deep: a record in a row in a list in a result in an answer. */
+// Validates the structure of untrusted msgpack input before it is decoded.
+
+/** Messages are at most five lists deep: a record in a row in a list in a result in a response. */
 const DEPTH_MAX = 16;
 /** More than three times what 100,000 rows of two fields need. */
 const VALUES_MAX = 1_000_000;
@@ -6,17 +8,16 @@ const VALUES_MAX = 1_000_000;
 const enclosing = new Uint32Array(DEPTH_MAX);
 
 /**
- * Whether `bytes[from..to)` is exactly one msgpack list of the plain values that messages consist of: integers, 64-bit
- * floats, texts, byte arrays, lists, true, false and null.
- *
- * This runs before the decoder, which is not safe for untrusted input: it recurses as deep as the input says, creates
+ * Whether `bytes[from..to)` is exactly one msgpack list of the plain values that messages consist of:
+ * integers, 64-bit floats, strings, byte arrays, lists, true, false and null.
+ * This runs before the decoder, which is not safe for untrusted input: it recurses as deep as the input is nested, creates
  * dates, errors, regular expressions and classes for extension codes, and quotes its input in errors.
  */
 export function isPlainMessage(bytes: Uint8Array, from: number, to: number): boolean {
   let at = from;
   let depth = 0;
   let values = 0;
-  /** Values still missing in the current list; `around` has those of the lists around it. */
+  /** The number of values still expected in the current list. `enclosing` has the counts for the enclosing lists. */
   let missing = 1;
   while (true) {
     while (missing === 0) {
@@ -89,7 +90,7 @@ export function isPlainMessage(bytes: Uint8Array, from: number, to: number): boo
   }
 }
 
-/** Returns a length beyond the end if the length itself is cut off. */
+/** Returns a length beyond the end if the length field itself is truncated. */
 function lengthAt(bytes: Uint8Array, at: number, width: number, to: number): number {
   if (at + width > to) return Number.MAX_SAFE_INTEGER;
   let length = 0;

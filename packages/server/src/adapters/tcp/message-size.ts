@@ -1,10 +1,10 @@
-/** The longest header of a text, byte array or list in msgpack. */
+/** The longest header of a string, byte array or list in msgpack. */
 const HEADER_BYTES_MAX = 5;
 const NUMBER_BYTES_MAX = 9;
 
 /**
- * An upper bound of a message's size in msgpack, so that a buffer of this size never has to grow. It is exact except
- * for headers, and for texts, where each UTF-16 unit counts as three bytes.
+ * An upper bound on a message's size in msgpack, so that a buffer of this size never has to grow. It is exact
+ * except for headers, and for strings, where each UTF-16 unit counts as three bytes.
  */
 export function messageBytesAtMost(value: unknown): number {
   if (typeof value === 'string') return HEADER_BYTES_MAX + 3 * value.length;

@@ -1,7 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { AdapterMetric, LabeledMetric } from '../../ports/adapter-metric.ts';
 
-/** Why a connection was refused or closed, if the peer is at fault. */
+/** Why a connection was rejected or closed, if the peer is at fault. */
 const REJECTIONS = [
   'garbage',
   'oversized',
@@ -21,14 +21,14 @@ const REJECTIONS = [
 
 export type Rejection = (typeof REJECTIONS)[number];
 
-/** What has gone to one node, without handshakes. */
+/** The bytes sent to one node, excluding handshakes. */
 export interface LinkMetrics {
   /** Before compression. */
   bytesWritten: number;
   bytesSaved: number;
 }
 
-/** Counted since the start of the transport. Bytes include handshakes. */
+/** Counters since the transport started. Byte counts include handshakes. */
 export type TcpMetrics = ReturnType<typeof emptyMetrics>;
 
 export function emptyMetrics() {
@@ -42,7 +42,7 @@ export function emptyMetrics() {
     // Successful connections. All but the first of each peer are also counted as reconnects.
     connects: 0,
     reconnects: 0,
-    // Messages that `send` refused: the peer was down, or too much waited for it.
+    // Messages that `send` rejected because the peer was down, or too much was queued for it.
     sendsRejected: 0,
     rejected: Object.fromEntries(REJECTIONS.map((reason) => [reason, 0])) as Record<Rejection, number>,
   };
@@ -96,7 +96,7 @@ export function peerMetrics(metrics: () => TcpMetrics): readonly AdapterMetric[]
   return [...counted, saved, ...rejections];
 }
 
-/** What compression does on the link to each of these nodes. */
+/** The bytes sent to each of these nodes, before and after compression. */
 export function compressionMetric(
   metrics: () => TcpMetrics,
   peers: () => readonly { readonly node: NodeName; readonly region: string }[],

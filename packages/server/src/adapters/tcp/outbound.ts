@@ -15,7 +15,7 @@ const SESSION_CHARS = 16;
 
 type OnRejected = (peer: NodeName, rejection: ConnectionRejection | undefined) => void;
 
-/** Dials the peers of the layout, retries with backoff, and makes the connections that a change of route needs. */
+/** Dials the peers in the layout, retries with backoff, and opens the connections that a route change needs. */
 export class Outbound {
   readonly #context: TransportContext;
   readonly #onRejected: OnRejected;
@@ -26,7 +26,7 @@ export class Outbound {
   readonly #session: string;
   #lastNumber = 0;
   #isListening = false;
-  /** Whether the layout has this node at another address. It may be a copy. */
+  /** Whether the layout lists this node at another address, in which case this node may be a copy. */
   #isElsewhere = false;
 
   constructor(context: TransportContext, onRejected: OnRejected) {
@@ -84,7 +84,7 @@ export class Outbound {
     dialer.loggedReasons.clear();
   }
 
-  /** Adds the bulk connection, if this node has dialled the main one. */
+  /** Adds the bulk connection, if this node has dialled the main connection. */
   onUp(peer: NodeName, link: PeerLink): void {
     const { purpose } = link.main;
     if (purpose?.session === this.#session) this.#connectBulk(peer, link, purpose);
@@ -122,7 +122,7 @@ export class Outbound {
     if (this.#isListening) this.#startDialing(dialer);
   }
 
-  /** Connects at once, or gives a peer that is to connect the time for it. */
+  /** Dials immediately or, if the peer is the side that connects, first gives it time to do so. */
   #startDialing(dialer: Dialer): void {
     dialer.cancelRetry?.();
     if (!dialer.isPassive) this.#dial(dialer);
@@ -130,7 +130,7 @@ export class Outbound {
       dialer.cancelRetry = this.#context.clock.timer(this.#context.limits.passiveDialMs, () => this.#dial(dialer));
   }
 
-  /** Its connection is not closed here, because it may still carry messages. */
+  /** Removes a dialer. An authenticated connection is not closed here, because it may still carry messages. */
   #forget(dialer: Dialer): void {
     this.#dialers.delete(dialer.node);
     this.#failover.forget(dialer);
@@ -143,7 +143,7 @@ export class Outbound {
     if (dialer.provedAtMs === undefined) dialer.connection?.close('its address has changed');
     dialer.addresses = addresses;
     dialer.failures = 0;
-    // An open connection stays. After it, the new addresses are tried.
+    // An open connection is kept. The new addresses are tried after it ends.
     if (dialer.connection || !this.#isListening) return;
     this.#startDialing(dialer);
   }
@@ -164,7 +164,7 @@ export class Outbound {
     this.#context.open.add(dialer.connection);
   }
 
-  /** Connects again at once, because the peer can use TLS. */
+  /** Reconnects immediately with TLS, because the peer supports it. */
   dialWithTls(connection: PeerConnection): void {
     const dialer = this.dialerOf(connection);
     if (!dialer) return;
@@ -178,7 +178,7 @@ export class Outbound {
     return { kind: 'main', session: this.#session, number: ++this.#lastNumber, other: via ?? '' };
   }
 
-  /** Where a further connection to the node goes. `undefined` if it has left the layout. */
+  /** The target for an additional connection to the node. `undefined` if the node has left the layout. */
   targetOf(node: NodeName): DialTarget | undefined {
     const address = this.#dialers.get(node)?.addresses[0];
     return address && { address, usesTls: this.#context.live.get(node)?.main.isSecure ?? false };
@@ -251,7 +251,10 @@ export class Outbound {
     dialer.cancelRetry = clock.timer(pauseMs, () => this.#dial(dialer));
   }
 
-  /** If it went on, it would take the place of the real node as soon as that one restarts. */
+  /**
+   * Whether this node is a duplicate of another node. If a duplicate kept dialing, it would replace the
+   * real node as soon as that node restarts.
+   */
   #isCopy({ node, secondSinceMs = Number.POSITIVE_INFINITY }: Dialer): boolean {
     const isSecond = this.#context.clock.monotonicMs() - secondSinceMs >= this.#context.limits.secondMs;
     if (!isSecond || !this.#isElsewhere) return false;

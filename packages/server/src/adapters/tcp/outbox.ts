@@ -11,19 +11,19 @@ export interface Sink {
 }
 
 const CHUNK_BYTES = 64 * 1024;
-/** How much is written to the socket at a time. A slow peer shows progress with each such part. */
+/** How much is written to the socket at a time. Each completed write shows that a slow peer is making progress. */
 const WRITE_BYTES_MAX = 1024 * 1024;
 
 /**
- * The frames that wait for one peer, in order. Small messages are packed next to each other into chunks, large ones
- * into buffers of their own. Both go to the socket without another copy.
+ * The frames queued for one peer, in order. Small messages are packed next to each other into chunks, and
+ * large messages into buffers of their own. Both go to the socket without another copy.
  */
 export class Outbox {
   readonly #sink: Sink;
   readonly #onProgress: () => void;
-  /** Set once the peer can read blocks. A frame that was begun without them is finished first. */
+  /** Set once the peer can read blocks. A frame that was started without blocks is finished first. */
   blocks: BlockWriter | undefined;
-  /** Counts what is written. */
+  /** Counts the bytes written. */
   link: LinkMetrics = emptyLinkMetrics();
   #chunk: Buffer | undefined;
   #chunkFrom = 0;
@@ -41,7 +41,7 @@ export class Outbox {
     this.#onProgress = onProgress;
   }
 
-  /** What the operating system has not taken yet. */
+  /** The number of bytes that the operating system has not accepted yet. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -78,7 +78,7 @@ export class Outbox {
     this.#chunkFrom = this.#chunkTo;
   }
 
-  /** Writes what waits to the socket. The rest follows as the peer reads. */
+  /** Writes the queued frames to the socket. Any remainder follows as the peer reads. */
   flush(): void {
     if (this.#isWriting) return;
     this.#closeChunk();
@@ -126,7 +126,7 @@ export class Outbox {
     } else this.flush();
   }
 
-  /** Drops everything that waits. The outbox must not be used afterwards. */
+  /** Drops all queued frames. The outbox must not be used afterwards. */
   discard(): void {
     this.#waiting = [];
     this.#chunk = undefined;

@@ -6,14 +6,17 @@ import { messageBytesAtMost } from './message-size.ts';
 import type { PeerConnection } from './peer-connection.ts';
 
 /**
- * The open connections to one peer: the main one, and one for bulk data that follows it. The peer is up as soon as the main one is, and
- * down when either ends.
+ * The open connections to one peer: the main connection, and a bulk data connection that is opened after it. The
+ * peer is up as soon as the main connection is up, and down when either connection closes.
  */
 export class PeerLink {
   readonly main: PeerConnection;
   readonly #bytesMax: number;
   #bulk: PeerConnection | undefined;
-  /** Bulk messages wait here for their connection. On the main one, later messages would overtake them. */
+  /**
+   * Bulk messages queued until the bulk connection opens. If they were sent on the main connection,
+   * later bulk messages could overtake them.
+   */
   #waiting: Message[] = [];
   #waitingBytes = 0;
 
@@ -26,7 +29,7 @@ export class PeerLink {
     return this.#bulk;
   }
 
-  /** The node that carries the connections. */
+  /** The node that relays the connections, if any. */
   get via(): NodeName | undefined {
     return (this.main.purpose?.other || undefined) as NodeName | undefined;
   }
@@ -35,7 +38,7 @@ export class PeerLink {
     return this.main.bufferedBytes + (this.#bulk?.bufferedBytes ?? this.#waitingBytes);
   }
 
-  /** Whether this is the bulk connection that is still missing. */
+  /** Whether the given purpose identifies the bulk connection that this link is still missing. */
   awaits({ session, number }: Purpose): boolean {
     return !this.#bulk && this.main.purpose?.session === session && this.main.purpose.number === number;
   }
@@ -55,7 +58,10 @@ export class PeerLink {
     return true;
   }
 
-  /** Whether this link comes from a later attempt than the connection. Two attempts can succeed at once, and both ends must keep the same. */
+  /**
+   * Whether this link comes from a later connection attempt than the given connection. Two attempts can
+   * succeed concurrently, and both ends must keep the same connection.
+   */
   supersedes({ purpose }: PeerConnection): boolean {
     const present = this.main.purpose;
     return purpose !== undefined && present?.session === purpose.session && present.number > purpose.number;

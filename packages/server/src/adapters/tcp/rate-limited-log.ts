@@ -3,13 +3,10 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
 
 const REPEAT_MS = 10_000;
-/** Limits the memory: unknown clients can have many addresses. */
+/** Bounds memory use: unknown clients can connect from many addresses. */
 const KEYS_MAX = 1_000;
 
-/**
- * Logs a warning at once, and its repeats every ten seconds with their number, so that nobody can fill the disk with
- * log lines.
- */
+/** Logs a warning immediately, then at most once every ten seconds with a repeat count, so that nobody can fill the disk with log lines. */
 export class RateLimitedLog {
   readonly #log: Log;
   readonly #clock: Clock;

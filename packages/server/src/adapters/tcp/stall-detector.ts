@@ -3,8 +3,8 @@ import type { CancelTimer, Clock } from '../../ports/clock.ts';
 const CHECKS = 4;
 
 /**
- * Calls `onStall` once if there was no progress for `limitMs` while some was expected. It counts checks instead of
- * time, so that a process that was paused does not blame its peers when it continues.
+ * Calls `onStall` once if progress was expected but none occurred for `limitMs`. It counts checks instead of
+ * elapsed time, so that a paused process does not blame its peers when it resumes.
  */
 export class StallDetector {
   readonly #clock: Clock;

@@ -30,43 +30,44 @@ export interface TcpOptions {
   readonly node: NodeName;
   /** Shared by all nodes of the cluster; should have at least 128 random bits. */
   readonly secret: string | Uint8Array;
-  /** Other nodes may use these too. */
+  /** Additional secrets that are accepted from other nodes. */
   readonly otherSecrets?: readonly Uint8Array[] | undefined;
   readonly listen: Address;
-  /** The nodes of the cluster. This node may be among them, and is ignored. */
+  /** The nodes of the cluster. If this node is listed, it is ignored. */
   readonly peers: readonly TcpPeer[];
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
   readonly limits?: Partial<TcpLimits>;
-  /** Traffic to another region is compressed. Not asked any more once `follow` has told the regions. Without it, all are in one. */
+  /**
+   * A node's region. Cross-region traffic is compressed. Superseded once `follow` has supplied the
+   * regions. If unset, all nodes are in one region.
+   */
   readonly regionOf?: (node: NodeName) => RegionName | undefined;
-  /** The regions whose nodes may carry connections for others. Default: all. */
+  /** The regions whose nodes may relay connections for other nodes. Default: all. */
   readonly relayRegions?: readonly string[] | undefined;
-  /** Without it, this node neither offers nor uses TLS. */
+  /** If unset, this node neither offers nor uses TLS. */
   readonly tls?: PeerTls | undefined;
 }
 
 export interface TcpTransport extends Transport {
-  /** A copy of the counters since the start. */
+  /** A snapshot of the counters, which accumulate from startup. */
   metrics(): TcpMetrics;
 }
 
 /**
- * Sends messages over TCP, in frames of msgpack. Both ends prove that they know the cluster's secret (handshake.ts).
- * Without TLS, the messages are neither encrypted nor signed, so a network that others can reach needs a tunnel.
- *
- * Each pair of nodes has a main connection and one for bulk data, which the node with the smaller name makes. If a peer connects again
- * while its old connection still looks open, the new one replaces it, unless the old one is alive and belongs to another process: then a
- * second node has the name of the peer, and is refused.
- *
+ * Sends messages over TCP, in msgpack frames. Both ends prove that they know the cluster secret (`handshake.ts`).
+ * Without TLS, messages are neither encrypted nor signed, so an untrusted network needs a tunnel.
+ * Each pair of nodes has a main connection and a bulk data connection, both dialed by the node with the smaller name. If a peer
+ * reconnects while its old connection still appears open, the new connection replaces it. The exception is an old connection that
+ * is alive and belongs to another process: then a second node is using the peer's name, and is rejected.
  * `start` rejects if it cannot listen on its address. Handlers must not throw.
  */
 export function tcpTransport(options: TcpOptions): TcpTransport {
   return new TcpNode(options);
 }
 
-/** Keeps the links to the peers that are up. `Outbound` dials their connections, and `Inbound` admits them. */
+/** Maintains the links to the peers that are up. `Outbound` dials their connections, and `Inbound` accepts them. */
 class TcpNode implements TcpTransport {
   readonly newestVersion = PROTOCOL_VERSION;
   readonly #options: TcpOptions;
@@ -293,7 +294,8 @@ class TcpNode implements TcpTransport {
       if (link?.bulk === connection) link.main.finishSoon(reason, blamed);
       return;
     }
-    // A passive dial that ends for its direction has found nothing wrong. Nor is a timeout of a connection that this node made the peer's fault.
+    // A passive dial that is closed for having the wrong direction is not an error. A timeout on a
+    // connection that this node dialed is not blamed on the peer either.
     const isFine = blamed === 'wrong-direction' || (dialer?.isPassive === true && this.#live.has(dialer.node));
     const rejection = isFine || (dialer && blamed === 'timeout') ? undefined : blamed;
     if (rejection) this.#metrics.rejected[rejection]++;

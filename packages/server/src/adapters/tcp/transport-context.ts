@@ -10,7 +10,7 @@ import type { ConnectionDependencies, PeerConnection } from './peer-connection.t
 import type { PeerLink } from './peer-link.ts';
 import type { RelayPolicy } from './routing/relay-policy.ts';
 
-/** What a transport shares with its inbound and outbound halves. */
+/** The state and dependencies that a transport shares with its inbound and outbound halves. */
 export interface TransportContext {
   readonly node: NodeName;
   readonly listen: Address;

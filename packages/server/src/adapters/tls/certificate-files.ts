@@ -11,7 +11,7 @@ export interface CertificatePaths {
 
 export interface CertificateFilesOptions {
   readonly paths: CertificatePaths;
-  /** Whether other nodes get the certificate too. Then it needs more than for clients (certificates.ts). */
+  /** Whether the certificate is also presented to other nodes. It must then pass more checks than for clients alone (`certificates.ts`). */
   readonly isForPeers: boolean;
   readonly clock: Clock;
   readonly log: Log;
@@ -19,14 +19,14 @@ export interface CertificateFilesOptions {
 }
 
 /**
- * How often the files are read. Watching them instead would miss changes: Kubernetes replaces a link to their folder, and
- * network disks report nothing.
+ * The polling interval of the files. A file watcher would miss changes: Kubernetes replaces a symlink
+ * to their directory, and network file systems send no notifications.
  */
 const POLL_INTERVAL_MS = 2_000;
 
 /**
- * The certificate files of a node. Changed files replace the old ones for new connections, if they pass all checks. If not, the
- * old ones stay in use, and the log says why.
+ * Loads and reloads a node's certificate files. Changed files are used for new connections if they pass
+ * all checks. Otherwise the old certificates stay in use, and the reason is logged.
  */
 export class CertificateFiles {
   readonly #options: CertificateFilesOptions;
@@ -34,11 +34,11 @@ export class CertificateFiles {
   #current: Certificates;
   #used: FileContents;
   #seen: FileContents | undefined;
-  /** Why the files that are there now are not used. */
+  /** Why the files currently on disk are not in use. */
   #problem: string | undefined;
   #cancelTimer: CancelTimer = () => {};
 
-  /** @throws Error, whose message names the file and what is wrong with it */
+  /** @throws Error with a message that names the file and the problem */
   constructor(options: CertificateFilesOptions) {
     this.#options = options;
     this.#used = read(options.paths);
@@ -49,17 +49,17 @@ export class CertificateFiles {
     return this.#current;
   }
 
-  /** Whether the files that are there now are in use. */
+  /** Whether the files currently on disk are in use. */
   get isUpToDate(): boolean {
     return this.#problem === undefined;
   }
 
-  /** Calls `listener` each time that `current` has changed. */
+  /** Calls `listener` whenever `current` changes. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
   }
 
-  /** Looks for changes until `stop`. */
+  /** Polls for changes until `stop` is called. */
   watch(): void {
     this.#cancelTimer = this.#options.clock.timer(this.#options.pollIntervalMs ?? POLL_INTERVAL_MS, () => {
       try {
@@ -75,7 +75,7 @@ export class CertificateFiles {
     this.#cancelTimer();
   }
 
-  /** Uses changed files without waiting for a second look, because the operator has said that they are complete. */
+  /** Applies changed files without waiting for a second poll, because the operator has signaled that they are complete. */
   reload(): void {
     try {
       this.#seen = read(this.#options.paths);
@@ -87,7 +87,7 @@ export class CertificateFiles {
 
   #poll(): void {
     const found = read(this.#options.paths);
-    // The files are written one after the other, so they count once they have not changed between two looks.
+    // The files are written one at a time, so they are used only once they are unchanged between two polls.
     const isSettled = this.#seen !== undefined && areSame(found, this.#seen);
     this.#seen = found;
     if (areSame(found, this.#used)) this.#problem = undefined;
@@ -106,7 +106,7 @@ export class CertificateFiles {
     );
   }
 
-  /** Logs each reason once, although the files are checked again and again: a certificate may become valid later. */
+  /** Logs each reason only once. The files are still rechecked on every poll, because a certificate may become valid later. */
   #reject(problem: string): void {
     if (problem !== this.#problem)
       this.#options.log.error(

@@ -1,14 +1,16 @@
+// Parses and validates a node's TLS certificate, key and CA files.
+
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 
 export type CertificateFile = 'certificate' | 'ca';
 
-/** What a node's files contain, in the PEM format. */
+/** The contents of a node's certificate files, in PEM format. */
 export interface FileContents {
-  /** The node's own certificate, then those between it and a root. */
+  /** The node's own certificate, followed by any intermediate certificates. */
   readonly certificate: Buffer;
   readonly key: Buffer;
-  /** The roots that other nodes' certificates may come from. */
+  /** The CA certificates that other nodes' certificates must chain to. */
   readonly ca?: Buffer | undefined;
 }
 
@@ -16,7 +18,7 @@ export interface FileContents {
 export interface CertificateExpiry {
   readonly file: CertificateFile;
   readonly subject: string;
-  /** Tells an old certificate from a new one with the same subject. */
+  /** Distinguishes an old certificate from a new one with the same subject. */
   readonly serial: string;
   readonly expiresAtMs: number;
 }
@@ -25,7 +27,7 @@ export interface CertificateExpiry {
 export interface Certificates {
   /** For TLS servers. */
   readonly options: SecureContextOptions;
-  /** For connections that this node makes. */
+  /** For outbound connections. */
   readonly context: SecureContext;
   readonly expiries: readonly CertificateExpiry[];
 }
@@ -47,8 +49,8 @@ const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 
 /**
- * Checks what other programs would find only when they connect: dates, the key, and with `isForPeers` also whether other
- * nodes with the same CA file accept the certificate.
+ * Checks what would otherwise surface only when another program connects: the validity dates, the key, and,
+ * with `isForPeers`, whether other nodes with the same CA file accept the certificate.
  * @throws UnusableFile
  */
 export function checkCertificates(contents: FileContents, isForPeers: boolean, nowMs: number): Certificates {
@@ -56,14 +58,14 @@ export function checkCertificates(contents: FileContents, isForPeers: boolean, n
   const roots = contents.ca === undefined ? [] : parseAll('ca', contents.ca);
   const [own, ...others] = chain as [X509Certificate, ...X509Certificate[]];
   checkDates('certificate', own, nowMs);
-  // Files often have more certificates than anybody needs, such as an old root. Those may expire.
+  // Files often contain unneeded certificates, such as an old root. Those are allowed to be expired.
   const valid = chain.filter((certificate) => isValid(certificate, nowMs));
   const issuer = others.find((other) => isIssuer(other, own));
   if (issuer && ![...valid, ...roots].some((other) => other !== own && isIssuer(other, own)))
     checkDates('certificate', issuer, nowMs);
   checkKey(own, parseKey(contents.key));
   checkUsage(own, isForPeers);
-  // An expired root may stay in the file beside its successor. OpenSSL does not trust it.
+  // An expired CA certificate may stay in the file next to its successor. OpenSSL does not trust it.
   const expired = roots.filter((root) => Date.parse(root.validTo) < nowMs);
   if (roots.length > 0 && expired.length === roots.length) checkDates('ca', roots[0] as X509Certificate, nowMs);
   if (isForPeers && !isSignedBy(roots, valid))
@@ -128,9 +130,9 @@ function isValid({ validFrom, validTo }: X509Certificate, nowMs: number): boolea
   return Date.parse(validFrom) <= nowMs && Date.parse(validTo) >= nowMs;
 }
 
-/** Each node is a server for some of the others and a client of the rest, and uses one certificate for both. */
+/** Each node is a server to some peers and a client of the rest, and uses one certificate for both roles. */
 function checkUsage({ keyUsage: usages }: X509Certificate, isForPeers: boolean): void {
-  // Without this extension, a certificate is good for everything.
+  // Without this extension, a certificate is valid for any purpose.
   if (usages === undefined) return;
   if (!usages.includes(SERVER_AUTH))
     throw new UnusableFile('certificate', 'its extended key usage lacks "serverAuth", so clients would reject it');
@@ -138,7 +140,7 @@ function checkUsage({ keyUsage: usages }: X509Certificate, isForPeers: boolean):
     throw new UnusableFile('certificate', 'its extended key usage lacks "clientAuth", which --peer-tls needs');
 }
 
-/** Whether a chain, whose first certificate is the node's own, leads to one of the roots. */
+/** Whether a chain, which starts with the node's own certificate, leads to one of the CA certificates. */
 function isSignedBy(roots: readonly X509Certificate[], chain: readonly X509Certificate[]): boolean {
   return chain.some((certificate) =>
     roots.some((root) => certificate.fingerprint256 === root.fingerprint256 || isIssuer(root, certificate)),
@@ -158,7 +160,7 @@ function expiriesOf(file: CertificateFile, certificates: readonly X509Certificat
   }));
 }
 
-/** Node separates the parts of a name with line breaks. */
+/** Node.js separates the components of a distinguished name with line breaks. */
 function inOneLine(name: string | undefined): string {
   return (name ?? 'an unnamed subject').replaceAll('\n', ', ');
 }

@@ -2,14 +2,14 @@ import type { TLSSocket } from 'node:tls';
 import type { ClientCertificate } from '../../ports/client-certificates.ts';
 
 /**
- * One name of a certificate, as Node writes them: a value with a comma or a quotation mark stands in quotation marks. Splitting at
- * commas would let such a value look like a name of its own.
+ * Matches one subject alternative name as Node.js formats it: a value that contains a comma or a quotation
+ * mark is quoted. Splitting at commas would let such a value pass as a separate name.
  */
 const ALTERNATIVE_NAME = /([^:,"]+):(?:"((?:[^"\\]|\\.)*)"|([^,"]*))(?:, |$)/gy;
 
-/** The certificate of a client, or `undefined` if there is none that leads to a root and is valid now. */
+/** The client's certificate, or `undefined` unless it presented one that chains to a trusted CA and is currently valid. */
 export function clientCertificate(socket: TLSSocket): ClientCertificate | undefined {
-  // Node also calls a client without a certificate authorized, if it goes on with an earlier session.
+  // Node.js also reports a client without a certificate as authorized if it resumes an earlier session.
   const { subject, subjectaltname = '', valid_to: validTo } = socket.getPeerCertificate();
   if (!socket.authorized || subject === undefined) return undefined;
   const commonNames = [subject.CN ?? []].flat().map((name) => `CN=${name}`);

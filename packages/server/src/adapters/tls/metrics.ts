@@ -1,3 +1,5 @@
+// TLS metrics: certificate expiry, reload status and failed handshakes.
+
 import type { AdapterMetric, LabeledMetric } from '../../ports/adapter-metric.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 import type { TlsPort } from './tls-port.ts';

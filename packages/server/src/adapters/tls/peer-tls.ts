@@ -3,13 +3,13 @@ import { checkServerIdentity, connect, type TLSSocket } from 'node:tls';
 import type { CertificateFiles } from './certificate-files.ts';
 import type { TlsPort } from './tls-port.ts';
 
-/** How the nodes of a cluster use TLS between each other. */
+/** TLS for connections between the nodes of a cluster. */
 export interface PeerTls {
-  /** `accept`: with each node that can use it. `require`: with all, and the others are refused. */
+  /** `accept`: use TLS with every node that supports it. `require`: use TLS with all nodes, and reject those without it. */
   readonly mode: 'accept' | 'require';
-  /** For the connections that other nodes make. */
+  /** For inbound connections from other nodes. */
   readonly port: TlsPort;
-  /** Connects to another node, or begins TLS with it `through` the connection to a relay. */
+  /** Connects to another node, or starts TLS with it over `through`, an existing connection to a relay. */
   connect(peer: PeerAddress, events: ConnectEvents, through?: Socket): TLSSocket;
 }
 
@@ -20,18 +20,18 @@ interface PeerAddress {
 }
 
 interface ConnectEvents {
-  /** The peer's certificate is right. Nothing may be sent before. */
+  /** The peer's certificate has been verified. Nothing may be sent before this. */
   onSecure(): void;
-  /** The peer was reached, but there is no TLS connection. */
+  /** The peer was reached, but the TLS handshake failed. */
   onFailure(reason: string): void;
 }
 
 const KEEPALIVE_MS = 10_000;
 
 /**
- * Each side must show a certificate from the CA file. The one of the node that listens must also name this node, or its host
- * in the cluster file. So either works: a certificate for each machine, or one that lists the names of all nodes. The other
- * side has proved its name with the cluster's secret.
+ * Each side must present a certificate that chains to the CA file. The listening node's certificate must also name that
+ * node, or its host in the cluster file. Both setups therefore work: one certificate per machine, or one that lists the
+ * names of all nodes. The dialing side proves its name with the cluster secret.
  */
 export function peerTls(mode: PeerTls['mode'], port: TlsPort, files: CertificateFiles): PeerTls {
   return {
@@ -42,7 +42,7 @@ export function peerTls(mode: PeerTls['mode'], port: TlsPort, files: Certificate
         host,
         port: remotePort,
         ...(through && { socket: through }),
-        // Gateways choose the node by this name. It cannot be an IP address (RFC 6066, 3).
+        // Gateways route to the node by this name (SNI). It cannot be an IP address (RFC 6066, 3).
         servername: isIP(host) === 0 ? host : '',
         secureContext: files.current.context,
         checkServerIdentity: (_host, certificate) =>

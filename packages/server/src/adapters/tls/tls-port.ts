@@ -12,13 +12,13 @@ export interface TlsPortOptions {
   readonly files: CertificateFiles;
   /** Whether clients without TLS are served, too. */
   readonly allowsPlain: boolean;
-  /** Whether clients are asked for a certificate that comes from a root of the CA file, and whether they need one. */
+  /** Whether clients are asked for a certificate that chains to the CA file, and whether one is required. */
   readonly clientCertificates: 'ignored' | 'optional' | 'required';
-  /** How long a connection may take until its TLS handshake is finished. */
+  /** The time limit for a connection to finish its TLS handshake. */
   readonly handshakeMs: number;
-  /** How many connections may be in their handshake. Beyond that, the address with most of them loses its oldest. */
+  /** The maximum number of handshakes in progress. Beyond that, the oldest connection of the address with the most handshakes is closed. */
   readonly unfinishedMax: number;
-  /** The protocols that clients may ask for (ALPN). Empty: they ask for none. */
+  /** The protocols that clients may negotiate (ALPN). If empty, none is negotiated. */
   readonly protocols: readonly string[];
   readonly clock: Clock;
   readonly log: Log;
@@ -27,11 +27,11 @@ export interface TlsPortOptions {
 export interface TlsPortHandlers {
   /** A client has finished the TLS handshake. */
   onSecure(socket: TLSSocket): void;
-  /** A client speaks without TLS. Its first bytes are not read yet. */
+  /** A client has connected without TLS. Its first bytes are still unread. */
   onPlain(socket: Socket): void;
 }
 
-/** The first byte of every TLS connection: the type of a handshake record (RFC 8446, 5.1). No HTTP request begins with it. */
+/** The first byte of every TLS connection: the type of a handshake record (RFC 8446, 5.1). No HTTP request starts with it. */
 const HANDSHAKE_RECORD = 22;
 
 interface PendingHandshake {
@@ -41,18 +41,18 @@ interface PendingHandshake {
 }
 
 /**
- * Does the TLS handshakes of a port. The first byte shows whether a client uses TLS, so clients without it can be served on the
- * same port, or at least get an answer that they understand.
+ * Performs the TLS handshakes of a port. The first byte shows whether a client uses TLS, so plaintext
+ * clients can be served on the same port, or at least get a response that they understand.
  */
 export class TlsPort implements ClientCertificates {
   readonly #options: TlsPortOptions;
   readonly #server: Server;
   readonly #log: RateLimitedLog;
-  /** By the client's address and port. */
+  /** Keyed by the client's address and port. */
   readonly #unfinished = new Map<string, PendingHandshake>();
   readonly #certificates = new WeakMap<object, ClientCertificate>();
   #handlers: TlsPortHandlers | undefined;
-  /** Failed handshakes since the start. */
+  /** Failed handshakes since startup. */
   failures = 0;
 
   constructor(options: TlsPortOptions) {
@@ -66,7 +66,7 @@ export class TlsPort implements ClientCertificates {
       handshakeTimeout: handshakeMs,
       ...(protocols.length > 0 ? { ALPNProtocols: [...protocols] } : {}),
     });
-    // Sessions of the old certificates cannot be resumed, because a new context has new keys for its tickets.
+    // Sessions established with the old certificates cannot be resumed, because a new context has new ticket keys.
     files.onChange(() => this.#server.setSecureContext(files.current.options));
     this.#server.on('secureConnection', (socket) => {
       this.#finish(remoteOf(socket));
@@ -91,12 +91,12 @@ export class TlsPort implements ClientCertificates {
     this.#unfinished.set(remote, unfinished);
     socket.on('error', ignore);
     socket.once('close', () => {
-      // A new connection of this client may have the same port.
+      // A new connection from this client may have reused the port.
       if (this.#unfinished.get(remote) === unfinished) this.#finish(remote);
     });
     socket.once('data', (first: Buffer) => {
       if (first[0] === HANDSHAKE_RECORD) {
-        // Node's TLS reads what waits in the stream, but only in the next tick. Until then it must stay there.
+        // Node.js's TLS layer reads the stream's buffered data only in the next tick, so the data must stay buffered until then.
         socket.pause();
         socket.unshift(first);
         this.#server.emit('connection', socket);
@@ -139,7 +139,8 @@ export class TlsPort implements ClientCertificates {
 
   #fail(error: NodeJS.ErrnoException, socket: TLSSocket): void {
     this.failures++;
-    // Node has forgotten the client's address by now, but the socket under this one still has it. Node does not document `_parent`.
+    // At this point the TLS socket no longer has the client's address, but the underlying socket does.
+    // `_parent` is undocumented in Node.js.
     const remote = remoteOf((socket as { readonly _parent?: Socket })._parent ?? socket);
     const reason = String(socket.authorizationError ?? error.code ?? error.message);
     this.#log.warn(

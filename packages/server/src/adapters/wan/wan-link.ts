@@ -2,11 +2,11 @@ import type { Message } from '@meridian/core/protocol/messages';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { messageBytesAtMost } from '../tcp/message-size.ts';
 
-/** The pause before a message that the transport refused is offered again. */
+/** The delay before retrying a message that the transport rejected. */
 const RETRY_MS = 10;
-/** The shortest pause. Adding less to a large time could leave it unchanged, and a simulated clock would then stop. */
+/** The minimum delay. Adding less to a large timestamp could leave it unchanged, which would stall a simulated clock. */
 const STEP_MS_MIN = 0.01;
-/** How many delivered messages the queue's array keeps before they are removed together. */
+/** How many delivered entries the queue's array accumulates before it is compacted. */
 const HEAD_MAX = 1_024;
 
 interface DelayedMessage {
@@ -16,8 +16,8 @@ interface DelayedMessage {
 }
 
 /**
- * The messages on their way to one peer, in order. There is one timer for the first of them: separate timers that fire
- * in the same millisecond could change the order.
+ * An ordered queue of the messages in flight to one peer over a simulated WAN link. A single timer covers the head of
+ * the queue, because separate timers that fire in the same millisecond could reorder messages.
  */
 export class WanLink {
   readonly #clock: Clock;
@@ -28,7 +28,7 @@ export class WanLink {
   #bytes = 0;
   #cancelTimer: CancelTimer | undefined;
 
-  /** `deliver` returns whether the message was taken. One that was not is offered again. */
+  /** `deliver` returns whether the message was accepted. A rejected message is retried. */
   constructor(clock: Clock, bytesMax: number, deliver: (message: Message) => boolean) {
     this.#clock = clock;
     this.#bytesMax = bytesMax;
@@ -39,7 +39,7 @@ export class WanLink {
     return this.#bytes;
   }
 
-  /** @returns `false` if `bytesMax` bytes are on their way already. */
+  /** @returns `false` if `bytesMax` bytes are already in flight. */
   send(message: Message, delayMs: number): boolean {
     const last = this.#held.at(-1);
     if (this.#bytes >= this.#bytesMax) return false;
@@ -51,7 +51,7 @@ export class WanLink {
     return true;
   }
 
-  /** Drops all messages on their way. */
+  /** Drops all messages in flight. */
   clear(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;

@@ -1,21 +1,21 @@
 import type { RegionName } from '@meridian/core/base/ids';
 
-/** Round trips by pair of regions, `a|b` in either order, in milliseconds. */
+/** Round-trip times in milliseconds, keyed by region pair: `a|b`, in either order. */
 export type RttTable = Readonly<Record<string, number>>;
 
 export interface WanStatus {
   readonly region: RegionName;
   readonly regions: readonly RegionName[];
   readonly rtt: RttTable;
-  /** Pairs between which nothing passes, by any way. */
+  /** Region pairs in a network partition: no traffic passes between them by any route. */
   readonly split: readonly (readonly [RegionName, RegionName])[];
-  /** Pairs that are cut from the first region to the second only. */
+  /** Region pairs that are cut only in the direction from the first region to the second. */
   readonly oneWay: readonly (readonly [RegionName, RegionName])[];
-  /** Pairs whose direct link is down. A third region may carry their traffic. */
+  /** Region pairs whose direct link is down. A third region may relay their traffic. */
   readonly cut: readonly (readonly [RegionName, RegionName])[];
   /** The bandwidth of the links that have a limit, in Mbit/s. */
   readonly mbit: Readonly<Record<string, number>>;
-  /** The share of messages that are delayed as if TCP had lost and repeated them, from 0 to 1. */
+  /** The fraction of messages, from 0 to 1, that are delayed as if TCP had lost and retransmitted them. */
   readonly loss: number;
 }
 
@@ -36,12 +36,12 @@ interface WanChange {
 const FIELDS = ['split', 'oneWay', 'cut', 'heal', 'rtt', 'mbit', 'loss'];
 /** A minute: far more than any place on Earth needs. */
 const RTT_MS_MAX = 60_000;
-/** The figures that a change can set for each link. A bandwidth of 0 ends the limit. */
+/** The parameters that a change can set per link. A bandwidth of 0 removes the limit. */
 const LINK_PARAMETERS = {
   rtt: { what: 'round trip', units: 'milliseconds', unit: 'ms', example: 120, max: RTT_MS_MAX },
   mbit: { what: 'bandwidth', units: 'Mbit/s', unit: 'Mbit/s', example: 10, max: 1_000_000 },
 };
-/** With more loss, a link is as good as cut: use `split` instead. */
+/** With higher loss, a link is effectively cut: use `split` instead. */
 const LOSS_MAX = 0.9;
 
 /** The simulated links between regions, as one node sees them. */
@@ -55,7 +55,7 @@ export class WanNetwork {
   readonly #mbit = new Map<string, number>();
   #loss = 0;
 
-  /** Ignores entries of `rtt` for other regions, so that all clusters can use one table. */
+  /** Ignores entries of `rtt` for regions outside the cluster, so that all clusters can share one table. */
   constructor(region: RegionName, regions: readonly RegionName[], rtt: RttTable) {
     this.region = region;
     this.#regions = regions;
@@ -65,7 +65,7 @@ export class WanNetwork {
     }
   }
 
-  /** The cluster has these regions from now on. Links between others keep their state. */
+  /** Updates the cluster's set of regions. Links between the remaining regions keep their state. */
   follow(regions: readonly RegionName[], rttMs: (one: RegionName, other: RegionName) => number): void {
     const isGone = (pair: Pair): boolean => pair.some((region) => !regions.includes(region));
     for (const links of [this.#split, this.#oneWay, this.#cut])
@@ -123,7 +123,7 @@ export class WanNetwork {
     };
   }
 
-  /** Makes the whole change, or returns what is wrong with it. Heals before it splits. */
+  /** Applies the whole change, or returns why it is invalid. `heal` is applied before any new partitions. */
   apply(change: unknown): string | undefined {
     const read = this.#read(change);
     if (typeof read === 'string') return read;

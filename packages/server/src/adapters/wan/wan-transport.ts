@@ -11,61 +11,57 @@ import { WanLink } from './wan-link.ts';
 import { type RttTable, WanNetwork, type WanStatus } from './wan-network.ts';
 
 export interface WanOptions {
-  /** Where this node is. */
+  /** This node's region. */
   readonly region: RegionName;
   /** All regions of the cluster. A change may only name these. */
   readonly regions: readonly RegionName[];
   readonly regionOf: (node: NodeName) => RegionName;
-  /** The first round trips. Pairs that it does not contain have no delay. */
+  /** The initial round-trip times. Unlisted region pairs have no delay. */
   readonly rtt: RttTable;
-  /** The round trip to a region that joins later. The default is no delay. */
+  /** The round-trip time to a region that joins later. Default: no delay. */
   readonly rttMs?: (one: RegionName, other: RegionName) => number;
   readonly clock: Clock;
   readonly random: Random;
-  /** The regions whose nodes may carry connections for others. Default: all. */
+  /** The regions whose nodes may relay connections for other nodes. Default: all. */
   readonly relayRegions?: readonly string[] | undefined;
-  /** How much may be on its way to one peer. */
+  /** The maximum number of bytes in flight to one peer. */
   readonly bytesMax?: number;
 }
 
 const BYTES_PER_MS_OF_MBIT = 125;
 const BYTES_MAX = 64 * 1024 * 1024;
-/**
- * The shortest time after which TCP repeats what was not acknowledged. RFC 6298 says a second, but Linux uses 200 ms.
- */
+/** TCP's minimum retransmission timeout. RFC 6298 specifies one second, but Linux uses 200 ms. */
 const RETRANSMISSION_MS = 200;
 
 /**
- * Simulates the distance between regions for nodes on one machine. Each node delays what it sends itself:
- * - *Distance.* A message waits for half a round trip. Both nodes use the same table, so together they delay a whole one.
- * - *Split.* Nothing passes in either direction, messages on their way are lost, and the peer is reported as down until
- *   the link is healed. A split in one direction is not reported: messages that way are lost, as on a network that
- *   fails silently. If the connection is lost meanwhile, the peer stays down until the link is healed, because nobody
- *   can connect over half a link. If it is not lost, the peer is reported as down and up again after the healing, as if
- *   TCP had reconnected.
- * - *Cut.* Only the direct link is down. If a third node reaches both ends and may relay, the peer is reported as down and at once as up
- *   again, with the delays and limits of that detour. The bytes do not really pass through the third node.
- * - *Bandwidth.* All that this node sends to a region shares one queue, as at a router. Compression is not taken into account.
- * - *Loss.* TCP repeats lost packets, and delays what follows them. So a "lost" message and all behind it in its lane
- *   are late by 200 ms and a round trip. The order stays.
- *
- * Messages within a region pass at once, unless it has a round trip of its own. When the transport stops, messages on
- * their way are lost.
+ * Simulates a WAN between regions, for nodes that run on one machine. Each node delays its own outgoing messages:
+ * - *Latency.* A message is delayed by half a round trip. Both nodes use the same table, so together they add a full round trip.
+ * - *Network partition (`split`).* Nothing passes in either direction, messages in flight are lost, and the peer is reported as
+ * down until the link is healed. A one-way partition is not reported: messages in that direction are lost, as on a network that
+ * fails silently. If the connection drops meanwhile, the peer stays down until the link is healed, because a connection cannot be
+ * established over a one-way link. Otherwise the peer is reported as down and up again after healing, as if TCP had reconnected.
+ * - *Cut.* Only the direct link is down. If a third node reaches both ends and may relay, the peer is reported as down and
+ * immediately up again, with the delays and limits of the relayed route. The bytes do not really pass through the third node.
+ * - *Bandwidth.* All traffic from this node to a region shares one queue, as at a router. Compression is not taken into account.
+ * - *Loss.* TCP retransmits lost packets, which delays later packets. A "lost" message and all messages behind
+ * it in its lane are therefore late by 200 ms plus a round trip. Order is preserved.
+ * Messages within a region are delivered immediately, unless the region has a round-trip time of its
+ * own. When the transport stops, messages in flight are lost.
  */
 export class WanTransport implements Transport {
   readonly #inner: Transport;
   readonly #options: WanOptions;
   readonly #network: WanNetwork;
   readonly #links = new Map<NodeName, Record<Lane, WanLink>>();
-  /** When the link to each region has sent all that waits for it. */
+  /** For each region, the time at which its link will have sent everything that is queued. */
   readonly #freeAtMs = new Map<RegionName, number>();
   /** The relay of each peer that is reported as up although its link is cut. */
   readonly #detours = new Map<NodeName, NodeName>();
-  /** Where nodes are that have joined. */
+  /** The regions of the nodes that have joined. */
   readonly #joined = new Map<NodeName, RegionName>();
   /** The protocol version of each peer that the inner transport reports as up. */
   readonly #connected = new Map<NodeName, number>();
-  /** Those of them that this transport reports as up. */
+  /** The connected peers that this transport reports as up. */
   readonly #reportedUp = new Set<NodeName>();
   #handler: TransportHandler | undefined;
 
@@ -155,9 +151,9 @@ export class WanTransport implements Transport {
   }
 
   /**
-   * Takes the body of `POST /admin/wan`: `{"split": [["a","b"]], "oneWay"?: true}`, `{"cut": [["a","b"]]}`, `{"heal": true}`,
-   * `{"rtt": {"a|b": 120}}`, `{"mbit": {"a|b": 10}}`, `{"loss": 0.01}`, or several of them. Makes the whole change, or returns what is wrong
-   * with it. With `"everywhere": true`, the other nodes make it too, also those behind a link that is cut.
+   * Applies the body of `POST /admin/wan`: `{"split": [["a","b"]], "oneWay"?: true}`, `{"cut": [["a","b"]]}`, `{"heal": true}`,
+   * `{"rtt": {"a|b": 120}}`, `{"mbit": {"a|b": 10}}`, `{"loss": 0.01}`, or a combination. Applies the whole change, or returns
+   * why it is invalid. With `"everywhere": true`, the other nodes apply it too, including those behind a cut link.
    */
   apply(change: unknown): string | undefined {
     const { everywhere = false, ...links } = Object(change) as { readonly everywhere?: unknown };
@@ -183,7 +179,7 @@ export class WanTransport implements Transport {
     return undefined;
   }
 
-  /** Reports each connected peer as up that has a way, and as down first if its way has changed. */
+  /** Reports every connected peer that has a route as up. A peer whose route has changed is first reported as down. */
   #updateRoutes(): void {
     for (const node of [...this.#connected.keys()]) {
       const isCut = this.#network.isLinkCut(this.#regionOf(node));
@@ -196,7 +192,7 @@ export class WanTransport implements Transport {
     }
   }
 
-  /** Both ends choose the same one, as far as they reach the same nodes. */
+  /** Both ends choose the same relay, provided that they reach the same nodes. */
   #relayTo(node: NodeName): NodeName | undefined {
     const ends = [this.#network.region, this.#regionOf(node)] as const;
     return [...this.#connected.keys()].sort().find((relay) => {
@@ -216,7 +212,7 @@ export class WanTransport implements Transport {
     return this.#queueMs(next, mbit, message) + rttMs / 2 + (isLost ? RETRANSMISSION_MS + rttMs : 0);
   }
 
-  /** How long it takes until the last byte of the message has left. */
+  /** The time until the last byte of the message has been sent. */
   #queueMs(next: RegionName, mbit: number, message: Message): number {
     if (mbit === Number.POSITIVE_INFINITY) return 0;
     const nowMs = this.#options.clock.monotonicMs();
@@ -269,7 +265,8 @@ export class WanTransport implements Transport {
   }
 
   /**
-   * Whether the message is done with. If it is refused although nothing waits, it would be refused forever, so it is dropped.
+   * Returns whether the message can leave the queue. A message that is rejected although nothing is
+   * buffered would be rejected forever, so it is dropped.
    */
   #deliver(node: NodeName, message: Message, lane: Lane): boolean {
     return this.#inner.send(node, message, lane) || !this.#inner.isUp(node) || this.#inner.bufferedBytes(node) === 0;

@@ -1,3 +1,5 @@
+// Detects and reports corrupt store files: error types, SSTable verification, and the corruption report.
+
 import { type FileHandle, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { StoreOpenError } from '../../../ports/store.ts';
@@ -5,13 +7,13 @@ import { syncDirectories } from '../directory/store-directory.ts';
 import { READ_BYTES, readBlocks, readIndex, type TableSpan } from '../sstable/table-file.ts';
 
 export interface CorruptFile {
-  /** The name of the file, without its folder. */
+  /** The file name, without its directory. */
   readonly name: string;
-  /** The key range of each damaged block. It is set only for an SSTable whose index is intact. */
+  /** The key range of each corrupt block. Set only for an SSTable whose index is intact. */
   readonly blocks?: readonly TableSpan[];
 }
 
-/** The store does not open, because files are damaged or missing. `salvage.ts` can save the rest. */
+/** The store cannot be opened, because files are corrupt or missing. `salvage.ts` can recover the remaining data. */
 export class CorruptStoreError extends StoreOpenError {
   readonly files: readonly CorruptFile[];
 
@@ -21,11 +23,11 @@ export class CorruptStoreError extends StoreOpenError {
   }
 }
 
-/** A read has met damage. It has the code of LevelDB's own errors of this kind. */
+/** A read encountered corruption. The error has the same code as LevelDB's own corruption errors. */
 export class CorruptReadError extends Error {
-  override readonly name = 'DamagedRead';
+  override readonly name = 'CorruptReadError';
   readonly code = 'LEVEL_CORRUPTION';
-  /** The name of the damaged table, if it is known. */
+  /** The name of the corrupt table, if known. */
   readonly file: string | undefined;
 
   constructor(file?: string) {
@@ -34,17 +36,19 @@ export class CorruptReadError extends Error {
   }
 }
 
-/** Whether a read has met damage, or LevelDB has reported some. */
+/** Whether a read encountered corruption, or LevelDB reported corruption. */
 export function isCorruption(error: unknown): boolean {
   return (error as { readonly code?: unknown } | undefined)?.code === 'LEVEL_CORRUPTION';
 }
 
-/** The buffer of a check that has ended. V8 counts the bytes of buffers, so new ones bring the next major collection nearer. */
+/**
+ * The buffer of a finished check, kept for reuse. V8 counts buffer bytes, so new buffers bring the next major garbage collection closer.
+ */
 let spare: Buffer | undefined;
 
 /**
- * Verifies all checksums of an SSTable. Returns its damage, or `undefined` if it is intact. `afterRead` is awaited after each read with the
- * number of bytes, so that the caller can limit the rate.
+ * Verifies all checksums of an SSTable. Returns a description of the corruption, or `undefined` if the table is intact.
+ * `afterRead` is awaited after each read with the number of bytes, so that the caller can limit the rate.
  */
 export async function checkTable(
   name: string,
@@ -66,12 +70,12 @@ export async function checkTable(
 }
 
 /**
- * The file in which a running store reports the damage it has found. The next start needs it, because LevelDB may have compacted and
- * deleted the damaged files.
+ * The file in which a running store reports the corruption that it has found. The next startup needs
+ * it, because LevelDB may have compacted and deleted the corrupt files.
  */
 const REPORT_FILE = 'damage.json';
 
-/** Writes the damage report atomically. It is durable when this resolves. */
+/** Writes the corruption report atomically. The report is durable when this resolves. */
 export async function writeReport(directory: string, files: readonly CorruptFile[]): Promise<void> {
   const report = join(directory, REPORT_FILE);
   await writeFile(`${report}.new`, JSON.stringify(files), { flush: true, mode: 0o600 });
@@ -79,15 +83,15 @@ export async function writeReport(directory: string, files: readonly CorruptFile
   await syncDirectories(directory, report);
 }
 
-/** Deletes a report that has turned out to be false. That is durable when this resolves. */
+/** Deletes a report that turned out to be a false alarm. The deletion is durable when this resolves. */
 export async function removeReport(directory: string): Promise<void> {
   await rm(join(directory, REPORT_FILE));
   await syncDirectories(directory, join(directory, REPORT_FILE));
 }
 
 /**
- * Returns the damaged files that an earlier run has reported, or `undefined` if there is no report. If the report cannot be read, it is
- * itself returned as damaged.
+ * Returns the corrupt files that an earlier run reported, or `undefined` if there is no report. An
+ * unreadable report is itself returned as a corrupt file.
  */
 export async function readReport(directory: string): Promise<readonly CorruptFile[] | undefined> {
   try {

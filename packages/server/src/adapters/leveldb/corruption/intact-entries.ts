@@ -1,3 +1,5 @@
+// Reads the intact entries of possibly corrupt SSTables in key order, without using LevelDB.
+
 import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import {
@@ -17,7 +19,7 @@ export interface ReadableTable {
   readonly path: string;
   readonly bytes: number;
   readonly span: TableSpan;
-  /** The key ranges of the table's damaged blocks. */
+  /** The key ranges of the table's corrupt blocks. */
   readonly damaged: readonly TableSpan[];
 }
 
@@ -35,7 +37,7 @@ interface Cursor<Table = ReadableTable> {
   at: number;
 }
 
-/** Like `newestEntries`, but one at a time, and without the deleted keys. */
+/** Like `newestEntries`, but yields entries one at a time, and skips deleted keys. */
 export async function* intactEntries(
   tables: readonly ReadableTable[],
   span: TableSpan,
@@ -45,9 +47,9 @@ export async function* intactEntries(
 }
 
 /**
- * Merges the intact blocks of the SSTables, and yields pages with the newest entry of each key in `span`, in key order. LevelDB cannot be used
- * for this: it would trust damaged blocks, and change the files. `onRead` gets the size of each block.
- * @throws DamagedRead if a file has more damage than was known
+ * Merges the intact blocks of the SSTables, and yields pages with the newest entry of each key in `span`, in key order. LevelDB
+ * cannot be used for this: it would trust corrupt blocks, and change the files. `onRead` gets the size of each block.
+ * @throws CorruptReadError if a file has more corruption than was known
  */
 export async function* newestEntries<Table extends ReadableTable>(
   tables: readonly Table[],
@@ -81,7 +83,7 @@ export async function* newestEntries<Table extends ReadableTable>(
       if (last?.key !== key) found.push({ key, value, table: cursor.table, olderIn: [] });
       else if (last.table !== cursor.table) last.olderIn.push(cursor.table);
       if (++cursor.at < cursor.entries.length) continue;
-      // The last key stays behind, because more of its entries may follow.
+      // Hold back the last key, because more of its entries may follow.
       yield found.splice(0, found.length - 1);
       await nextPage(cursor);
     }

@@ -8,8 +8,8 @@ const TYPE_AT = 6;
 const TYPE = { full: 1, last: 4 } as const;
 
 /**
- * Returns the changes (write batches or manifest edits) up to the first damaged one, and the offset at which they end. One change may be
- * split over several records.
+ * Returns the changes (write batches or manifest edits) before the first corrupt change, and the
+ * offset at which they end. One change may span several records.
  */
 export function intactChanges(bytes: Buffer): { readonly changes: readonly Buffer[]; readonly end: number } {
   const changes: Buffer[] = [];
@@ -25,7 +25,9 @@ export function intactChanges(bytes: Buffer): { readonly changes: readonly Buffe
   return { changes, end };
 }
 
-/** Whether an intact record follows the first damaged one. If so, the file is corrupt. If not, it may only have a torn, unsynced end. */
+/**
+ * Whether an intact record follows the first invalid record. If so, the file is corrupt. If not, it may just have a torn, unsynced tail.
+ */
 export function hasIntactRecordAfter(bytes: Buffer, end: number): boolean {
   let corruptAt = end;
   for (let record = recordAt(bytes, end); record; record = recordAt(bytes, record.end)) corruptAt = record.end;
@@ -39,7 +41,7 @@ interface LogRecord {
   readonly end: number;
 }
 
-/** Parses the record at an offset. Returns `undefined` if there is none, or if it is incomplete or damaged. */
+/** Parses the record at an offset. Returns `undefined` if there is none, or if it is incomplete or corrupt. */
 function recordAt(bytes: Buffer, at: number): LogRecord | undefined {
   const left = BLOCK_BYTES - (at % BLOCK_BYTES);
   const start = left < HEADER_BYTES ? at + left : at;

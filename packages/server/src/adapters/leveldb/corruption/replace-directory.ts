@@ -1,3 +1,5 @@
+// Replaces a corrupt store's directory with a salvaged copy, and handles the operator's acceptance of data loss.
+
 import { existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,24 +8,24 @@ import { syncDirectories, unusedName } from '../directory/store-directory.ts';
 import { ROWS_DIRECTORY } from '../stored-form.ts';
 import { type Salvaged, type SalvageOptions, salvage } from './salvage.ts';
 
-/** The operator creates this file in the store's folder to accept the loss of damaged data that no other replica has. */
+/** The operator creates this file in the store's directory to accept the loss of corrupt data that no other replica has. */
 export const ACCEPT_FILE = 'accept-loss';
 
-/** Suffixes for the name of the LevelDB folder: a salvage in progress, a finished salvage, and the damaged original. */
+/** Suffixes for the name of the LevelDB directory: a salvage in progress, a finished salvage, and the corrupt original. */
 const UNFINISHED = '-salvaging';
 const FINISHED = '-salvaged';
 const CORRUPT = '-damaged';
 
 export interface Replaced extends Pick<Salvaged, 'files' | 'records'> {
-  /** Where the damaged files are now. */
+  /** The directory to which the corrupt files were moved. */
   readonly folder: string;
 }
 
 /**
- * Replaces the damaged store in the folder `from` with a new store that has its intact rows. After a crash, the next start repeats the
- * copying or finishes the swap.
- *
- * The old files are moved to another folder. To save space, the SSTables that were copied completely are deleted, unless it is the only store.
+ * Replaces the corrupt store in the directory `from` with a new store that contains its intact rows.
+ * After a crash, the next startup repeats the copy or finishes the swap.
+ * The old files are moved to another directory. To save space, the SSTables that were copied
+ * completely are deleted, unless this is the only store.
  */
 export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Promise<Replaced> {
   const { from } = options;
@@ -39,7 +41,7 @@ export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Pro
   return { files, records, folder: directory };
 }
 
-/** Moves a finished salvage into the place of `folder`, and the damaged folder to `aside`. It does nothing if there is no such salvage. */
+/** Moves the corrupt directory to `aside`, and a finished salvage to `folder`. Does nothing if there is no finished salvage. */
 export async function finishReplacing(directory: string, aside = unusedName(directory + CORRUPT)): Promise<void> {
   if (!existsSync(directory + FINISHED)) return;
   if (existsSync(directory)) await renameDurably(directory, aside);
@@ -56,8 +58,8 @@ export function isLossAccepted(path: string): boolean {
 }
 
 /**
- * Accepts the loss of damaged data: lost keys count as absent from now on. It also deletes the operator's `ACCEPT_FILE`, so that later
- * damage needs a new decision.
+ * Accepts the loss of corrupt data: lost keys count as absent from then on. Also deletes the
+ * operator's `ACCEPT_FILE`, so that later corruption needs a new decision.
  */
 export async function acceptLoss(path: string, store: Store): Promise<void> {
   const salvaged = salvageIn(store.metadataEntry(SALVAGE_METADATA));

@@ -1,3 +1,5 @@
+// Salvages a corrupt store: copies its intact data into a new store, and records which key ranges may be lost.
+
 import { mkdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
@@ -33,12 +35,12 @@ import { intactEntries } from './intact-entries.ts';
 import { type CorruptionSurvey, survey } from './survey.ts';
 
 export interface SalvageOptions {
-  /** The folder with the damaged files, which is only read. */
+  /** The directory with the corrupt files. It is only read. */
   readonly from: string;
-  /** The folder for the new store. Anything in it is deleted first. */
+  /** The directory for the new store. Its contents are deleted first. */
   readonly to: string;
   readonly known: readonly CorruptFile[];
-  /** Returns the id for the new store. It receives the id of the damaged store, if that is readable, and may throw to stop the salvage. */
+  /** Returns the id for the new store. Receives the corrupt store's id, if that is readable, and may throw to stop the salvage. */
   readonly idAfter: (former: StoreId | undefined) => StoreId;
   readonly hasOtherStores: boolean;
   readonly logSalt: number;
@@ -55,12 +57,11 @@ export interface Salvaged {
 }
 
 /**
- * Builds a new store from what is intact in a damaged one. It copies the rows of all blocks and log entries with a valid checksum, and the
- * named metadata entries (notes). The new store is durable when this resolves.
- *
- * Rows may be missing, so the replication positions are left behind. The new store thus starts without claims, even on the writes that the
- * damaged store made itself.
- * @throws NoRoomForRows, UnknownFormat, or what the disk failed with
+ * Builds a new store from the intact data of a corrupt store. Copies the rows of all blocks and log entries with a
+ * valid checksum, and the named metadata entries. The new store is durable when this resolves.
+ * Rows may be missing, so the replication positions are not copied. The new store thus starts without
+ * claims, even on the writes that the corrupt store made itself.
+ * @throws NoRoomForRows, UnknownFormat, or the disk's error
  */
 export async function salvage(options: SalvageOptions): Promise<Salvaged> {
   const { from, to, hasRoomFor } = options;
@@ -79,7 +80,7 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
     const sequence = await copyRows(source, state, new RowWriter(database, hasRoomFor));
     const files = [...new Set([...found.corruptNames, ...state.corruptLogs])];
     const earlier = salvageIn(state.notes.get(SALVAGE_METADATA));
-    // Keep the lost ranges of an earlier salvage too, because they may not have been refilled yet.
+    // Keep the lost ranges of an earlier salvage too, because they may not have been repaired yet.
     const lost = [...(earlier?.lost ?? []), ...source.lostRecords()];
     const formerIds = [...(earlier?.formerIds ?? []), ...(state.formerId ? [state.formerId] : [])];
     const salvageMetadata: Salvage = { stage: 'salvaged', files, lost, formerIds };
@@ -98,15 +99,16 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
 }
 
 /**
- * Keeps the way back to the previous release open, unless the upgrade was finished. If the note about that is lost too, the node learns it
- * from its peers, which refuse the previous release after a finished upgrade. The only store has nobody to ask, so it assumes the worst.
+ * Chooses a format that still allows rollback to the previous release, unless the upgrade was finished. If the metadata entry
+ * that records this is lost too, the node finds out from its peers, which reject the previous release after a finished upgrade.
+ * A cluster's only store has no peers, so it assumes the worst and uses the newest format.
  */
 function formatWithoutHead({ notes }: RecoveredState, { hasOtherStores }: SalvageOptions): number {
   const { needed } = JSON.parse(notes.get(PROTOCOL_METADATA) ?? '{}') as { readonly needed?: number };
   return needed === undefined && !hasOtherStores ? NEWEST_FORMAT : formatFor(needed ?? 0);
 }
 
-/** What could be recovered from a damaged store apart from the rows in its SSTables: its metadata and its log. */
+/** What could be recovered from a corrupt store apart from the rows in its SSTables: its metadata and its log. */
 interface RecoveredState extends Pick<StoreState, 'sequence' | 'notes'> {
   readonly formerId: StoreId | undefined;
   readonly format: number | undefined;
@@ -119,25 +121,25 @@ interface RecoveredState extends Pick<StoreState, 'sequence' | 'notes'> {
 
 const RECORDS: TableSpan = { first: KIND.record, last: `${KIND.record}\xff` };
 
-/** Reads a damaged store, and keeps track of what it has lost. */
+/** Reads a corrupt store, and tracks which keys may be lost. */
 class CorruptStoreReader {
   readonly #found: CorruptionSurvey;
   #isAllInDoubt: boolean;
   #recordsExpected: number | undefined;
-  /** Whether any entry of an intact block was skipped, because a compaction may have copied it from a damaged block. */
+  /** Whether any entry of an intact block was skipped, because a compaction may have copied it from a corrupt block. */
   hasSkippedEntries = false;
 
   constructor(found: CorruptionSurvey) {
     this.#found = found;
-    // The entry at `HEAD_KEY` records how much of the write-ahead log was flushed. If that entry is in a damaged range, we cannot tell
-    // which commits are missing, so every key counts as possibly lost.
+    // The entry at `HEAD_KEY` records how much of the write-ahead log was flushed. If that entry is in a corrupt
+    // range, it is unknown which commits are missing, so every key counts as possibly lost.
     this.#isAllInDoubt = found.lost.some((span) => isIn(span, HEAD_KEY));
   }
 
   async *#entries(span: TableSpan): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
     let last = '';
     for await (const entry of intactEntries(this.#found.tables, span)) {
-      // A key that is out of order shows that a compaction has copied a damaged key. Then any key may be lost.
+      // An out-of-order key shows that a compaction has copied a corrupt key. In that case any key may be lost.
       const isInOrder = entry.key > last;
       if (isInOrder) last = entry.key;
       else this.#isAllInDoubt = true;
@@ -147,7 +149,7 @@ class CorruptStoreReader {
   }
 
   /**
-   * Reads the store's metadata from the SSTables, and updates its sequence and notes from the write-ahead log.
+   * Reads the store's metadata from the SSTables, and updates the sequence and metadata entries from the write-ahead log.
    * @throws UnknownFormat
    */
   async readState(directory: string): Promise<RecoveredState> {
@@ -164,8 +166,9 @@ class CorruptStoreReader {
     for (const [key, value] of values) if (key.startsWith(KIND.note)) notes.set(textOf(key), value.toString('utf8'));
     for (const { state } of entries) for (const [name, text] of state?.notes ?? []) notes.set(name, text);
     const sequence = Math.max(head?.sequence ?? 0, entries.at(-1)?.sequence ?? 0) as Sequence;
-    // The next start must not prefer an old LMDB store in the same folder to the salvaged store. It would do so if `origin`, the record of
-    // the migration from LMDB, is missing. In that case declare the migration final, so that the LMDB store is ignored.
+    // The next startup must not prefer an old LMDB store in the same directory to the salvaged store. It
+    // would do so if `origin`, the record of the migration from LMDB, is missing. In that case declare the
+    // migration final, so that the LMDB store is ignored.
     const isFinal = values.has(FINAL_KEY) || !origin;
     return { formerId: head?.id, format: head?.format, sequence, notes, origin, isFinal, entries, corruptLogs };
   }
@@ -176,11 +179,11 @@ class CorruptStoreReader {
       count += 1;
       const row = intactRowOf(textOf(key) as RecordKey, value);
       if (row) yield row;
-      // A damaged row in an intact block was copied by a compaction, which may have dropped other rows of the damaged block.
+      // A corrupt row in an intact block was copied by a compaction, which may have dropped other rows of the corrupt block.
       else this.#isAllInDoubt = this.hasSkippedEntries = true;
     }
-    // If the number of records read differs from the stored count, the difference needs an explanation: a known damaged range of records,
-    // with a manifest that can be trusted. Without that explanation, any key may be lost.
+    // If the number of records read differs from the stored count, the difference needs an explanation: a known corrupt range
+    // of records, with a manifest that can be trusted. Without that explanation, any key may be lost.
     const isExplained = this.#found.hasFileList && this.#found.lost.some((span) => overlap(span, RECORDS));
     if (count !== this.#recordsExpected && !isExplained) this.#isAllInDoubt = true;
   }
@@ -198,7 +201,7 @@ class CorruptStoreReader {
   }
 }
 
-/** Decodes a LevelDB key as UTF-8, and drops the first character, which says what kind of key it is. */
+/** Decodes a LevelDB key as UTF-8, and drops the first character, which identifies the kind of key. */
 function textOf(key: string): string {
   return Buffer.from(key, 'latin1').toString('utf8', 1);
 }

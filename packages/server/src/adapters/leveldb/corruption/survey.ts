@@ -5,19 +5,22 @@ import { ALL_KEYS, isUnreadable, readIndex, spanOf, type TableSpan, tableName } 
 import { type CorruptFile, CorruptStoreError, checkTable } from './corrupt-file.ts';
 import type { ReadableTable } from './intact-entries.ts';
 
-/** The result of verifying all SSTables of a damaged store: which can be read, and which keys are affected. */
+/** The result of verifying all SSTables of a corrupt store: which tables are readable, and which keys are affected. */
 export interface CorruptionSurvey {
   readonly tables: readonly ReadableTable[];
   readonly corruptNames: readonly string[];
   /** The key ranges in which entries may be missing, or older than the last one written. */
   readonly lost: readonly TableSpan[];
-  /** Keys whose entries may be wrong although their checksums are right, because a compaction has copied them from damaged blocks. */
+  /** Keys whose entries may be wrong despite valid checksums, because a compaction has copied them from corrupt blocks. */
   readonly distrusted: readonly TableSpan[];
-  /** Whether the manifest could be used. If not, all SSTables in the folder are read, including any that LevelDB no longer used. */
+  /** Whether the manifest could be used. If not, all SSTables in the directory are read, including any that LevelDB no longer used. */
   readonly hasFileList: boolean;
 }
 
-/** Verifies all SSTables without changing them. `known` lists the damage that was found earlier, also in files that are gone by now. */
+/**
+ * Verifies all SSTables without changing them. `known` lists corruption that was found earlier,
+ * including in files that have since been deleted.
+ */
 export async function survey(path: string, known: readonly CorruptFile[]): Promise<CorruptionSurvey> {
   const names = new Set(known.map(({ name }) => name));
   const list = await readFileList(path).catch((error: unknown) => {
@@ -72,7 +75,7 @@ async function surveyTable(
   }
 }
 
-/** Returns the key ranges that the damaged blocks of an SSTable may have held, or its whole range if the blocks are unknown. */
+/** Returns the key ranges that an SSTable's corrupt blocks may have held, or the table's whole range if the blocks are unknown. */
 function spansOf({ name, blocks }: CorruptFile, list: FileList | undefined): readonly TableSpan[] {
   const whole = list?.spans.get(Number.parseInt(name, 10)) ?? ALL_KEYS;
   return blocks?.map(({ first, last }) => ({ first: first === '' ? whole.first : first, last })) ?? [whole];

@@ -1,3 +1,5 @@
+// The scrubber, which verifies the checksums of LevelDB's SSTables at startup and in the background.
+
 import { existsSync } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,7 +13,7 @@ import { type CorruptFile, checkTable } from './corrupt-file.ts';
 /** The size in bytes of each live SSTable, by its file number. */
 export type TableSizes = ReadonlyMap<number, number>;
 
-/** The SSTables that are kept open: the live ones, and those that were replaced and are not verified yet. */
+/** The SSTables that are kept open: live tables, and replaced tables that are not verified yet. */
 export interface HeldTables {
   heldSizes(): TableSizes;
   descriptorOf(number: number): number | undefined;
@@ -20,15 +22,21 @@ export interface HeldTables {
 }
 
 export interface MonitorLimits {
-  /** How many bytes of SSTables are verified before a store opens, newest first. For the others, the start checks only the length. */
+  /**
+   * How many bytes of SSTables are verified before a store opens, newest first. For the remaining
+   * tables, startup checks only the file length.
+   */
   readonly startBytes: number;
-  /** For so long after the start, the others are left alone, because a node needs the processor most while V8 compiles its code. */
+  /**
+   * Verification of the remaining tables is delayed for this long after startup, because a node needs
+   * the CPU most while V8 compiles its code.
+   */
   readonly firstAfterMs: number;
   /** The rate of background verification. The default takes a few percent of one core. */
   readonly bytesPerSecond: number;
   /** The minimum time between two background verifications of the same file. */
   readonly againAfterMs: number;
-  /** How often LevelDB is asked which files it uses. */
+  /** The interval at which LevelDB's live files are listed. */
   readonly listEveryMs: number;
 }
 
@@ -41,24 +49,26 @@ const MONITOR_LIMITS: MonitorLimits = {
 };
 
 /**
- * Every read verifies its own blocks, so the scrubber only has to find damage in data that nobody reads. It goes through a store at this
- * average rate, but at least once a week. A small store is verified every `againAfterMs`.
+ * Every read verifies its own blocks, so the scrubber only has to find corruption in data that is never read. It scans a
+ * store at this average rate, but at least once a week. A small store is verified every `againAfterMs`.
  */
 const AVERAGE_BYTES_PER_SECOND = 100_000;
 const PASS_MS_MAX = 7 * 24 * 3_600_000;
 const SMALL_BYTES = 16 * 1024 * 1024;
-/** Listing the SSTables takes time for each of them, so it is done less often if there are more than this. */
+/** Listing takes time per SSTable, so it is done less often if there are more tables than this. */
 const LISTED_TABLES = 500;
-/** In a longer time, compactions could write more than a small page cache holds. */
+/** How long a table counts as fresh. Over a longer period, compactions could write more than a small page cache holds. */
 const FRESH_MS = 60_000;
 
 /** At most this many SSTables are kept open, which covers 32 GiB. */
 const HELD_MAX = 4_096;
-/** They take at most this share of the files that the process may open. LevelDB takes up to a fifth, and connections need the rest. */
+/**
+ * Open SSTables take at most this fraction of the process's open-file limit. LevelDB takes up to a fifth, and connections need the rest.
+ */
 const HELD_SHARE_MAX = 1 / 3;
 /**
- * SSTables are kept open only while this much of the disk is free, besides its reserve. An open file keeps its space after a compaction has
- * deleted it, so on a nearly full disk LevelDB would run out of room.
+ * SSTables are kept open only while this much disk space is free, in addition to the reserve. An open file keeps its
+ * space after a compaction has deleted it, so on a nearly full disk LevelDB would run out of space.
  */
 const HELD_ROOM_BYTES = 1024 * 1024 * 1024;
 
@@ -76,16 +86,15 @@ export interface MonitoredDatabase {
   /** Returns the live SSTables, or `undefined` while LevelDB is closed. */
   tables(): TableSizes | undefined;
   onCorruption(): void;
-  /** Called when a file could not be verified for a reason other than damage. Verification is retried later. */
+  /** Called when a file could not be verified for a reason other than corruption. Verification is retried later. */
   onError(error: unknown): void;
 }
 
 /**
- * A scrubber: it verifies the checksums of LevelDB's SSTables at the start, continuously in the background, and once more after a
- * compaction has replaced them.
- *
- * The last check is needed because a compaction hides damage: it copies a damaged block to a new file with a valid checksum, or drops it,
- * and deletes the old file. So files are kept open, up to `HELD_MAX` of them, and closed only after that check.
+ * A scrubber: it verifies the checksums of LevelDB's SSTables at startup, continuously in the
+ * background, and once more after a compaction has replaced them.
+ * The last check is needed because a compaction hides corruption: it copies a corrupt block to a new file with a valid checksum,
+ * or drops the block, and deletes the old file. So up to `HELD_MAX` files are kept open, and closed only after that check.
  */
 export class TableMonitor implements HeldTables {
   readonly #directory: string;
@@ -127,8 +136,9 @@ export class TableMonitor implements HeldTables {
   }
 
   /**
-   * Verifies SSTables before a store opens, and returns the damaged ones. It checks the newest ones in full, and also those that opening
-   * will read (`isRead`). Of the others it checks only the length. Call it before LevelDB is opened, which may compact files at once.
+   * Verifies SSTables before a store opens, and returns the corrupt tables. The newest tables, and those
+   * that opening will read (`isRead`), are verified in full. For the others, only the length is checked.
+   * Call it before LevelDB is opened, which may compact files immediately.
    */
   async checkAtStart(sizes: TableSizes, isRead: (number: number) => boolean): Promise<readonly CorruptFile[]> {
     const { openFilesMax } = await openFileStats();
@@ -197,7 +207,7 @@ export class TableMonitor implements HeldTables {
     });
   }
 
-  /** Opens the live SSTables if the disk has room to spare, and closes them if it has not. */
+  /** Opens the live SSTables if the disk has space to spare, and closes them otherwise. */
   async #hold(live: TableSizes): Promise<void> {
     const hasRoom = this.#hasRoomToHold();
     for (const table of [...this.#tables.values()].filter(({ number }) => live.has(number))) {
@@ -217,7 +227,7 @@ export class TableMonitor implements HeldTables {
     try {
       return this.#space.hasRoomFor(HELD_ROOM_BYTES);
     } catch {
-      // The folder is gone, which the next commit reports.
+      // The directory is gone, which the next commit reports.
       return false;
     }
   }
@@ -256,7 +266,7 @@ export class TableMonitor implements HeldTables {
     for (const table of due) if (this.#tables.has(table.number)) await this.#checkWhole(table, afterRead);
   }
 
-  /** Verifies an SSTable and records any damage. It opens the file by name, as LevelDB would, so a missing file is noticed. */
+  /** Verifies an SSTable and records any corruption. Opens the file by name, as LevelDB would, so that a missing file is detected. */
   async #checkWhole(table: Table, afterRead?: (bytes: number) => Promise<void>): Promise<void> {
     const { number, bytes } = table;
     let file: FileHandle;
@@ -265,8 +275,8 @@ export class TableMonitor implements HeldTables {
     } catch (error) {
       if (!isUnreadable(error)) throw error;
       const isInUse = !this.#database || this.#database.tables()?.has(number);
-      // A missing file that LevelDB still uses is damage. But if `CURRENT` is missing too, the whole folder is probably gone, and may be
-      // put back intact, so nothing is reported.
+      // A missing file that LevelDB still uses counts as corruption. But if `CURRENT` is missing too, the whole
+      // directory is probably gone and may be restored intact, so nothing is reported.
       if (isInUse && existsSync(join(this.#directory, 'CURRENT'))) this.#recordCorruption({ name: tableName(number) });
       return;
     }
@@ -289,8 +299,8 @@ export class TableMonitor implements HeldTables {
   }
 
   /**
-   * Stops the scrubber, and verifies the files that the last compactions have replaced. Call it once LevelDB is closed. Set `isSuspect` if
-   * LevelDB has reported corruption: all files are then verified, until a damaged one is found.
+   * Stops the scrubber, and verifies the files that the last compactions have replaced. Call it once LevelDB is closed. Set
+   * `isSuspect` if LevelDB has reported corruption: all files are then verified, until a corrupt file is found.
    */
   async close(isSuspect: boolean): Promise<void> {
     this.#stopped.abort();

@@ -3,11 +3,14 @@ import { join } from 'node:path';
 import type { TableSizes } from '../corruption/table-monitor.ts';
 import { tableName } from '../sstable/table-file.ts';
 
-/** A store with more SSTables looks at its other files only every `LISTED_MS`, so that a health check costs the same at any size. */
+/**
+ * A store with more SSTables than this measures its other files only every `LISTED_MS`, so that a
+ * health check costs the same at any size.
+ */
 const FEW_TABLES = 100;
 const LISTED_MS = 10_000;
 
-/** How much the files of a store take. */
+/** Measures the total size of a store's files. */
 export class DirectorySize {
   readonly #directory: string;
   #others: { readonly bytes: Promise<number>; readonly atMs: number } | undefined;
@@ -27,7 +30,7 @@ export class DirectorySize {
   }
 }
 
-/** The total size of the files in a folder and its subfolders, except those with the names in `known`. */
+/** The total size of the files in a directory and its subdirectories, except the files named in `known`. */
 async function bytesIn(directory: string, known: ReadonlySet<string>): Promise<number> {
   const entries = await readdir(directory, { recursive: true, withFileTypes: true });
   const files = entries.filter((entry) => entry.isFile() && !known.has(entry.name));

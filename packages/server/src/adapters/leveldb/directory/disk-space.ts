@@ -3,16 +3,16 @@ import { StoreFailedError } from '../../../ports/store.ts';
 import { messageOf } from '../message-of.ts';
 
 /**
- * Writes are refused while less than this is free, except those that free space. LevelDB must never meet a full disk, because after a
- * failed write it refuses all others until it is reopened.
+ * While less than this is free, writes are rejected unless they free space. LevelDB must never hit a full
+ * disk, because after a failed write it rejects all further writes until it is reopened.
  */
 export const RESERVE_BYTES = 64 * 1024 * 1024;
 /** A store does not open with less free space than this, because the lock file and LevelDB's manifest must fit. */
 export const OPEN_BYTES_MIN = 1024 * 1024;
 
 /**
- * The free space is cached for this long while at least `AMPLE_BYTES` are to spare. Asking the system for each commit would take 1 % of the
- * time under load.
+ * The free space is cached for this long while at least `AMPLE_BYTES` are to spare. Querying the
+ * system for each commit would take 1% of the time under load.
  */
 export const FREE_SPACE_CACHE_MS = 100;
 const AMPLE_BYTES = 1024 * 1024 * 1024;
@@ -25,7 +25,7 @@ export function bytesToWrite(rows: number, bytes: number): number {
   return 2 * bytes + rows * BYTES_PER_ROW;
 }
 
-/** How much is free on a disk. */
+/** Tracks the free space on a disk. */
 export class DiskSpace {
   readonly #path: string;
   readonly #reserveBytes: number;
@@ -37,7 +37,7 @@ export class DiskSpace {
     this.#reserveBytes = reserveBytes;
   }
 
-  /** Whether `bytes` can be written without touching the reserve. If much more is free, the answer may be a moment old. */
+  /** Whether `bytes` can be written without using the reserve. If much more is free, the result may be slightly stale. */
   hasRoomFor(bytes: number): boolean {
     const needed = bytes + this.#reserveBytes;
     const isAmple =
@@ -45,7 +45,10 @@ export class DiskSpace {
     return isAmple || this.bytesFree() >= needed;
   }
 
-  /** Whether `OPEN_BYTES_MIN` would still be free after writing `bytes`, so that the store could be opened again. Uses no cached figure. */
+  /**
+   * Whether `OPEN_BYTES_MIN` would still be free after writing `bytes`, so that the store could be
+   * opened again. Never uses the cached value.
+   */
   hasRoomToOpenAfter(bytes: number): boolean {
     return this.bytesFree() - bytes >= OPEN_BYTES_MIN;
   }
@@ -55,7 +58,7 @@ export class DiskSpace {
     return metrics.blocks * blockBytesOf(metrics);
   }
 
-  /** Asks the system how many bytes this process may still write, and caches the answer. */
+  /** Queries how many bytes this process may still write, and caches the result. */
   bytesFree(): number {
     const metrics = this.#metrics();
     this.#cachedBytesFree = metrics.bavail * blockBytesOf(metrics);

@@ -12,20 +12,19 @@ export type OnReplaced = (reason: string) => void;
 
 interface Watched {
   readonly path: string;
-  /** While a file is open, no other can get its inode number. Without a handle, the file only has to exist. */
+  /** While a file is open, no other file can get its inode number. If there is no handle, the file only has to exist. */
   readonly handle?: FileHandle;
 }
 
 /**
- * The directory that a store has opened, whatever is mounted or moved to its path later.
- *
- * LevelDB creates and deletes files by name, in a thread that cannot be paused, and it deletes every table that it does not know. No
- * periodic check could keep it out of another store's directory. So on Linux all files are reached through an open descriptor.
- *
- * Files are identified by inode. A marker file would need disk space, and a copy of the directory would have the same one.
+ * Pins the directory that a store has opened, regardless of what is later mounted or moved to its path.
+ * LevelDB creates and deletes files by name, in a thread that cannot be paused, and it deletes every
+ * table that it does not recognize. No periodic check could keep it out of another store's directory. So
+ * on Linux all files are accessed through an open directory descriptor.
+ * Files are identified by inode. A marker file would need disk space, and a copy of the directory would contain the same marker.
  */
 export class PinnedDirectory {
-  /** Leads to this directory until `close`. On a system without `/proc`, it is the configured path. */
+  /** A path that resolves to this directory until `close`. On a system without `/proc`, it is the configured path. */
   readonly path: string;
   readonly #configured: string;
   readonly #watched: Watched[];
@@ -54,7 +53,7 @@ export class PinnedDirectory {
     for (const name of rewritten) this.#watched.push({ path: join(this.#configured, name) });
   }
 
-  /** Checks now. It never rejects. */
+  /** Checks the watched paths immediately. Never rejects. */
   async check(): Promise<void> {
     for (const watched of this.#watched) {
       const change = this.#onReplaced && (await changeOf(watched));
@@ -71,12 +70,12 @@ export class PinnedDirectory {
     }
   }
 
-  /** Puts the configured path, which the operator knows, into a message. */
+  /** Replaces the pinned path in a message with the configured path, which the operator recognizes. */
   withConfiguredPath(text: string): string {
     return text.replaceAll(this.path, () => this.#configured);
   }
 
-  /** Does the same to the message of an error, in place. */
+  /** Applies `withConfiguredPath` to an error's message, in place. */
   errorWithConfiguredPath(error: unknown): unknown {
     if (error instanceof Error) Reflect.set(error, 'message', this.withConfiguredPath(error.message));
     return error;
@@ -96,7 +95,10 @@ async function changeOf({ path, handle }: Watched): Promise<string | undefined> 
   }
 }
 
-/** The handle is asked each time, because some network and overlay file systems renumber their inodes. */
+/**
+ * Whether the path resolves to the open file. The handle's inode is read each time, because some
+ * network and overlay file systems renumber their inodes.
+ */
 async function resolvesTo(path: string, handle: FileHandle): Promise<boolean> {
   const idOf = ({ dev, ino }: BigIntStats): string => `${dev} ${ino}`;
   return idOf(await stat(path, { bigint: true })) === idOf(await handle.stat({ bigint: true }));

@@ -1,3 +1,5 @@
+// File system helpers for a store's directory: creation, syncing, and file creation times.
+
 import { constants, existsSync } from 'node:fs';
 import { access, mkdir, open, stat, utimes } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
@@ -26,7 +28,10 @@ export async function makeDirectory(path: string): Promise<string | undefined> {
   }
 }
 
-/** Creates a directory and its parents one by one. Node's recursive `mkdir` loops forever where none can be created, as under `/proc`. */
+/**
+ * Creates a directory and its parents one by one. Node's recursive `mkdir` loops forever where no
+ * directory can be created, such as under `/proc`.
+ */
 async function makeAll(path: string): Promise<string | undefined> {
   if (await make(path, 'ENOENT')) return path;
   if (await pathExists(path)) return undefined;
@@ -85,7 +90,7 @@ const STEP_MS = 20;
 
 /**
  * Makes a new file's change time differ from its creation time, by touching it after a short delay. Some file systems report the change
- * time as the creation time, so `birthOf` trusts a creation time only if the two differ.
+ * time as the creation time, so `creationTimeOf` trusts a creation time only if the two differ.
  */
 export async function touchAfterCreation(file: string): Promise<void> {
   await sleep(STEP_MS);
@@ -94,8 +99,8 @@ export async function touchAfterCreation(file: string): Promise<void> {
 }
 
 /**
- * Returns the creation time of a file, which tells it from any copy, because no program can set that time. Returns `undefined` if the file
- * system does not keep it, and reports 0 or the change time instead.
+ * Returns a file's creation time, which distinguishes the file from any copy, because no program can set that time.
+ * Returns `undefined` if the file system does not record it, and reports 0 or the change time instead.
  */
 export async function creationTimeOf(file: string): Promise<string | undefined> {
   const { birthtimeNs, ctimeNs } = await stat(file, { bigint: true });

@@ -20,7 +20,10 @@ export const SEGMENT_BYTES = 16 * 1024 * 1024;
  * block the event loop.
  */
 const INLINE_BYTES_MAX = 256 * 1024;
-/** The pool reads a segment this far ahead of its end, and nobody looks at the bytes. See `#readAhead`. */
+/**
+ * A scratch buffer for read-ahead. The thread pool reads this far past a segment's last entry, and the
+ * bytes are discarded. See `#readAhead`.
+ */
 const AHEAD = Buffer.allocUnsafeSlow(2 * INLINE_BYTES_MAX);
 
 interface Segment {
@@ -46,7 +49,7 @@ export interface FoundLog {
  * - The log does not rotate while a failed entry may still be on disk, so recovery never finds two entries with the same number.
  */
 export class CommitLog {
-  /** A random number that every entry of this log carries. It tells real entries from stored values that only look like one. */
+  /** A random number that every entry of this log carries. It distinguishes real entries from stored values that only look like entries. */
   readonly salt: number;
   /** The minimum length of a segment file. A shorter file has lost data. */
   readonly bytesMin: number;
@@ -84,9 +87,9 @@ export class CommitLog {
   }
 
   /**
-   * Opens an existing log, and returns the entries to replay: those with numbers above `after`. If `bytesMin` is given, each file must be
-   * at least that long. With `isOnlyRead`, the files are not changed.
-   * @throws DamageFound if an entry in the middle is damaged, or if a file is too short or missing: acknowledged writes would be lost
+   * Opens an existing log, and returns the entries to replay: those with numbers above `after`. If `bytesMin` is
+   * given, each file must be at least that long. With `isReadOnly`, the files are not changed.
+   * @throws CorruptStoreError if an entry in the middle is corrupt, or if a file is too short or missing: acknowledged writes would be lost
    */
   static async open(
     path: string,
@@ -104,7 +107,7 @@ export class CommitLog {
         const { size } = await handle.stat();
         segments.push({ handle, end: 0, bytes: size });
         // Sync the file before its entries are used. A killed process may have left them only in the page cache, where a power loss would
-        // remove them. If the log is opened for writing, `takeBack` below syncs each file that it changes.
+        // remove them. If the log is opened for writing, `eraseTail` below syncs each file that it changes.
         if (isReadOnly) await handle.sync();
         if (size < (bytesMin ?? 0))
           throw corrupt([file], path, `${file} has ${size} bytes of the ${bytesMin} it should have`);
@@ -133,7 +136,7 @@ export class CommitLog {
     return this.#number;
   }
 
-  /** How many bytes of the active segment are taken. */
+  /** The number of bytes used in the active segment. */
   get used(): number {
     return (this.#segments[this.#active] as Segment).end;
   }
@@ -170,7 +173,10 @@ export class CommitLog {
     if (end === 0 || (end % INLINE_BYTES_MAX) + entry.length >= INLINE_BYTES_MAX) this.#readAhead(segment);
   }
 
-  /** To write a part of a page that has left the page cache, the system first reads it from the disk. The event loop must not wait for that. */
+  /**
+   * Loads the next pages into the page cache. To write part of an uncached page, the system must first
+   * read the page from disk, and the event loop must not wait for that.
+   */
   #readAhead({ handle, end }: Segment): void {
     handle.read(AHEAD, 0, AHEAD.length, end).catch(() => undefined);
   }
@@ -242,9 +248,9 @@ async function openSegment(path: string, file: string): Promise<FileHandle> {
 }
 
 /**
- * Reads the entries of one segment with numbers above `after`, and stops at the first damaged entry. A damaged last entry is harmless: it
- * may be an append that a crash has torn, which was never acknowledged. But if an intact newer entry follows, the damaged entry had been
- * acknowledged, so this function throws.
+ * Reads the entries of one segment with numbers above `after`, and stops at the first corrupt entry. A corrupt last
+ * entry is harmless: it may be an append torn by a crash, which was never acknowledged. But if an intact newer
+ * entry follows, the corrupt entry had been acknowledged, so this function throws.
  */
 function entriesIn(segment: SegmentReader, after: number, file: string): EntriesOfSegment {
   const entries: LogEntry[] = [];
@@ -256,8 +262,8 @@ function entriesIn(segment: SegmentReader, after: number, file: string): Entries
     last = entry.number;
     at += toSectors(entry.bytes.length);
   }
-  // If the entries at the start of the segment were all flushed, there is nothing to replay, because a segment is flushed as a whole. The
-  // caller zeroes the sector at `end`, so return none, in case the file does hold newer entries further on.
+  // If the entries at the start of the segment were all flushed, there is nothing to replay, because a segment is flushed as a
+  // whole. The caller zeroes the sector at `end`, so return no `end`, in case the file does hold newer entries further on.
   if (at > 0 && last <= after) return { entries, end: undefined };
   for (const later of segment.entriesFrom(at)) {
     if (later.number > Math.max(last, after))
@@ -295,10 +301,9 @@ function corrupt(names: readonly string[], where: string, why: string): CorruptS
 }
 
 /**
- * Rescues the intact entries with numbers above `after` from a damaged log. They are returned in order, and may have gaps.
- *
- * Real entries are recognized by the log's salt, a random number that each of them carries. If `salt` is unknown, it is read from the first
- * entry of each file, because only there can a client's value not be mistaken for an entry.
+ * Salvages the intact entries with numbers above `after` from a corrupt log. They are returned in order, and may have gaps.
+ * Real entries are recognized by the log's salt, a random number that each of them carries. If `salt` is unknown, it is read from
+ * the first entry of each file, the only position where a client's value cannot be mistaken for an entry.
  */
 export async function salvageEntriesIn(
   path: string,
@@ -330,7 +335,7 @@ export async function salvageEntriesIn(
 
 /**
  * Deletes the segment files of a log that has no commits yet.
- * @throws StoreOpenError UNREADABLE if it has some
+ * @throws StoreOpenError UNREADABLE if the log has commits
  */
 export async function removeEmptyLog(path: string): Promise<void> {
   for (const file of SEGMENT_FILES) await ensureNoCommits(path, file);
@@ -338,8 +343,8 @@ export async function removeEmptyLog(path: string): Promise<void> {
 }
 
 /**
- * Protects a log that holds commits from being overwritten or deleted: throws if this segment file has one. Such a log without a LevelDB
- * folder means that the folder was moved away. If the folder is put back, it needs these commits.
+ * Throws if this segment file holds a commit, which protects the log from being overwritten or deleted. A log with commits but no
+ * LevelDB directory means that the directory was moved away. If the directory is moved back, it needs these commits.
  */
 async function ensureNoCommits(path: string, file: string): Promise<void> {
   const handle = await open(join(path, file), 'r').catch(() => undefined);
@@ -382,10 +387,9 @@ function synced(fd: number): Promise<void> {
 }
 
 /**
- * Segments are zeroed in writes of this size, because small writes make later commits cheaper. Linux caches the bytes of one write as one
- * unit, and each later write or sync in that unit goes through all of its pages.
- *
- * Measured processor time of a commit: 50 us with units of 1 MiB, 36 us with units of 64 KiB.
+ * Segments are zeroed in writes of this size, because small writes make later commits cheaper. Linux caches the bytes of
+ * one write as one unit, and each later write or sync in that unit goes through all of its pages.
+ * Measured CPU time per commit: 50 us with units of 1 MiB, 36 us with units of 64 KiB.
  */
 const ZEROS_BYTES = 64 * 1024;
 

@@ -5,13 +5,11 @@ import type { CommitChanges, StoreState } from '../../commit-batch.ts';
 import { readSequence, SEQUENCE_BYTES, writeSequence, writeText } from '../key-codec.ts';
 
 /**
- * One commit in the write-ahead log. Its header has 24 bytes: a magic number, the CRC-32 of all that follows, the length of the payload,
- * the log's salt and the number of the entry. Then comes the payload.
- *
- * Entries begin at multiples of 512 bytes. A disk writes whole sectors, so a torn entry does not damage the one before it.
- *
- * The salt is random and secret, because a client's value may contain bytes that look like an entry. When the segment is reused, recovery
- * can come across such leftover bytes, and without the salt it would replay them as a commit.
+ * One commit in the write-ahead log. Its header has 24 bytes: a magic number, the CRC-32 of all that follows, the
+ * length of the payload, the log's salt and the number of the entry. The payload follows.
+ * Entries start at multiples of 512 bytes. A disk writes whole sectors, so a torn entry does not corrupt the previous entry.
+ * The salt is random and secret, because a client's value may contain bytes that look like an entry. When the segment is
+ * reused, recovery can encounter such leftover bytes, and without the salt it would replay them as a commit.
  */
 export interface LogEntry {
   /** The number of the previous entry plus one. Numbering continues across rotations and restarts. */
@@ -22,7 +20,7 @@ export interface LogEntry {
   readonly state: StateChange | undefined;
 }
 
-/** The changes of a commit to the store's metadata. Most commits change only the sequence, and have none. */
+/** A commit's changes to the store's metadata. Most commits change only the sequence, and have no `StateChange`. */
 export interface StateChange {
   readonly id: StoreId;
   readonly positions: readonly (readonly [StoreId, StreamPosition])[];
@@ -39,7 +37,7 @@ const NUMBER_AT = 16;
 const HEADER_BYTES = 24;
 const ROW_BYTES = 2 + SEQUENCE_BYTES + 4;
 const BUFFER_BYTES = 256 * 1024;
-/** A buffer that has grown is kept up to this size. A node that has fallen behind would otherwise make one for each commit. */
+/** A grown buffer is kept up to this size. A node that has fallen behind would otherwise allocate a new buffer for each commit. */
 const KEPT_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Encodes all entries into the same buffer, so each must be on disk before the next one is encoded. */

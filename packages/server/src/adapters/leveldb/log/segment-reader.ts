@@ -32,7 +32,7 @@ export class SegmentReader {
     return number === undefined ? undefined : { number, bytes };
   }
 
-  /** Tries every sector from `start` on, and yields each intact entry, even after a damaged one. */
+  /** Tries every sector from `start` on, and yields each intact entry, even after a corrupt entry. */
   *entriesFrom(start: number): Generator<FoundEntry> {
     for (let from = start; from + SECTOR_BYTES <= this.#bytes; from += WINDOW_BYTES) {
       const window = this.#read(from, Math.min(WINDOW_BYTES, this.#bytes - from));

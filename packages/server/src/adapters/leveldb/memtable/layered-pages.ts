@@ -25,7 +25,7 @@ import type { PendingRow, PendingRows } from './pending-rows.ts';
 const ROWS_AT_ONCE = 512;
 /** One page examines at most this many entries of the index of dead rows. That takes about 3 ms, even if all of them are stale. */
 const DEAD_ENTRIES_PER_PAGE_MAX = 2_048;
-/** A small page would otherwise pass stale entries in very many reads. */
+/** Without this minimum, a small page would need very many reads to skip stale entries. */
 const DEAD_ENTRIES_READ_MIN = 64;
 
 /** The methods of `LoggedDatabase` that `deadRows` needs. */
@@ -36,8 +36,7 @@ interface Logged {
 
 /**
  * Reads a page of rows by merging LevelDB with the frozen and the active memtable. For each key, the newest of these layers wins.
- *
- * An instance is valid only for the memtables that it was created with: ask it for one page, before any `await`.
+ * An instance is valid only for the memtables that it was created with: request one page from it, before any `await`.
  */
 export class LayeredPages {
   /**
@@ -57,12 +56,15 @@ export class LayeredPages {
     this.#logged = logged;
   }
 
-  /** Implements `Store.scan`. The memtables are read before the first `await`, so that they show the same moment as LevelDB's cursor. */
+  /**
+   * Implements `Store.scan`. The memtables are read before the first `await`, so that they reflect the
+   * same point in time as LevelDB's cursor.
+   */
   async scan(from: RecordKey, to: RecordKey, limits: ScanLimits, mayLeaveOut?: MayLeaveOut): Promise<RowPage> {
     const { rowsMax, isReverse } = limits;
     const compare = keyOrder(isReverse);
     const below = this.#below().rows(from, to, Math.min(rowsMax + 1, ROWS_AT_ONCE), isReverse);
-    // Rows that are left out add no bytes to the page.
+    // Omitted rows add no bytes to the page.
     const bytesMax = mayLeaveOut ? Number.POSITIVE_INFINITY : limits.bytesMax;
     const pending = upToFull(this.#pendingBetween(from, to, isReverse), { rowsMax, bytesMax });
     const page = new RowPageBuilder(limits);
@@ -101,7 +103,8 @@ export class LayeredPages {
   }
 
   /**
-   * Implements `Store.changes`. The memtables are read and the cursors are opened before the first `await`, so they show the same moment.
+   * Implements `Store.changes`. The memtables are read and the cursors are opened before the first
+   * `await`, so they reflect the same point in time.
    */
   async changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
     const page = new RowPageBuilder(limits);
@@ -149,8 +152,9 @@ export class LayeredPages {
   }
 
   /**
-   * Returns the index entries of dead (deleted or expired) rows for one page, and at least one more if another page follows. Some entries
-   * may be stale, because their keys have been written or removed since. `end` is set if LevelDB was read only up to there.
+   * Returns the index entries of dead (deleted or expired) rows for one page, and at least one more if
+   * another page follows. Some entries may be stale, because their keys have been written or removed since.
+   * If LevelDB's index was read only in part, `end` is the last entry read.
    */
   async #deadEntries(atMs: number, after: DeadOrder | undefined, rowsMax: number) {
     const below = this.#below().dead(atMs, after, Math.max(rowsMax + 1, DEAD_ENTRIES_READ_MIN));

@@ -6,14 +6,14 @@ import { firstIndexWhere } from './first-index-where.ts';
 import { NO_ROW, RowArena } from './row-arena.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
-/** How many new rows one search for dead (deleted or expired) rows examines. That takes about 1 ms of the event loop. */
+/** How many new rows one search for dead (deleted or expired) rows examines. That takes about 1 ms of event loop time. */
 const EXAMINED_ROWS_MAX = 8_192;
 
 /** A row in the memtable: it is durable in the write-ahead log, and reaches LevelDB when its segment is flushed. */
 export interface PendingRow {
   readonly key: RecordKey;
   readonly sequence: Sequence;
-  /** `undefined` where the key was removed. */
+  /** `undefined` if the key was removed. */
   readonly record: Uint8Array | undefined;
   /**
    * The sequence of the row that this one replaces in LevelDB, or 0 if there is none. The flush needs it to delete the old row's index
@@ -34,16 +34,16 @@ export interface PendingRow {
 export class PendingRows {
   readonly #arena = new RowArena();
   readonly #sorted = new SortedKeys();
-  /** These four arrays are indexed by the number of a key. `#latest` has the address of the key's latest row. */
+  /** These four arrays are indexed by key number. `#latest` holds the address of the key's latest row. */
   readonly #keys: RecordKey[] = [];
   readonly #latest: number[] = [];
   readonly #replaces: Sequence[] = [];
   readonly #replacesDeadFromMs: (number | undefined)[] = [];
-  /** The addresses of the rows in order of arrival, with those that were replaced since, and without removals. */
+  /** The addresses of the rows in order of arrival, including rows that have since been replaced, but excluding removals. */
   readonly #inOrder: number[] = [];
   /**
-   * The memtable's tombstones and expiring rows, in the order in which they die. The list is built lazily, and covers only the first
-   * `#deadLookedAt` rows of `#inOrder`. A listed row may have been replaced since.
+   * The memtable's tombstones and expiring rows, ordered by deletion or expiry time. The list is built lazily, and covers
+   * only the first `#deadExamined` rows of `#inOrder`. A listed row may have been replaced since.
    */
   readonly #dead: DeadEntry[] = [];
   #deadExamined = 0;
@@ -76,12 +76,12 @@ export class PendingRows {
     return this.#recordBytes;
   }
 
-  /** How many more keys the store has with these rows than before them. */
+  /** The net number of keys that these rows add to the store. */
   get keysAdded(): number {
     return this.#added;
   }
 
-  /** `null` if the key was removed, and `undefined` if this memtable says nothing about it. */
+  /** Returns `null` if the key was removed, and `undefined` if this memtable has no entry for the key. */
   get(key: RecordKey): KeylessRow | null | undefined {
     const row = this.#arena.find(key);
     if (row === NO_ROW) return undefined;
@@ -89,7 +89,7 @@ export class PendingRows {
     return record ? { sequence: this.#arena.sequence(row), record } : null;
   }
 
-  /** Whether the memtable already held this key at the moment when its `count` was this one. */
+  /** Whether the key was among the first `count` keys added to this memtable. */
   heldAtCount(key: RecordKey, count: number): boolean {
     const row = this.#arena.find(key);
     return row !== NO_ROW && this.#arena.keyNumber(row) < count;
@@ -130,7 +130,7 @@ export class PendingRows {
     };
   }
 
-  /** The row at this place of `#inOrder`, unless it was replaced or removed since. */
+  /** The row at this index of `#inOrder`, unless it has since been replaced or removed. */
   #arrived(place: number): PendingRow | undefined {
     const row = this.#inOrder[place] as number;
     return this.#latest[this.#arena.keyNumber(row)] === row ? this.#rowAt(row) : undefined;
@@ -162,9 +162,8 @@ export class PendingRows {
   }
 
   /**
-   * Yields the rows that are deleted or expired at `atMs`, in the order in which they died. Some may have been replaced since.
-   *
-   * Such rows are searched for only now, so that commits do not pay for it. Call `searchDead` first, until it returns `false`.
+   * Yields the rows that are deleted or expired at `atMs`, ordered by deletion or expiry time. Some may have been replaced since.
+   * Such rows are found lazily, so that commits do not pay for the search. Call `searchDead` first, until it returns `false`.
    */
   *dead(atMs: number, after: DeadOrder | undefined): Generator<DeadEntry> {
     const dead = this.#dead;

@@ -2,14 +2,14 @@ import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import { hashOfKey, keyHashSeed, unitAt } from '@meridian/core/base/key-map';
 
-/** A record that was read is a view, and keeps its whole block in memory. So blocks are small. */
+/** Blocks are small, because a record that was read is a view that keeps its whole block in memory. */
 const BLOCK_BITS = 15;
 const BLOCK_BYTES = 2 ** BLOCK_BITS;
 /** A longer row gets a block of its own, so that at most this much of a shared block stays empty. */
 const SHARING_BYTES_MAX = BLOCK_BYTES / 4;
 /** An address has 31 bits. That is room for at least 512 MiB of rows, several times what a memtable may hold. */
 const BLOCKS_MAX = 2 ** (31 - BLOCK_BITS);
-/** A row is its sequence, the number of its key, two lengths, the key in UTF-16, and the record. */
+/** The layout of a row: its sequence, its key's number, two lengths, the key in UTF-16, and the record. */
 const [SEQUENCE_AT, NUMBER_AT, RECORD_LENGTH_AT, KEY_LENGTH_AT, KEY_AT] = [0, 8, 12, 16, 18];
 const REMOVED = -1;
 export const NO_ROW = 0;
@@ -26,8 +26,9 @@ function blockOf(length: number): Block {
 }
 
 /**
- * Rows as bytes outside the heap, with a hash table of the latest row of each key. So the garbage collector never moves a row, and a read
- * touches two places in memory. A row is named by its address. Rows are only added, and never change.
+ * Stores rows as bytes outside the JavaScript heap, with a hash table that maps each key to its latest
+ * row. The garbage collector thus never moves a row, and a read touches two places in memory. A row is
+ * identified by its address. Rows are append-only and immutable.
  */
 export class RowArena {
   /** The first block is empty, so that no row has the address `NO_ROW`. */
@@ -36,7 +37,7 @@ export class RowArena {
   #shared = 0;
   #end = BLOCK_BYTES;
   readonly #seed = keyHashSeed();
-  /** Pairs of a hash and an address, with linear probing. At most half of them are taken. */
+  /** Pairs of a hash and an address, with linear probing. At most half of the slots are occupied. */
   #table = new Int32Array(1_024);
   #keys = 0;
 

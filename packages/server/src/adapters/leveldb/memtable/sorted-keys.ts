@@ -46,7 +46,7 @@ export class SortedKeys {
 
 type Compare = typeof compareKeys;
 
-/** Binary search: returns how many keys of the run sort before `key`. The answer must lie between `low` and `high`. */
+/** Binary search: returns how many keys of the run sort before `key`. The result must be between `low` and `high`. */
 function placeOf(key: RecordKey, run: readonly RecordKey[], compare: Compare, low = 0, high = run.length): number {
   while (low < high) {
     const middle = (low + high) >>> 1;

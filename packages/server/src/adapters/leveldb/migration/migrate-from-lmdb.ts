@@ -1,3 +1,5 @@
+// Migrates an earlier release's LMDB store to LevelDB.
+
 import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
 import type { StoreState } from '../../commit-batch.ts';
 import type { LegacyLmdbStore } from '../../lmdb/legacy-lmdb-store.ts';
@@ -12,11 +14,10 @@ export function emptyState(id: StoreId): StoreState {
 }
 
 /**
- * Builds a memtable from log entries, so that they can be replayed into LevelDB. The log does not say which older rows the entries
- * replaced, so the flush must look those up in LevelDB.
- *
- * `state` is the store's metadata before the entries. `from` is the metadata that LevelDB holds. The two differ only in a migration from
- * LMDB, when LevelDB is still without metadata.
+ * Builds a memtable from log entries, so that they can be replayed into LevelDB. The log does not record
+ * which older rows the entries replaced, so the flush must look those rows up in LevelDB.
+ * `state` is the store's metadata before the entries. `from` is the metadata that LevelDB holds. The
+ * two differ only in a migration from LMDB, when LevelDB has no metadata yet.
  */
 export function rowsOf(entries: readonly LogEntry[], state: StoreState, from = state): PendingRows {
   const rows = new PendingRows(from);
@@ -39,9 +40,9 @@ export interface LmdbMigration {
 }
 
 /**
- * Migrates the store of an earlier release to LevelDB, and returns its state. The state is written last, so after an interrupted migration
- * the database counts as empty.
- * @throws NoRoomForRows, or what LevelDB failed with
+ * Migrates the store of an earlier release to LevelDB, and returns its state. The state is written
+ * last, so after an interrupted migration the database counts as empty.
+ * @throws NoRoomForRows, or the error of LevelDB
  */
 export async function migrateFromLmdb(
   database: Database,

@@ -1,3 +1,5 @@
+// Inspects a store's SSTables for the effects of LevelDB's snapshot bug, and computes the writes that repair them.
+
 import { join } from 'node:path';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { CorruptReadError } from '../corruption/corrupt-file.ts';
@@ -17,23 +19,23 @@ import {
 } from '../stored-form.ts';
 import { SequenceSet } from './sequence-set.ts';
 
-/** What the snapshots of releases 0.3.0 to 0.5.0 have done to a store (docs/decisions/leveldb.md). */
+/** The faults that LevelDB's snapshot bug caused in a store under releases 0.3.0 to 0.5.0 (docs/decisions/leveldb.md). */
 export interface Faults {
   /** Rows for which a lookup found an older version. */
   outdatedRows: number;
-  /** Removed rows that had come back, also for scans. */
+  /** Removed rows that had reappeared, even in scans. */
   returnedRows: number;
-  /** Entries of the two indexes that name a row which was replaced or removed. */
+  /** Entries of the two indexes that refer to a replaced or removed row. */
   strayIndexEntries: number;
   /** Keys that still read correctly, but whose versions a later compaction could have put in the wrong order. */
   endangeredKeys: number;
 }
 
-/** What is wrong, and the writes that put it right. Keys are those of LevelDB. */
+/** The faults found, and the writes that repair them. The keys are raw LevelDB keys. */
 export interface Inspection {
   readonly faults: Readonly<Faults>;
   readonly toDelete: readonly Buffer[];
-  /** The newest values of these keys must be written again, so that they lie above all older ones. */
+  /** The newest values of these keys must be rewritten, so that they shadow all older values. */
   readonly toRewrite: readonly string[];
   readonly bytesToRewrite: number;
   /** The true number of rows. */
@@ -44,7 +46,7 @@ export interface Inspection {
 export type OnProgress = (bytesDone: number, totalBytes: number) => void;
 
 interface RankedTable extends ReadableTable {
-  /** A lookup asks the tables with the lowest rank first. */
+  /** A lookup searches the tables with the lowest rank first. */
   readonly rank: number;
 }
 
@@ -53,8 +55,8 @@ const INDEX: TableSpan = { first: KIND.index, last: `${KIND.index}\xff` };
 const AFTER_INDEX: TableSpan = { first: INDEX.last, last: '\xff' };
 
 /**
- * Reads all tables of a closed LevelDB, and changes nothing. It does not see what is only in LevelDB's own log.
- * @throws DamageFound or DamagedRead, if it finds something that the fault of LevelDB does not explain
+ * Reads all tables of a closed LevelDB, and changes nothing. Data that is only in LevelDB's own log is not inspected.
+ * @throws CorruptStoreError or CorruptReadError, if it finds something that the LevelDB bug does not explain
  */
 export async function inspectTables(directory: string, onProgress?: OnProgress): Promise<Inspection> {
   const { tables: sizes, spans, levels } = await readFileList(directory);
@@ -63,7 +65,7 @@ export async function inspectTables(directory: string, onProgress?: OnProgress):
     bytes,
     span: spans.get(number) as TableSpan,
     damaged: [],
-    // The tables of level 0 overlap, and the newest is asked first.
+    // The tables of level 0 overlap, and the newest is searched first.
     rank: levels.get(number) || -number,
   }));
   const totalBytes = tables.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -74,15 +76,18 @@ export async function inspectTables(directory: string, onProgress?: OnProgress):
   }).run();
 }
 
-/** A row and its index entries are written and deleted together. So if only one of them is there, it has lost its tombstone. */
+/**
+ * Cross-checks rows against index entries. A row and its index entries are written and deleted
+ * together, so if either exists without the other, it has lost its tombstone.
+ */
 class Inspector {
   readonly #tables: readonly RankedTable[];
   readonly #onRead: (bytes: number) => void;
   readonly #faults: Faults = { outdatedRows: 0, returnedRows: 0, strayIndexEntries: 0, endangeredKeys: 0 };
   readonly #toDelete = new Set<string>();
-  /** With the length of each value. */
+  /** Maps each key to the length of its value. */
   readonly #toRewrite = new Map<string, number>();
-  /** The sequences in the index. Those that have a row are ticked off. */
+  /** The sequences in the index. Sequences that have a row are marked. */
   readonly #indexed = new SequenceSet();
   readonly #returned = new Map<RecordKey, Sequence>();
   #records = 0;
@@ -103,7 +108,8 @@ class Inspector {
       else if (key.startsWith(KIND.dead) && !this.#indexed.isMarked(numberOf(key, 1 + DIGITS))) this.#onStray(key);
     });
     if (this.#indexed.size > this.#records) await this.#read(INDEX, (key, value) => this.#onIndexEntry(key, value));
-    // The fault only ever leaves too many entries in the index. With too few, the rows that lack one may be wanted, and must not be deleted.
+    // The bug only ever leaves too many entries in the index. If there are too few, rows without an entry
+    // may be valid, and must not be deleted.
     if (this.#returned.size > 0 && this.#indexed.size < this.#storedCount) throw new CorruptReadError();
     return {
       faults: this.#faults,
@@ -115,7 +121,7 @@ class Inspector {
     };
   }
 
-  /** Checks where the versions of each key in `span` lie, and visits the keys that have a value. */
+  /** Checks that the versions of each key in `span` are in correctly ordered tables, and visits the keys that have a value. */
   async #read(span: TableSpan, visit: (key: string, value: Buffer) => unknown): Promise<void> {
     let last = '';
     for await (const entries of newestEntries(this.#tables, span, this.#onRead)) {
@@ -150,7 +156,7 @@ class Inspector {
   #onIndexEntry(stored: string, value: Buffer): void {
     if (this.#indexed.isMarked(numberOf(stored, 1))) return;
     const { key, sequence } = indexEntryOf([stored, value]);
-    // That older row has not lost a tombstone, but the newer row that hid it.
+    // Here the older row has not lost a tombstone: the newer row that shadowed it is missing.
     if (sequence > (this.#returned.get(key) ?? sequence)) throw new CorruptReadError();
     this.#onStray(stored);
   }

@@ -12,14 +12,15 @@ function hasVisibleFaults({ outdatedRows, returnedRows, strayIndexEntries }: Fau
 }
 
 /**
- * Puts right what an inspection has found, and then marks the store as sound. Only the affected keys are written, so this needs little room.
- * No write changes what the store should hold, so after a crash the next start simply inspects it again.
- * @throws NoRoomForRows, or what LevelDB fails with
+ * Repairs the faults that an inspection has found, and then marks the store as sound. Only the
+ * affected keys are written, so this needs little disk space.
+ * No write changes what the store should hold, so after a crash the next startup simply inspects it again.
+ * @throws NoRoomForRows, or the error of LevelDB
  */
 export async function repairStore(database: Database, found: Inspection, hasRoomFor: RoomCheck): Promise<void> {
   const { toDelete, toRewrite, bytesToRewrite, records, faults } = found;
   const keys = toDelete.length + toRewrite.length;
-  // A wrong count is all that is left of a returned row that was written or removed again.
+  // A wrong count is the only remaining trace of a removed row that reappeared, and was then overwritten or removed again.
   const wasWrong = hasVisibleFaults(faults) || records !== database.records;
   if (keys > 0 || wasWrong) {
     const bytes = bytesToWrite(keys, bytesToRewrite);
@@ -28,13 +29,14 @@ export async function repairStore(database: Database, found: Inspection, hasRoom
     if (wasWrong) toPut.set(KIND.note + REPAIRED_METADATA, JSON.stringify(faults));
     await database.correct(toDelete, toPut, toRewrite);
   }
-  // A full disk must not keep a sound store from serving reads. Its next flush writes the mark too.
+  // A full disk must not keep a sound store from serving reads. The store's next flush also writes the flag.
   await database.markSound().catch(() => undefined);
 }
 
 /**
- * Whether a store that has stopped as damaged, without naming a file, only needs the repair. Earlier releases stopped like that when a lookup
- * found an older row than the index named. LevelDB is not opened, because it could compact real damage out of sight.
+ * Whether a store that stopped as corrupt, without naming a file, only needs the repair. Earlier
+ * releases stopped that way when a lookup found an older row than the index referred to. LevelDB is
+ * not opened, because its compactions could hide real corruption.
  */
 export async function needsOnlyRepair(directory: string, onProgress: OnProgress | undefined): Promise<boolean> {
   try {

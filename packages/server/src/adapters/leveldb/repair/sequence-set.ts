@@ -4,13 +4,16 @@ const PAGE_LENGTH = 4_096;
 
 interface Page {
   readonly first: number;
-  /** How far each sequence is above `first`. */
+  /** Each sequence's offset from `first`. */
   readonly offsets: Uint32Array;
   readonly ticks: Uint8Array;
   length: number;
 }
 
-/** A list of sequences that can be ticked off. It takes five bytes for each, whereas a `Set` cannot hold those of a large store at all. */
+/**
+ * A compact set of sequences, each of which can be marked. It takes five bytes per sequence, whereas a
+ * `Set` cannot hold a large store's sequences at all.
+ */
 export class SequenceSet {
   readonly #pages: Page[] = [];
   size = 0;
@@ -26,7 +29,7 @@ export class SequenceSet {
     this.size += 1;
   }
 
-  /** Returns `false` if the sequence is not in the set. */
+  /** Marks a sequence. Returns `false` if the sequence is not in the set. */
   mark(sequence: number): boolean {
     const found = this.#find(sequence);
     if (found) found.page.ticks[found.at] = 1;

@@ -1,4 +1,4 @@
-/** Reads a little-endian number of 32 bits. It is quicker than `readInt32LE`, and does not check the place, so the bytes must be verified. */
+/** Reads a little-endian 32-bit integer. Faster than `readInt32LE`, but does no bounds check, so the bytes must have been verified. */
 export function int32At(bytes: Uint8Array, at: number): number {
   return (
     (bytes[at] as number) |
@@ -25,7 +25,7 @@ export class LevelByteReader {
     return this.#at >= this.#bytes.length;
   }
 
-  /** Reads a varint: seven bits in each byte, the least significant first. */
+  /** Reads a varint: seven bits per byte, least significant first. */
   varint(): number {
     for (let number = 0, factor = 1; ; factor *= 128) {
       const byte = this.#bytes.readUInt8(this.#at++);
@@ -39,7 +39,7 @@ export class LevelByteReader {
     return this.#bytes.subarray(this.skip(length), this.#at);
   }
 
-  /** Passes over `length` bytes, and returns where they begin. */
+  /** Skips `length` bytes, and returns the offset at which they start. */
   skip(length: number): number {
     this.#at += length;
     if (this.#at > this.#bytes.length) throw new RangeError('the bytes end too early');

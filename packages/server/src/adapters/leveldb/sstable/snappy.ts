@@ -1,15 +1,17 @@
+// A Snappy decompressor for SSTable blocks.
+
 import { LevelByteReader } from './byte-reader.ts';
 
 // https://github.com/google/snappy/blob/main/format_description.txt
 const ELEMENT = { literal: 0, nearCopy: 1, copy: 2 } as const;
 /** In Snappy, the tag of a short literal holds its length. From this value on, the tag says how many following bytes hold the length. */
 const LONG_LITERAL = 60;
-/** Bytes are copied a word at a time where that stays within both buffers. What this writes too much, the next element overwrites. */
+/** Bytes are copied a word at a time where that stays within both buffers. The next element overwrites any excess bytes. */
 const WORD = 4;
 
 /**
- * Decompresses a block of a table file into the buffer that `allocate` returns. The block's checksum must have been verified: this does not
- * look for damage.
+ * Decompresses a block of a table file into the buffer that `allocate` returns. The block's checksum
+ * must have been verified, because this function does not detect corruption.
  */
 export function uncompress(input: Buffer, allocate = (bytes: number): Buffer => Buffer.allocUnsafe(bytes)): Buffer {
   const header = new LevelByteReader(input);

@@ -17,7 +17,7 @@ const MAGIC = 0xdb47_7524_8b80_fb57n;
 export const TRAILER_BYTES = 5;
 /** LevelDB appends a suffix to each key: one byte that says whether it is a deletion, and seven with its own sequence number. */
 export const KEY_SUFFIX_BYTES = 8;
-/** Blocks are read and verified in chunks of this size. One chunk takes about 0.3 ms of the event loop. */
+/** Blocks are read and verified in chunks of this size. One chunk takes about 0.3 ms of event loop time. */
 export const READ_BYTES = 256 * 1024;
 
 /** The keys from `first` to `last`, both included. */
@@ -50,13 +50,13 @@ export interface TableBlock extends BlockHandle, TableSpan {}
 
 export interface Index {
   readonly blocks: readonly TableBlock[];
-  /** Whether the table's Bloom filter is intact. A damaged one makes LevelDB miss keys that exist. */
+  /** Whether the table's Bloom filter is intact. A corrupt filter makes LevelDB miss keys that exist. */
   readonly isFilterIntact: boolean;
 }
 
 export interface ReadBlock {
   readonly block: TableBlock;
-  /** The block's bytes, followed by the byte that says whether they are compressed. `undefined` if the block is damaged. */
+  /** The block's bytes, followed by the byte that says whether they are compressed. `undefined` if the block is corrupt. */
   readonly stored: Buffer | undefined;
 }
 
@@ -72,7 +72,7 @@ export const tableName = (number: number): string => `${String(number).padStart(
 
 export const keyOf = (stored: Buffer): string => stored.toString('latin1', 0, stored.length - KEY_SUFFIX_BYTES);
 
-/** Reads the index of an SSTable. Returns `undefined` if the file is shorter than `fileBytes`, or if its footer or index is damaged. */
+/** Reads the index of an SSTable. Returns `undefined` if the file is shorter than `fileBytes`, or if its footer or index is corrupt. */
 export async function readIndex(file: FileHandle, fileBytes: number): Promise<Index | undefined> {
   const footer = fileBytes < FOOTER_BYTES ? undefined : await read(file, fileBytes - FOOTER_BYTES, FOOTER_BYTES);
   const readAt = async ({ at, bytes }: BlockHandle) =>
@@ -89,8 +89,8 @@ export async function readIndex(file: FileHandle, fileBytes: number): Promise<In
 }
 
 /**
- * Lists the blocks that an index names. Every table is checked at least once, so this makes no views, as `pairsIn` would. LevelDB never
- * prefix-compresses the keys of an index.
+ * Lists the blocks in an index. Every table is checked at least once, so this avoids the buffer views that
+ * `pairsIn` would allocate. LevelDB never prefix-compresses the keys of an index.
  */
 function blocksIn(index: Buffer): readonly TableBlock[] {
   const body = bodyOf(index);
@@ -99,7 +99,7 @@ function blocksIn(index: Buffer): readonly TableBlock[] {
   for (let first = ''; !reader.isAtEnd; ) {
     invariant(reader.varint() === 0, 'the keys of an index are whole');
     const keyBytes = reader.varint();
-    reader.varint(); // the length of the place
+    reader.varint(); // the length of the block handle
     const keyAt = reader.skip(keyBytes);
     const last = body.toString('latin1', keyAt, keyAt + keyBytes - KEY_SUFFIX_BYTES);
     blocks.push({ at: reader.varint(), bytes: reader.varint(), first, last });
@@ -108,7 +108,9 @@ function blocksIn(index: Buffer): readonly TableBlock[] {
   return blocks;
 }
 
-/** Reads the locations of the filter and index blocks from the footer. It has no checksum, so parsing may fail or return garbage. */
+/**
+ * Reads the locations of the filter and index blocks from the footer. The footer has no checksum, so parsing may fail or return garbage.
+ */
 export function blockHandlesIn(
   footer: Buffer,
 ): { readonly filters: BlockHandle; readonly index: BlockHandle } | undefined {
@@ -126,8 +128,8 @@ export function readBlockHandle(reader: LevelByteReader): BlockHandle {
 }
 
 /**
- * Reads and verifies blocks, which must be in file order. Nearby blocks are read together and yielded as one array. If they are read into
- * `reused`, their bytes are valid only until the next array is asked for.
+ * Reads and verifies blocks, which must be in file order. Nearby blocks are read together and yielded as one array. If
+ * they are read into `reused`, their bytes are valid only until the next array is requested.
  */
 export async function* readBlocks(
   file: FileHandle,
@@ -151,7 +153,7 @@ export async function* readBlocks(
   }
 }
 
-/** Returns the key range of an SSTable. If the first block is damaged, the range begins before all keys. */
+/** Returns the key range of an SSTable. If the first block is corrupt, the range starts before all keys. */
 export async function spanOf(file: FileHandle, { blocks }: Index): Promise<TableSpan> {
   const last = blocks.at(-1)?.last ?? '';
   for await (const [read] of readBlocks(file, blocks.slice(0, 1)))
@@ -186,7 +188,7 @@ export function pairsIn(stored: Buffer): readonly (readonly [Buffer, Buffer])[] 
   return pairs;
 }
 
-/** Returns a block without its checksum, or `undefined` if it is damaged. The block and its trailer lie from `from` to `to`. */
+/** Returns a block without its checksum, or `undefined` if it is corrupt. The block and its trailer span the offsets `from` to `to`. */
 export function verified(bytes: Buffer | undefined, from = 0, to = bytes?.length ?? 0): Buffer | undefined {
   const stored = bytes?.subarray(from, to - 4);
   return stored && bytes?.readUInt32LE(to - 4) === checksum(stored) ? stored : undefined;
@@ -208,7 +210,9 @@ async function read(file: FileHandle, at: number, length: number, reused?: Buffe
   }
 }
 
-/** Whether the system says that a file is gone or its bytes are lost. Other errors, such as too many open files, are no damage. */
+/**
+ * Whether a system error means that a file is gone or its bytes are lost. Other errors, such as too many open files, are not corruption.
+ */
 export function isUnreadable(error: unknown): boolean {
   return ['ENOENT', 'EIO', 'EBADMSG'].includes((error as NodeJS.ErrnoException).code ?? '');
 }

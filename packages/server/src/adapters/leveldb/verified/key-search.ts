@@ -6,14 +6,14 @@ export interface SortedKeyList {
 }
 
 const UNKNOWN = 0;
-/** The heads of keys that sort before and after all keys with the prefix. The other heads lie between them. */
+/** The heads of keys that sort before and after all keys with the prefix. All other heads are between these two. */
 const [BEFORE, AFTER] = [1, 2 ** 30 + 2];
 
 /**
- * A binary search that seldom looks at the keys. They lie all over the memory, so each step would miss the processor's caches.
- *
- * Most keys of a list share a prefix. The 30 bits that follow it are a key's *head*, and all heads lie in one small array. A lower head
- * means a lower key, so keys are compared only if their heads are equal. A head is computed when a search first passes it.
+ * A binary search that rarely reads the keys. They are scattered in memory, so each step would miss the CPU caches.
+ * Most keys of a list share a prefix. The 30 bits after that prefix are a key's *head*, and all heads
+ * are stored in one small array. A lower head means a lower key, so keys are compared only if their
+ * heads are equal. A head is computed when a search first visits its key.
  */
 export class KeySearch {
   readonly #keys: SortedKeyList;
@@ -24,7 +24,7 @@ export class KeySearch {
   constructor(keys: SortedKeyList) {
     this.#keys = keys;
     this.#heads = new Int32Array(keys.count);
-    // The ends are left out, because they often have keys of other kinds.
+    // Both ends of the list are ignored, because they often hold keys of other kinds.
     const margin = Math.min(1 + (keys.count >>> 3), (keys.count - 1) >>> 1);
     const [low, high] = [keys.keyAt(margin), keys.keyAt(keys.count - 1 - margin)];
     let shared = 0;
@@ -32,7 +32,7 @@ export class KeySearch {
     this.#prefix = [...low.subarray(0, shared)];
   }
 
-  /** The place of the first key that is not below `key`, or the count of keys if there is none. */
+  /** The index of the first key that is not below `key`, or the count of keys if there is none. */
   placeFrom(key: Buffer): number {
     const heads = this.#heads;
     const wanted = this.#headOf(key);

@@ -1,7 +1,10 @@
 const PAGE_BYTES = 4_096;
 const RECENT_MINUTES = 5;
 
-/** Remembers which pages of a file were read in the last minutes, and so are probably in the page cache. A wrong guess only costs time. */
+/**
+ * Tracks which pages of a file were read in the last few minutes, and so are probably in the page
+ * cache. A wrong prediction only costs time.
+ */
 export class RecentPages {
   /** The minute of each page's last read, modulo 2^16. */
   readonly #minutes: Uint16Array;
@@ -23,7 +26,7 @@ export class RecentPages {
   }
 }
 
-/** The count begins so late that the 0 of a page that was never read is not recent. */
+/** Counting starts at `RECENT_MINUTES`, so that the 0 of a page that was never read does not count as recent. */
 function minuteOf(nowMs: number): number {
   return RECENT_MINUTES + Math.floor(nowMs / 60_000);
 }

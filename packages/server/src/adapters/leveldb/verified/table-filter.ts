@@ -1,8 +1,9 @@
 import { int32At } from '../sstable/byte-reader.ts';
 
 /*
- * Asks the Bloom filters that LevelDB writes into each SSTable. The filter block has one filter for each stretch of the file, then their
- * offsets, the offset of these offsets, and the logarithm of a stretch's length. The constants are part of that format.
+ * Queries the Bloom filters that LevelDB writes into each SSTable. The filter block has one filter per range of file offsets,
+ * then the filters' offsets, the offset of that array, and the logarithm of a range's length. The constants are part of that
+ * format.
  */
 
 const SEED = 0xbc9f_1d34;
@@ -21,7 +22,7 @@ export function filterHashOf(key: Buffer): number {
   return hash ^ (hash >>> 24);
 }
 
-/** `false` if the data block at the offset `blockAt` has no entry of the key with this `filterHashOf`. */
+/** Returns `false` if the data block at the offset `blockAt` has no entry for the key whose `filterHashOf` is `keyHash`. */
 export function mayHold(filters: Buffer, blockAt: number, keyHash: number): boolean {
   const offsetAt = int32At(filters, filters.length - 5) + 4 * (blockAt >>> (filters[filters.length - 1] as number));
   const start = int32At(filters, offsetAt);

@@ -10,7 +10,7 @@ export class TableRun implements SortedKeyList {
     this.tables = tables;
   }
 
-  /** The position of the first table that has a key from `key` on, or the count of tables if there is none. */
+  /** The position of the first table that has a key at or after `key`, or the count of tables if there is none. */
   tableFrom(key: Buffer): number {
     if (this.count === 1) return this.isBelow(0, key) ? 1 : 0;
     this.#search ??= new KeySearch(this);
@@ -30,7 +30,7 @@ export class TableRun implements SortedKeyList {
   }
 }
 
-/** For short keys, this takes less time than the native call of `Buffer.compare`. */
+/** Whether `one` sorts before `other`. For short keys, this is faster than the native call to `Buffer.compare`. */
 export function isBelow(one: Buffer, other: Buffer): boolean {
   const common = Math.min(one.length, other.length);
   for (let at = 0; at < common; at++) if (one[at] !== other[at]) return (one[at] as number) < (other[at] as number);
@@ -40,8 +40,8 @@ export function isBelow(one: Buffer, other: Buffer): boolean {
 type BlockOfRun = readonly [table: number, block: number];
 
 /**
- * Yields the blocks of a run on which a scan from `first` to `last` depends. They include one more in the scan's direction: LevelDB has
- * looked at its nearest key, which damage may have moved into the range.
+ * Yields the blocks of a run on which a scan from `first` to `last` depends. They include one extra block in the scan's
+ * direction: LevelDB has read that block's nearest key, which corruption may have moved into the range.
  */
 export function* blocksOfScan(
   run: TableRun,

@@ -1,20 +1,20 @@
 /** A read from the page cache takes less than this, plus the time to copy its bytes. Even a fast SSD takes more. */
 const CACHED_MS = 0.05;
 const COPIED_BYTES_PER_MS = 1_000_000;
-/** The share of its time that the event loop may wait for the disk. It is well below the hundredth that would show in a p99. */
+/** The fraction of its time that the event loop may spend waiting for the disk. It is well below the 1% that would show in a p99. */
 const WAITING_SHARE = 1 / 500;
-/** The budget is saved up for this long, so that a rare short wait changes nothing. */
+/** Unused budget accumulates for this long, so that a rare short wait changes nothing. */
 const SAVED_MS = 1_000;
 /**
- * Each read that finds its bytes in the page cache earns this much waiting. Its trip through the pool would cost the event loop several
- * times as much, so a few cold pages must not send all reads of a warm store there.
+ * Each read that hits the page cache earns this much wait budget. A round trip through the thread pool would cost the event
+ * loop several times as much, so a few cold pages must not send all reads of a warm store to the pool.
  */
 const EARNED = { ms: 0.01, msMax: 25 };
-/** Asking the system for its count takes time, so one fetch in this many stands for all. */
+/** Querying the system's disk read counter takes time, so only one fetch in this many is sampled. */
 const FETCHES_SAMPLED = 16;
-/** No wait uses up the budget for longer, because the process may have been paused in it. */
+/** No wait exhausts the budget for longer than this, because the process may have been paused during the wait. */
 const SPENT_MS_MAX = 20_000;
-/** A series has this many slow reads, with fewer than `gap` quick ones between them. */
+/** A series is `length` slow reads, with fewer than `gap` fast reads between them. */
 const SERIES = { length: 4, gap: 16 };
 
 /** Limits the time that synchronous reads make the event loop wait for the disk. It is a token bucket. */
@@ -26,7 +26,7 @@ export class WaitBudget {
   #spentUntilMs = Number.NEGATIVE_INFINITY;
   #earnedMs = 0;
   #fetches = 0;
-  /** Whether the system has ever counted a wait. If not, its count cannot show that a fetch was needless. */
+  /** Whether the system's disk read counter has ever registered a wait. If not, the counter cannot show that a fetch was unnecessary. */
   #isCounted = false;
 
   constructor(countDeviceReads = () => process.resourceUsage().fsRead) {
@@ -45,12 +45,12 @@ export class WaitBudget {
       this.#earn(1, nowMs);
       if (++this.#quickReads % SERIES.gap > 0) return;
       this.#slowReads = 0;
-      // The count includes what compactions read, so an old one would prove nothing.
+      // The counter includes reads by compactions, so an old reading would prove nothing.
       this.#deviceReads = this.#countDeviceReads();
       return;
     }
-    // A read is also slow if the thread has lost its processor. The system's count tells the two apart. But some file systems are not
-    // counted, so a series is blamed on the disk too.
+    // A read is also slow if the thread was preempted. The system's disk read counter distinguishes the two cases. But
+    // some file systems are not counted, so a series of slow reads is attributed to the disk too.
     const deviceReads = this.#countDeviceReads();
     const isCounted = deviceReads !== this.#deviceReads;
     const wasDisk = ++this.#slowReads >= SERIES.length || isCounted;
@@ -64,7 +64,10 @@ export class WaitBudget {
     this.#spentUntilMs = Math.min(fromMs + (tookMs - paidMs) / WAITING_SHARE, nowMs + SPENT_MS_MAX);
   }
 
-  /** Call it when the pool takes over a read, and call its result when that has ended. A fetch without the disk earns as a quick read does. */
+  /**
+   * Call it when the thread pool takes over a read, and call the returned function when the read has
+   * ended. A fetch that did not touch the disk earns budget like a fast read.
+   */
   onFetch(): ((nowMs: number) => void) | undefined {
     if (!this.#isCounted || ++this.#fetches % FETCHES_SAMPLED > 0) return undefined;
     const before = this.#countDeviceReads();

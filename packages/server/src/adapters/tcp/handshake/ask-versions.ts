@@ -6,12 +6,12 @@ import { emptyMetrics } from '../metrics.ts';
 import type { ConnectionDependencies } from '../peer-connection.ts';
 import { type HandshakeSelf, versionQueryHandshake } from './handshake.ts';
 
-/** The start of a node waits this long for a peer that does not answer. It leaves time for TLS with the farthest region. */
+/** How long a starting node waits for an unresponsive peer. This leaves time for a TLS handshake with the farthest region. */
 const RESPONSE_MS_MAX = 2_000;
 
 /**
- * Asks the node at an address which protocol versions it speaks, over a connection that ends with the answer. Pass `tls` if it is required.
- * Resolves with `undefined` if no node of this cluster answers in time.
+ * Asks the node at an address which protocol versions it supports, over a connection that is closed after the response. Pass
+ * `tls` if TLS is required. Resolves with `undefined` if no node of this cluster responds in time.
  */
 export function askVersions(
   address: TcpPeer,

@@ -1,3 +1,5 @@
+// Encodes and decodes the frames of the handshake between nodes: hello, proof and rejection.
+
 import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
 import type { SpokenVersions } from '../../../ports/transport.ts';
 
@@ -11,7 +13,8 @@ const PROOF = 2;
 const REJECTION = 3;
 
 /**
- * Why a connection is refused, as far as the other side may know. The numbers are sent, so add new ones and never change any.
+ * The reasons for rejecting a connection that may be disclosed to the other side. The numbers are sent
+ * on the wire, so add new numbers and never change existing ones.
  */
 export const REJECTION_CODES = {
   version: 1,
@@ -25,7 +28,7 @@ export const REJECTION_CODES = {
 } as const;
 export type RejectionReason = keyof typeof REJECTION_CODES;
 
-/** Names both sides, and asks for a proof over a new nonce. */
+/** The first frame from each side. It names both sides, and requests a proof over a new nonce. */
 export interface Hello {
   readonly versions: SpokenVersions;
   readonly cluster: string;
@@ -38,28 +41,34 @@ export interface Hello {
 
 const PURPOSES = ['main', 'bulk', 'relay', 'probe'] as const;
 
-/** What a connection is for. The dialer says so with its proof. */
+/** What a connection is for. The dialer sends this with its proof. */
 export interface Purpose {
-  /** `relay` asks the listener to pass all further bytes on to the node `other`. A `probe` carries only echoes. */
+  /** `relay` asks the listener to forward all further bytes to the node `other`. A `probe` carries only echoes. */
   readonly kind: (typeof PURPOSES)[number];
-  /** A random id of the dialer's process. By it the listener tells a new connection of its peer from a second node with that name. */
+  /**
+   * A random id of the dialer's process. The listener uses it to distinguish a new connection of its
+   * peer from a second node with the same name.
+   */
   readonly session: string;
-  /** Of two main connections of a process, the one with the higher number stays. A bulk connection has the number of its main one. */
+  /**
+   * Of two main connections from one process, the connection with the higher number is kept. A bulk
+   * connection has its main connection's number.
+   */
   readonly number: number;
-  /** For a main connection or a probe, the node that carries it. It is empty if there is none. */
+  /** For a main connection or a probe, the node that relays it. Empty if there is no relay. */
   readonly other: string;
 }
 
 export type HandshakeFrame =
   | ({ readonly kind: 'hello' } & Hello)
-  /** A hello of a node without a common version. Only its version can be read. */
+  /** A hello from a node that shares no protocol version with this node. Only its version can be read. */
   | { readonly kind: 'foreign-hello'; readonly version: number }
   | { readonly kind: 'proof'; readonly proof: Uint8Array; readonly purpose?: Purpose }
   | { readonly kind: 'refusal'; readonly version: number; readonly code: number };
 
 /**
- * All frames begin with the magic text and their kind. In a hello and a refusal, the version follows. Every future
- * version must keep this, so that nodes of any two versions can tell each other why they do not connect.
+ * All frames start with the magic text and their kind. In a hello and a rejection, the version follows. Every future version must
+ * keep this layout, so that nodes of any two versions can report to each other why they cannot connect.
  */
 function startFrame(kind: number): ByteWriter {
   const writer = new ByteWriter();
@@ -69,8 +78,8 @@ function startFrame(kind: number): ByteWriter {
 }
 
 /**
- * A hello names the sender's oldest version as a field, and adds its newest one to the end of the nonce. Every release reads this form.
- * The proofs cover both, so nobody between two nodes can make them use an older version than necessary.
+ * A hello has the sender's oldest version as a field, and appends the newest version to the nonce. Every release reads this
+ * format. The proofs cover both versions, so a man in the middle cannot force a downgrade to an older version.
  */
 export function encodeHello({ versions, cluster, from, to, nonce, offersTls }: Hello): Uint8Array {
   const writer = startFrame(HELLO);
@@ -84,18 +93,18 @@ export function encodeHello({ versions, cluster, from, to, nonce, offersTls }: H
   return writer.take();
 }
 
-/** A hello can carry only such names. The settings are checked earlier, but not by every caller. */
+/** Throws unless a hello can carry this name. The settings are validated earlier, but not by every caller. */
 export function checkName(name: string): void {
   if (!/^[\x20-\x7e]{1,255}$/.test(name))
     throw new RangeError('the names of clusters and nodes must have 1 to 255 printable ASCII characters');
 }
 
-/** The first version with this form of a hello. */
+/** The first protocol version with this hello format. */
 const FIRST_KNOWN_HELLO = 9;
 const NONCE_CHARS_OF_9 = 43;
 /** Separates the nonce from the newest version. No nonce contains it. */
 const NEWEST_SEPARATOR = '~';
-/** Stands in its place if the sender can use TLS. */
+/** Replaces `NEWEST_SEPARATOR` if the sender can use TLS. */
 const TLS_SEPARATOR = '+';
 const NEWEST_DIGITS = 3;
 const NONCE_FIELD = /^([0-9A-Za-z]{39})([~+])(\d{3})$/;

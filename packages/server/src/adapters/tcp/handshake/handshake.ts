@@ -1,3 +1,5 @@
+// The handshake in which two nodes authenticate each other with the cluster's secret, and agree on a protocol version.
+
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteWriter } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
@@ -24,11 +26,11 @@ export interface HandshakeSelf {
   readonly node: NodeName;
   /** Derived from the cluster's secret. Used for nothing else. */
   readonly key: Uint8Array;
-  /** Likewise, of the cluster's other secrets. A listener accepts proofs with them. */
+  /** The keys derived from the cluster's other secrets. A listener accepts proofs made with them. */
   readonly otherKeys?: readonly Uint8Array[] | undefined;
-  /** A new one for each handshake. */
+  /** A new nonce for each handshake. */
   readonly nonce: string;
-  /** `used`: this connection has TLS. Otherwise it has none, and this is what the node's settings say. */
+  /** `used` if this connection has TLS. Otherwise the TLS mode from the node's settings. */
   readonly tls: 'used' | 'off' | 'accept' | 'require';
   isKnown(node: string): boolean;
   /** The address at which this node has been connected to `node` for longer than a handshake takes. */
@@ -45,12 +47,12 @@ export type HandshakeStep =
       readonly purpose?: Purpose | undefined;
       readonly reply?: Uint8Array;
     }
-  /** The other side takes connections with TLS, as this one does, but this connection has none. */
+  /** Both sides accept TLS, but this connection does not use it. */
   | { readonly kind: 'needs-tls' }
-  /** The connection is refused. `reply` tells the other side why, if it may know. */
+  /** The connection is rejected. `reply` gives the other side the reason, if the reason may be disclosed. */
   | { readonly kind: 'failed'; readonly reason: Rejection; readonly text: string; readonly reply?: Uint8Array };
 
-/** Takes the peer's frames, one after another, until a step is `proved` or `failed`. */
+/** Consumes the peer's frames, one after another, until a step is `proved` or `failed`. */
 export interface Handshake {
   take(frame: Uint8Array): HandshakeStep;
 }
@@ -63,7 +65,7 @@ export interface DialerHandshake extends Handshake {
 /** Why a dialer connects. */
 export interface DialPurpose {
   readonly purpose: Purpose;
-  /** Asked just before the proof, after which the listener would give up its present connection. */
+  /** Checked just before the proof is sent, after which the listener would drop its current connection. */
   readonly mayProve?: (() => boolean) | undefined;
 }
 
@@ -74,15 +76,13 @@ export function isDialer(self: string, other: string): boolean {
 
 /**
  * The handshake has four frames: the dialer's hello, the listener's hello, the dialer's proof, the listener's proof.
- *
- * A proof is an HMAC with the cluster's key over the sender's role, both hellos and the connection's purpose. So it is only valid for
- * these two names, this cluster and version, and these two nonces. An old proof is useless, because the other side's nonce is
- * new. A node's own proof sent back to it is useless too, because the roles differ. The dialer proves itself first:
- * before that, an unknown client can learn the listener's name and nothing else.
- *
- * The listener's hello says whether it takes TLS. If the dialer has TLS too, it then connects again with it, and the
- * whole handshake takes place inside. Somebody between the nodes cannot make them go without: if the hello was changed,
- * the proofs do not fit, because they cover it.
+ * A proof is an HMAC with the cluster's key over the sender's role, both hellos and the connection's purpose. So it is only
+ * valid for these two names, this cluster and version, and these two nonces. A replayed proof is useless, because the other
+ * side's nonce is new. A node's own proof reflected back to it is useless too, because the roles differ. The dialer
+ * authenticates first: before that, an unknown client can learn only the listener's name.
+ * The listener's hello says whether it accepts TLS. If the dialer has TLS too, it then reconnects with
+ * TLS, and the whole handshake runs inside TLS. A man in the middle cannot strip TLS: if the hello was
+ * changed, the proofs do not match, because they cover it.
  */
 export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: DialPurpose): DialerHandshake {
   const opening = helloTo(to, self);
@@ -146,7 +146,7 @@ export function listenerHandshake(self: HandshakeSelf): Handshake {
   };
 }
 
-/** The key that the dialer has used. It may not know this node's first one yet. */
+/** Finds the key that the dialer has used. The dialer may not have this node's first key yet. */
 function keyOf(
   proof: Uint8Array,
   { key, otherKeys = [] }: HandshakeSelf,
@@ -155,7 +155,7 @@ function keyOf(
   return [key, ...otherKeys].find((one) => timingSafeEqual(proof, proofOf(one, 'dialer', ...covered)));
 }
 
-/** Checks names after the proof, so that nobody without the secret learns which nodes exist. */
+/** Checks the node names only after the proof, so that a client without the secret cannot learn which nodes exist. */
 function admit(
   self: HandshakeSelf,
   hello: Hello,
@@ -179,12 +179,15 @@ function admit(
   return rejectionWithReply(self, 'wrong-direction', `${quoted(peer)} has the larger name, so it must not connect`);
 }
 
-/** The answer to a node that has proved itself, while another one of its name is connected from the address `former`. */
+/** The rejection for an authenticated node while another node with the same name is connected from the address `former`. */
 export function secondNode(self: HandshakeSelf, name: NodeName, former: string): HandshakeStep {
   return rejectionWithReply(self, 'second-node', `another node ${quoted(name)} is connected from ${former}`);
 }
 
-/** Sends a hello, and passes the versions in the answer to `onTold`. It proves nothing, so the other side never takes the connection. */
+/**
+ * Sends a hello, and passes the versions in the response to `onVersions`. It sends no proof, so the
+ * other side never accepts the connection.
+ */
 export function versionQueryHandshake(
   self: HandshakeSelf,
   to: NodeName,
@@ -238,7 +241,7 @@ function otherCluster(hello: Hello, self: HandshakeSelf): HandshakeStep {
   );
 }
 
-/** Begins the text of a refusal that the other side has sent. */
+/** The prefix of the text for a rejection that the other side has sent. */
 export const PEER_REJECTED = 'the peer refused: ';
 
 const REJECTED: Readonly<Record<RejectionReason, string>> = {

@@ -1,4 +1,4 @@
-/** Returns the oldest connection of the address that has most, so that one address cannot displace the others. */
+/** Returns the oldest connection of the address that has the most connections, so that one address cannot displace the others. */
 export function oldestOfBusiestAddress<Connection extends { readonly remote: string }>(
   connections: Iterable<Connection>,
 ): Connection | undefined {

@@ -1,50 +1,59 @@
-/** For how many ticks the direct link must work before traffic returns: after one outage, and at most. There are two ticks in a second. */
+/**
+ * How many ticks the direct link must work before traffic returns to it: `min` after a single outage,
+ * up to `max`. There are two ticks per second.
+ */
 export const STABLE_TICKS = { min: 4, factor: 4, max: 240 };
-/** A link that has worked for this many ticks has a clean record again. */
+/** After a link has worked for this many ticks, its outage history is cleared. */
 const MEMORY_TICKS = 360;
-/** An outage is the link's fault once a relay has worked in this many of its ticks. Otherwise the peer may have paused or restarted. */
+/**
+ * An outage is blamed on the link once a relay has worked for this many ticks during the outage.
+ * Otherwise the peer may have paused or restarted.
+ */
 const BLAME_TICKS = 4;
-/** This many outages are a pattern, even if none was the link's fault for certain. */
+/** This many outages count as a pattern, even if none could be blamed on the link with certainty. */
 const PATTERN_OUTAGES = 3;
-/** The probes of an outage end after this many ticks, because the peer may be down for days. */
+/** Probing stops after this many ticks of an outage, because the peer may be down for days. */
 const WATCHED_OUTAGE_TICKS = 20;
 
-/** `blame` leads to `probation` or `avoided`, enough good ticks from there to `recovered`, and `MEMORY_TICKS` quiet ones to `clean`. */
+/**
+ * Transitions: `blame` leads to `probation` or `avoided`. From there, enough good ticks lead to
+ * `recovered`, and `MEMORY_TICKS` quiet ticks lead to `clean`.
+ */
 type TrustState =
-  /** No remembered outage was the link's fault. */
+  /** No recent outage was blamed on the link. */
   | 'clean'
-  /** It was blamed for an isolated outage. Traffic returns as soon as its probe is stable. */
+  /** The link was blamed for an isolated outage. Traffic returns as soon as its probe is stable. */
   | 'probation'
-  /** It has failed repeatedly, and gets traffic only if the relay fails too. */
+  /** The link has failed repeatedly, and is used only if the relay fails too. */
   | 'avoided'
-  /** It has worked long enough since it was blamed. Another failure lengthens the wait. */
+  /** The link has worked long enough since it was blamed. Another failure lengthens the wait. */
   | 'recovered';
 
 /**
- * Remembers the outages of the direct link to one peer, and trusts the link later each time. One that comes and goes must work for twice
- * as long as it has between its outages, so that it gets no traffic in its good periods.
+ * Tracks outages of the direct link to one peer, and waits longer after each before trusting the link again. A flapping link must
+ * work for twice as long as it did between its outages, so that it gets no traffic during its brief good periods.
  */
 export class LinkTrust {
   #state: TrustState = 'clean';
-  /** How many good ticks in a row lead to `recovered`. */
+  /** The number of consecutive good ticks required to reach `recovered`. */
   #stableTicks = 0;
   #goodTicks = 0;
   #badTicks = 0;
-  /** The ticks of the latest outage in which a relay has worked. */
+  /** The number of ticks of the latest outage during which a relay worked. */
   #relayedTicks = 0;
   #outages = 0;
-  /** The number of the first outage that was the link's fault. */
+  /** The ordinal of the first outage that was blamed on the link. */
   #blamedOutage = Number.POSITIVE_INFINITY;
   #longestGoodTicks = 0;
-  /** The ticks since an outage has begun, or a relay has done better. */
+  /** Ticks since an outage last started or a relay last outperformed the link. */
   #quietTicks = 0;
 
-  /** Whether the link has failed again and again, and has not worked for long enough since. */
+  /** Whether the link has failed repeatedly and has not worked for long enough since. */
   get isAvoided(): boolean {
     return this.#state === 'avoided';
   }
 
-  /** Whether another outage is likely. A short one is over before probes have connected, so they must be running already. */
+  /** Whether another outage is likely. A short outage ends before new probes can connect, so the probes must already be running. */
   get isSuspect(): boolean {
     if (this.#outages < 2 || this.#badTicks > WATCHED_OUTAGE_TICKS) return false;
     return this.isAvoided || this.#goodTicks < this.#patternTicks;
@@ -54,7 +63,7 @@ export class LinkTrust {
     return Math.min(2 * this.#longestGoodTicks, STABLE_TICKS.max);
   }
 
-  /** Takes what one tick has found. */
+  /** Records whether the direct link and a relay worked during one tick. */
   tick(works: boolean, relayWorks: boolean): void {
     if (++this.#quietTicks > MEMORY_TICKS) this.#becomeClean();
     if (works) {
@@ -69,7 +78,7 @@ export class LinkTrust {
     if (++this.#relayedTicks === (isKnownToFlap ? 1 : BLAME_TICKS)) this.blame();
   }
 
-  /** Notes that a relay has done better. The wait grows only once for each time that the link was trusted. */
+  /** Records that a relay outperformed the link. The wait grows only once per period in which the link was trusted. */
   blame(): void {
     const { min, factor, max } = STABLE_TICKS;
     const isRepeated = this.#outages >= PATTERN_OUTAGES || (this.#outages > 1 && this.#blamedOutage < this.#outages);

@@ -25,7 +25,10 @@ export class RelayPolicy {
     this.#dependencies = dependencies;
   }
 
-  /** The nodes that may carry a connection to this one. Those of a third region come first: the others likely share the link that is down. */
+  /**
+   * The nodes that may relay a connection to `node`. Nodes in a third region come first, because the
+   * others probably share the failed link.
+   */
   relaysTo(node: NodeName): readonly NodeName[] {
     const ends = [this.#dependencies.regionOf(this.#dependencies.node), this.#dependencies.regionOf(node)] as const;
     const isAtEnd = (relay: NodeName): number => Number(ends.includes(this.#dependencies.regionOf(relay)));
@@ -39,7 +42,7 @@ export class RelayPolicy {
     return this.#dependencies.hasRoom() && this.#isDirect(to) && this.mayRelay(this.#dependencies.node, from, to);
   }
 
-  /** Both ends and the relay check this, so the strictest of their cluster files holds. */
+  /** Both ends and the relay run this check, so the strictest of their cluster files applies. */
   mayRelay(relay: NodeName, one: NodeName, other = this.#dependencies.node): boolean {
     return mayRelay(
       this.#dependencies.regionOf(relay),
@@ -48,7 +51,7 @@ export class RelayPolicy {
     );
   }
 
-  /** Whether the node has just been heard on a direct connection, so that this one can be a leg of a detour. */
+  /** Whether data was recently received from the node on a direct connection, so that the connection can be one hop of a relayed route. */
   #isDirect(node: NodeName): boolean {
     const link = this.#dependencies.live.get(node);
     if (!link || link.via) return false;

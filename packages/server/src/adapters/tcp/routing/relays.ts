@@ -4,9 +4,9 @@ import { SOCKET_OPTIONS, type TcpLimits } from '../limits.ts';
 import type { TcpMetrics } from '../metrics.ts';
 
 /**
- * Carries connections between two other nodes whose own link is down. It passes bytes on without reading them, so the two prove themselves
- * to each other, and their TLS runs from end to end. It reads from one side only as fast as the other takes the bytes, so each connection
- * needs no more memory than the buffers of its two sockets.
+ * Relays connections between two other nodes whose direct link is down. Bytes are forwarded without being parsed,
+ * so the two nodes authenticate each other and their TLS is end-to-end. With backpressure between the two sides,
+ * each connection needs no more memory than the buffers of its two sockets.
  */
 export class Relays {
   readonly #limits: TcpLimits;
@@ -38,7 +38,7 @@ export class Relays {
     from.on('data', ({ length }: Buffer) => {
       this.#metrics.bytesRelayed += length;
     });
-    // Nodes that are connected never stay silent for this long.
+    // Connected nodes are never idle for this long.
     from.setTimeout(this.#limits.stallMs, () => from.destroy());
     from.on('error', () => to.destroy());
     from.on('close', () => {

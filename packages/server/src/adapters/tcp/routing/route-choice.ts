@@ -3,28 +3,29 @@ import type { PeerLink } from '../peer-link.ts';
 import { LinkTrust, STABLE_TICKS } from './link-trust.ts';
 import type { RouteProbe } from './route-probe.ts';
 
-/** After this many ticks without an answer, the route is probed. */
+/** After this many ticks without a response, the route is probed. */
 const STUCK_TICKS = 2;
-/** Probing continues for this many ticks after the last reason for it. Two connections that break within that time are a reason too. */
+/** Probing continues for this many ticks after its last trigger. Two connection failures within that time also trigger it. */
 const PROBING_TICKS = 20;
-/** A relay takes over once it has delivered in this many ticks in which the present route has not. A slow peer is slow on both. */
+/** A relay takes over once it has delivered for this many ticks in which the current route has not. A slow peer is slow on both routes. */
 const LEAD_TICKS = 4;
-/** A bulk connection that is stuck for this many ticks is replaced as soon as its route delivers. */
+/** A bulk connection that has stalled for this many ticks is replaced as soon as its route delivers. */
 const REPLACE_TICKS = 8;
 
-/** The node that carries a connection, or `undefined` for the direct link. */
+/** The node that relays a connection, or `undefined` for the direct link. */
 type Via = NodeName | undefined;
 
 export interface RouteChoiceDependencies {
-  /** The nodes that may carry a connection to the peer, the best first. */
+  /** The nodes that may relay a connection to the peer, best first. */
   relays(): readonly NodeName[];
   newProbe(via: Via): RouteProbe;
 }
 
 /**
- * Chooses the route to one peer by what it delivers. A handshake proves little: it also succeeds on a link that drops large packets, loses
- * a third of all, or is up for a moment. A connection that is stuck proves little too, because the link may be full or the peer busy. So
- * it only starts probes of the present route and of a relay, and these decide.
+ * Chooses the route to one peer, based on which route actually delivers data. A handshake proves little: it also
+ * succeeds on a link that drops large packets, loses a third of all packets, or is up only briefly. A stalled
+ * connection proves little too, because the link may be saturated or the peer busy. A stall therefore only starts
+ * probes of the current route and of a relay, and the probe results decide.
  */
 export class RouteChoice {
   readonly #dependencies: RouteChoiceDependencies;
@@ -39,19 +40,22 @@ export class RouteChoice {
   #brokeAt = Number.NEGATIVE_INFINITY;
   #relaysTried = 0;
   #lead = 0;
-  /** The failures of the present route's probe: all, and those since it last delivered during which the peer was heard. */
+  /**
+   * Failure counts of the current route's probe: the total, and those since its last delivery that
+   * occurred while data was still arriving from the peer.
+   */
   readonly #failures = { all: 0, whileReceiving: 0 };
 
   constructor(dependencies: RouteChoiceDependencies) {
     this.#dependencies = dependencies;
   }
 
-  /** Whether the peer is heard, but the present route fails its probe again and again. */
+  /** Whether data is arriving from the peer, but the current route's probe fails repeatedly. */
   get isFailing(): boolean {
     return this.#failures.whileReceiving > 1;
   }
 
-  /** Returns the route on which a new connection should replace the present one, if any. */
+  /** Returns the route on which a new connection should replace the current one, if any. */
   tick(link: PeerLink | undefined, mainStuckTicks: number): { readonly via: Via } | undefined {
     this.#ticks += 1;
     if (link !== this.#link) this.#onChange(link);
@@ -74,7 +78,7 @@ export class RouteChoice {
       if (!this.#via) this.#trust.blame();
       return { via: relay };
     }
-    // Any handshake can bring traffic back to a link that is avoided, for example after a restart of the relay.
+    // Any handshake can move traffic back to an avoided link, for example after the relay restarts.
     if (!this.#via && this.#trust.isAvoided && isStable(relayed) && !relayed?.failures) return { via: relay };
     return delivers && this.#bulkStuckTicks >= REPLACE_TICKS ? { via: this.#via } : undefined;
   }
@@ -87,13 +91,13 @@ export class RouteChoice {
     const direct = this.#probes.get(undefined);
     const isFlowing = this.#link !== undefined && Math.max(mainStuckTicks, this.#bulkStuckTicks) < STUCK_TICKS;
     if (this.#via) {
-      // There is no connection for a moment while traffic returns, which is no outage.
+      // While traffic moves back to the direct link, there is briefly no connection. That is not an outage.
       if (this.#link || this.#ticks - this.#brokeAt > STUCK_TICKS)
         this.#trust.tick(Boolean(direct?.goodTicks), isFlowing);
     } else this.#trust.tick(isFlowing && !direct?.isFailing, Boolean(relayed?.goodTicks) && !relayed?.isWaiting);
   }
 
-  /** A link that is avoided is still better than a relay that fails. A probe of the relay that has only just begun says nothing yet. */
+  /** An avoided link is still better than a failing relay. A relay probe that has only just started has no result yet. */
   #mayReturn(present: RouteProbe | undefined): boolean {
     return isStable(this.#probes.get(undefined)) && (!this.#trust.isAvoided || present?.isFailing === true);
   }
@@ -111,7 +115,10 @@ export class RouteChoice {
     this.#probeUntil = 0;
   }
 
-  /** It asks at every tick, even while answers are missing. So they keep coming through a queue of any length, as long as that moves. */
+  /**
+   * Requests an echo on every tick, even while earlier echoes are outstanding. Echoes thus keep arriving
+   * through a queue of any length, as long as the queue moves.
+   */
   #watch({ bulk }: PeerLink, mainStuckTicks: number): void {
     this.#bulkStuckTicks = bulk && bulk.echoes === this.#echoes ? this.#bulkStuckTicks + 1 : 0;
     this.#echoes = bulk?.echoes;

@@ -7,13 +7,16 @@ import type { PeerLink } from '../peer-link.ts';
 import { RouteChoice } from './route-choice.ts';
 import { RouteProbe } from './route-probe.ts';
 
-/** Time is counted in ticks, so that a process that was paused does not blame its peers. There are this many in `redialMs`. */
+/** The number of ticks per `redialMs`. Time is counted in ticks, so that a process that was paused does not blame its peers. */
 const TICKS = 4;
-/** A relay is tried after this many ticks without a sign of life. By then a new direct connection would have been made. */
+/** A relay is tried after this many ticks of silence. By then a new direct connection would have been established. */
 const RELAY_AFTER_TICKS = 7;
-/** A peer that speaks but answers no ping for this many ticks does not hear this node. A full link may delay an answer by seconds. */
+/**
+ * If a peer sends data but responds to no ping for this many ticks, it is not receiving from this
+ * node. A saturated link may delay a pong by seconds.
+ */
 const PONG_TIMEOUT_TICKS = 10;
-/** The pauses after an attempt. A relay that cannot help says so at once, and the next one may. */
+/** The delays after an attempt. A relay that cannot help reports that immediately, and the next relay may succeed. */
 const PAUSE_TICKS = { direct: 4, relay: 1, afterAllRelays: 6 };
 
 export interface RouteFailoverDependencies {
@@ -21,39 +24,40 @@ export interface RouteFailoverDependencies {
   readonly limits: TcpLimits;
   dialers(): Iterable<Dialer>;
   linkTo(node: NodeName): PeerLink | undefined;
-  /** The nodes that may carry a connection to this one, the best first. */
+  /** The nodes that may relay a connection to `node`, best first. */
   relaysTo(node: NodeName): readonly NodeName[];
-  /** Makes a new main connection in place of the present one, unless `isNeeded` says no by then. Calls `onEnd` in either case. */
+  /** Opens a new main connection to replace the current one, unless `isNeeded` returns false by then. Calls `onEnd` in either case. */
   connect(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void;
-  /** Makes a connection that carries only echoes. `onEnd` gets none if that fails. */
+  /** Opens a connection that carries only echoes. On failure, `onEnd` is called without a connection. */
   connectProbe(node: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void;
 }
 
 interface Route {
-  /** Ticks until the next attempt. It is infinite while one is under way. */
+  /** Ticks until the next attempt. Infinite while an attempt is in progress. */
   pause: number;
 }
 
 interface FailoverState {
-  /** For how many ticks the peer has been silent or down. */
+  /** How many ticks the peer has been silent or down. */
   ticks: number;
   heard: number | undefined;
   pongs: number | undefined;
-  /** In how many ticks since its last pong the peer has sent something else. */
+  /** The number of ticks since the peer's last pong in which it sent other data. */
   unansweredTicks: number;
   wasRelayed: boolean;
   relaysTried: number;
   readonly direct: Route;
   readonly relayed: Route;
-  /** Made with the first connection. */
+  /** Created with the first connection. */
   choice?: RouteChoice;
 }
 
 /**
- * Finds another route to a peer that this node is to connect to:
- * - If its connection is silent in either direction, it dials again while the old one is still open. A firewall may have forgotten that one.
- * - If that does not help, or there is no connection, it asks a third node to carry one.
- * - If a route works only in part, or the direct link is back, it moves to the route that `RouteChoice` names.
+ * Finds another route to a peer that this node is responsible for dialing:
+ * - If the connection is silent in either direction, redials while the old connection is still open. A
+ * firewall may have dropped its state.
+ * - If that does not help, or there is no connection, asks a third node to relay one.
+ * - If a route works only partially, or the direct link has recovered, moves to the route that `RouteChoice` selects.
  */
 export class RouteFailover {
   readonly #dependencies: RouteFailoverDependencies;
@@ -75,7 +79,7 @@ export class RouteFailover {
     this.#cancelTimer();
   }
 
-  /** Ends the probes of a peer that has left the layout. */
+  /** Stops probing a peer that has left the layout. */
   forget(dialer: Dialer): void {
     this.#states.get(dialer)?.choice?.stop();
   }
@@ -95,20 +99,20 @@ export class RouteFailover {
     const isMissingPongs = state.unansweredTicks >= PONG_TIMEOUT_TICKS;
     const isHealthy = link && !isMissingPongs && (hasSentData || !link.main.isAwaitingData);
     state.ticks = isHealthy ? 0 : state.ticks + 1;
-    // If a relay has gone, the direct link is already known to be down.
+    // If a relayed connection was lost, the direct link is already known to be down.
     if (!link && state.wasRelayed) state.ticks = RELAY_AFTER_TICKS;
     state.wasRelayed = link?.via !== undefined;
     state.heard = lastReceivedAtMs;
     for (const route of [state.direct, state.relayed]) route.pause -= 1;
     this.#choose(dialer, link, state);
     if (dialer.isMoving) return;
-    // A refusal is the same on every route.
+    // A rejection would be the same on every route.
     if (dialer.rejection !== undefined) return;
     const isUnchanged = (): boolean => {
       const main = this.#dependencies.linkTo(dialer.node)?.main;
       return isMissingPongs ? main?.pongs === pongs : main?.receivedAtMs === lastReceivedAtMs;
     };
-    // Without a connection, the dialer itself tries the direct route.
+    // If there is no connection, the dialer itself retries the direct route.
     if (link && state.ticks >= TICKS && state.direct.pause <= 0)
       this.#try(dialer, state.direct, undefined, PAUSE_TICKS.direct, isUnchanged);
     if (state.ticks < RELAY_AFTER_TICKS || state.relayed.pause > 0) return;
@@ -131,7 +135,7 @@ export class RouteFailover {
     const onEnd = (): void => {
       dialer.isMoving = false;
     };
-    // An earlier attempt may get there first. Replacing its connection would fail the requests that are on it.
+    // An earlier attempt may connect first. Replacing its connection would fail the requests in flight on it.
     const isNeeded = (): boolean => {
       const present = this.#dependencies.linkTo(dialer.node);
       return !present || present === link || present.via !== better.via;

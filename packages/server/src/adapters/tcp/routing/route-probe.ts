@@ -1,12 +1,18 @@
 import { randomBytes } from 'node:crypto';
 import type { PeerConnection } from '../peer-connection.ts';
 
-/** More than the largest packet, and less than TCP sends before its first acknowledgement. Compression cannot shorten it. */
+/**
+ * The echo payload: larger than the largest packet, but smaller than what TCP sends before its first
+ * acknowledgement. It is incompressible.
+ */
 const LARGE = randomBytes(10 * 1024);
-/** An echo is late if it is still missing at the second tick. At the third a new connection is made, because TCP repeats ever more rarely. */
+/**
+ * An echo is late if it is still missing at the second tick. At the third tick the probe reconnects,
+ * because TCP's retransmission interval keeps growing.
+ */
 const ECHO_TICKS = { late: 2, lost: 3 };
 
-/** Tests one route to a peer, on a connection that carries nothing else: large data crosses in both directions, once for each tick. */
+/** Tests one route to a peer on a dedicated connection, by sending a large payload in both directions once per tick. */
 export class RouteProbe {
   readonly #connect: (onEnd: (connection?: PeerConnection) => void) => void;
   #connection: PeerConnection | undefined;
@@ -15,9 +21,9 @@ export class RouteProbe {
   #hasDelivered = false;
   #expectedEchoes = 0;
   #waitedTicks = 0;
-  /** For how many ticks all echoes have come in time, counted from the first one. */
+  /** How many consecutive ticks all echoes have arrived in time, counted from the first echo. */
   goodTicks = 0;
-  /** How many of its connections have failed, or could not be made. */
+  /** How many of the probe's connections have failed or could not be established. */
   failures = 0;
 
   constructor(connect: (onEnd: (connection?: PeerConnection) => void) => void) {
@@ -29,7 +35,7 @@ export class RouteProbe {
     return this.#waitedTicks > 0;
   }
 
-  /** Whether the route does not deliver at present. It is false until the first result. */
+  /** Whether the route is currently failing to deliver. False until the first result. */
   get isFailing(): boolean {
     return this.goodTicks === 0 && (this.#hasDelivered || this.failures > 0);
   }
