@@ -1,24 +1,23 @@
 /** A connection that was used a moment ago will probably be used again soon. */
 const IDLE_MS_MIN = 1_000;
 /**
- * One search finds this many idle connections: a search through thousands for each new connection would cost more than
- * serving it.
+ * One scan collects up to this many idle connections, because scanning thousands for each new connection would cost more than serving it.
  */
 const FOUND_MAX = 64;
-/** After a search that found no idle connection, the next one waits this long. */
+/** The delay before the next scan, after a scan that found no idle connection. */
 const SEARCH_INTERVAL_MS = 250;
 
 export interface LimitedConnection {
   readonly address: string;
-  /** For how long it has had nothing to do. */
+  /** How long the connection has been idle. */
   readonly idleMs: number;
   onClose(listener: () => void): void;
   destroy(): void;
 }
 
 /**
- * Limits the number of connections, in total and from each address. A new connection beyond the limit replaces the one that has
- * been idle longest. If none is idle, the new one is closed.
+ * Limits the number of connections, in total and per address. A new connection over the limit evicts the
+ * connection that has been idle longest. If none is idle, the new connection is closed.
  */
 export class ConnectionLimits {
   readonly #perAddressMax: number;
@@ -37,7 +36,10 @@ export class ConnectionLimits {
     this.#count(connection, address);
   };
 
-  /** Leaves a connection out of the count, because another limit applies to it. Returns what counts it again, while it is still open. */
+  /**
+   * Excludes a connection from the count, because another limit applies to it. Returns a function that
+   * counts the connection again, for use while it is still open.
+   */
   exempt(connection: LimitedConnection): () => void {
     const { address } = connection;
     this.#forget(connection, address);
@@ -68,7 +70,7 @@ export class ConnectionLimits {
 class ConnectionGroup {
   readonly max: number;
   readonly members = new Set<LimitedConnection>();
-  /** The result of the last search: idle connections, the one that was idle longest at the end. */
+  /** The idle connections found by the last scan, with the longest idle last. */
   #found: LimitedConnection[] = [];
   #foundNoneAtMs = Number.NEGATIVE_INFINITY;
 

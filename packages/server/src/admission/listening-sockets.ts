@@ -1,14 +1,14 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, Server, type ServerOpts } from 'node:net';
 
-/** How many connections a turn of the event loop can accept. */
+/** How many connections can be accepted per event loop iteration. */
 export const LISTENING_SOCKETS = 16;
 
-/** How the connections of clients are set up. */
+/** Socket options for client connections. */
 export const CLIENT_SOCKETS = {
   allowHalfOpen: true,
   noDelay: true,
-  // Firewalls drop connections that are silent for some minutes, and clients may disappear without closing theirs.
+  // Firewalls drop connections that are idle for a few minutes, and clients may disappear without closing their connections.
   keepAlive: true,
   keepAliveInitialDelay: 60_000,
 } as const satisfies ServerOpts;
@@ -20,9 +20,10 @@ interface ListenAddress {
 }
 
 /**
- * Has a server listen with several sockets on one port. Node accepts one connection for each socket in a turn of the event loop, and the
- * turns of a busy node are long. With one socket, new clients and health checks would wait in the kernel, where nobody can answer or refuse
- * them. Only Linux spreads connections over such sockets (`SO_REUSEPORT`), so there is just one elsewhere, and on Node 20.
+ * Makes a server listen on one port with several sockets. Node.js accepts one connection per socket per event loop
+ * iteration, and iterations are long on a busy node. With one socket, new clients and health checks would wait in the
+ * kernel's backlog, where they can be neither served nor rejected. Only Linux balances connections across such sockets
+ * (`SO_REUSEPORT`), so other platforms, and Node.js 20, use a single socket.
  */
 export class ListeningSockets {
   readonly #server: Server;
@@ -32,7 +33,10 @@ export class ListeningSockets {
     this.#server = server;
   }
 
-  /** `listen` starts the server itself. Port 0 chooses a free port. @throws Node's error if the address cannot be used */
+  /**
+   * `listen` starts the server itself. Port 0 chooses a free port.
+   * @throws the Node.js error if the address cannot be used
+   */
   async open(host: string, port: number, listen: (options: ListenAddress) => Promise<unknown>): Promise<AddressInfo> {
     const reusePort = process.platform === 'linux';
     await listen({ host, port: reusePort ? await unusedPort(host, port) : port, reusePort });
@@ -44,7 +48,7 @@ export class ListeningSockets {
         await once(other.listen({ host: bound.address, port: bound.port, reusePort }), 'listening');
       } catch (error) {
         this.#others.pop();
-        // Node before 22.12 ignores `reusePort`, so the first socket has the port to itself.
+        // Node.js before 22.12 ignores `reusePort`, so the first socket holds the port exclusively.
         if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') break;
         throw error;
       }
@@ -53,15 +57,18 @@ export class ListeningSockets {
     return bound;
   }
 
-  /** Refuses new connections, and leaves the open ones alone. Resolves when all of them have closed. */
+  /** Stops accepting connections, but leaves existing connections open. Resolves when all of them have closed. */
   close(): Promise<unknown> {
-    // Node's `close` for HTTP closes idle connections at once, and a request that is just being sent would get no answer.
+    // The HTTP server's own `close` closes idle connections immediately, so a request that is just being sent would get no response.
     const closeOne = (one: Server) => new Promise((resolve) => Server.prototype.close.call(one, resolve));
     return Promise.all([this.#server, ...this.#others.splice(0)].map(closeOne));
   }
 }
 
-/** A socket that shares its port would also share it with another node that was started by mistake. One that does not finds that out. */
+/**
+ * Checks that the port is free by binding it exclusively. A socket with `reusePort` would silently
+ * share the port with another node that was started by mistake.
+ */
 async function unusedPort(host: string, port: number): Promise<number> {
   const probe = createServer((socket) => socket.destroy());
   await once(probe.listen({ host, port }), 'listening');

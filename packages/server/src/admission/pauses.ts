@@ -1,20 +1,23 @@
 const TICK_MS = 250;
-/** How long requests from the time of the pause may still be read. Each turn of the event loop accepts one connection. */
+/**
+ * How long after a pause the node may still be reading requests that were sent during it. Each event
+ * loop iteration accepts one connection.
+ */
 const WAKING_MS = 5_000;
 
 /**
- * Notices pauses of this process: a suspended machine, SIGSTOP, or work that blocks the event loop. A client that has given up meanwhile may
- * have written something newer at another node, which its old request must not overwrite.
+ * Detects pauses of this process: a suspended machine, SIGSTOP, or work that blocks the event loop. A client that timed out
+ * during a pause may have written a newer value at another node, which its old request must not overwrite.
  */
 export class Pauses {
   readonly #pauseMsMin: number;
   #tickedAtMs = performance.now();
-  /** Likewise by the wall clock, because the other one stands still while the machine is suspended. */
+  /** The time of the last tick by the wall clock, because the monotonic clock stops while the machine is suspended. */
   #tickedAtWallMs = Date.now();
   #wokeAtMs = Number.NEGATIVE_INFINITY;
   readonly #timer = setInterval(() => this.#tick(), TICK_MS).unref();
 
-  /** @param pauseMsMin Shorter pauses do not count, because no client gives up within them. */
+  /** @param pauseMsMin Shorter pauses are ignored, because no client times out within them. */
   constructor(pauseMsMin: number) {
     this.#pauseMsMin = pauseMsMin;
   }
@@ -29,7 +32,7 @@ export class Pauses {
     this.#tickedAtWallMs = Date.now();
   }
 
-  /** Whether requests from the time of a pause may still be read. */
+  /** Whether requests sent during a pause may still be waiting to be read. */
   wasPaused(): boolean {
     const nowMs = performance.now();
     const sinceTickMs = Math.max(nowMs - this.#tickedAtMs, Date.now() - this.#tickedAtWallMs);
@@ -38,7 +41,10 @@ export class Pauses {
   }
 }
 
-/** Calls `next` once it shows whether a client has left. Its request is read first, and the end of its connection in the next turn. */
+/**
+ * Calls `next` once it is known whether a client has disconnected. Its request is read first, and the
+ * end of its connection only in the next event loop iteration.
+ */
 export function afterNextTurn(next: () => void): void {
   setImmediate(() => setImmediate(next));
 }

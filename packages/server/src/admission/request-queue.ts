@@ -1,42 +1,51 @@
 import { MeridianError } from '@meridian/core/base/errors';
 
 /**
- * For how long a turn of the event loop handles requests. Then it reads from connections, accepts a new one, and passes on messages of
- * other nodes. Without this limit, a turn would handle the requests of all connections.
+ * The time budget for handling requests in one turn (iteration) of the event loop. After that, the
+ * node reads from connections, accepts a new connection, and dispatches peer messages. Without this
+ * limit, one turn would handle the requests of all connections.
  */
 const TURN_MS = 2;
-/** The same for a turn that has accepted a connection. Each turn accepts only a few, and more may wait. */
+/** The budget for a turn that has accepted a connection. Each turn accepts only a few connections, and more may be waiting. */
 const CONNECTION_TURN_MS = 0.25;
-/** The share of a turn for which it also answers refused requests. The accepted ones wait for this. */
+/** The fraction of a turn that is additionally spent responding to rejected requests. This delays the accepted requests. */
 const REJECT_SHARE = 0.25;
-/** How long all requests must have waited too long before some are refused. Programs send thousands at once, and then none. */
+/**
+ * How long the queueing delay must stay too high before requests are rejected. Applications often send
+ * a burst of thousands of requests, and then none.
+ */
 const OVERLOAD_AFTER_MS = 1_000;
 /**
- * Requests that may wait then. So up to this many connections with one small request each are not refused: their clients wait for
- * answers before they send more.
+ * The maximum queue length under overload. Up to this many connections with one small request each are
+ * therefore never rejected, because their clients wait for a response before sending more.
  */
 const WAITING_MAX = 256;
-/** Even a short queue of large batches can take a minute. So requests are also refused after `ms`, except the newest `waitingMin`. */
+/**
+ * Even a short queue of large batches can take a minute. Requests that have waited longer than `ms`
+ * are therefore also rejected, except the newest `waitingMin`.
+ */
 export const OVERDUE = { ms: 2_000, waitingMin: 16 };
-/** How often to check whether the node has time for all requests again. */
+/** How often to check whether the overload has ended. */
 const CHECK_MS = 1_000;
-/** The share of this time in which it then had nothing to do. After a pause of the process, many requests arrive at once even so. */
+/**
+ * The fraction of that interval for which the node must have been idle. After a process pause, many
+ * requests arrive at once even without overload.
+ */
 const IDLE_SHARE = 0.05;
 
 export interface RequestActions<Request> {
   handle(request: Request): void;
   reject(request: Request): void;
-  /** Called at the end of each turn with requests. */
+  /** Called at the end of each event loop turn that had requests. */
   finishTurn(): void;
 }
 
 /**
- * The requests that wait because the node is busy.
- *
- * If more requests arrive than the node can handle, they wait longer and longer. After a burst this ends by itself, and nothing is
- * refused. If it does not end, the queue is kept short, and the requests that find it full are refused. So the others wait only a few
- * milliseconds. This goes on until the node has nothing to do at times, so that it does not start and stop again and again under the
- * same load.
+ * Queues requests while the node is busy, and sheds load under sustained overload.
+ * If more requests arrive than the node can handle, the queueing delay keeps growing. After a burst the queue drains by
+ * itself, and nothing is rejected. If the delay persists, the queue is kept short, and requests that find it full are
+ * rejected, so that the rest wait only a few milliseconds. Shedding continues until the node is idle part of the time,
+ * so that it does not repeatedly start and stop under a constant load.
  */
 export class RequestQueue<Request> {
   readonly #waitMsMax: number;
@@ -48,15 +57,15 @@ export class RequestQueue<Request> {
   #isInTurn = false;
   #turnMs = TURN_MS;
   #startedAtMs = 0;
-  /** Since when requests wait longer than `waitMsMax`. */
+  /** The time since which requests have been waiting longer than `waitMsMax`. */
   #lateSinceMs: number | undefined;
   #isShedding = false;
   #checkedAtMs = 0;
-  /** Time without requests since then. */
+  /** The time without requests since `#checkedAtMs`. */
   #idleMs = 0;
   #endedAtMs = 0;
 
-  /** `atEndOfTurn` calls its argument once, after everything that has arrived was read. */
+  /** `atEndOfTurn` calls its argument once, after all input that has arrived was read. */
   constructor(
     waitMsMax: number,
     clock: { now(): number },
@@ -69,14 +78,14 @@ export class RequestQueue<Request> {
     this.#actions = actions;
   }
 
-  /** Whether the next request can be handled at once. Must be asked for each request. Otherwise `add` or `refuse` should follow. */
+  /** Whether the next request can be handled immediately. Must be called for each request. If it returns false, call `add` or `reject`. */
   hasTime(): boolean {
     const nowMs = this.#clock.now();
     if (!this.#isInTurn) this.#startTurn(nowMs);
     return this.#waiting.length === 0 && nowMs - this.#startedAtMs < this.#turnMs;
   }
 
-  /** Whether the next request must be refused. */
+  /** Whether the next request must be rejected. */
   get isFull(): boolean {
     return this.#isShedding && this.#waiting.length >= WAITING_MAX;
   }
@@ -85,7 +94,7 @@ export class RequestQueue<Request> {
     this.#waiting.push({ request, sinceMs: this.#clock.now() });
   }
 
-  /** Refuses the request when there is time to answer it. */
+  /** Queues the request to be rejected when there is time to respond to it. */
   reject(request: Request): void {
     this.#rejected.push(request);
   }
@@ -108,7 +117,7 @@ export class RequestQueue<Request> {
     this.#checkOverload(nowMs);
     const turnMs = this.#turnMs;
     this.#turnMs = TURN_MS;
-    // The rest of the turn went into work that earlier requests have caused.
+    // The rest of the turn was spent on work caused by earlier requests.
     const tookMs = Math.max(turnMs, nowMs - this.#startedAtMs);
     const untilMs = nowMs + turnMs;
     for (let next = this.#waiting.shift(); next; next = nowMs < untilMs ? this.#waiting.shift() : undefined) {

@@ -1,19 +1,21 @@
+// Time slicing: spreads work on large data over several turns (iterations) of the event loop, so that other requests are not blocked.
+
 import type { Coroutine } from '@meridian/core/base/coroutine';
 
-/** For how long such work may hold up each turn of the event loop. Small requests get as much (request-queue.ts). */
+/** How long sliced work may block each event loop turn. Small requests get the same budget (`request-queue.ts`). */
 export const TURN_MS = 2;
 
-/** The system copies so many bytes to sockets in about that time. Further answers are written in the next turn. */
+/** The kernel copies this many bytes to sockets in about that time. Further responses are written in the next turn. */
 export const TURN_WRITTEN_BYTES = 4 * 1024 * 1024;
 
-/** Does a step, and returns whether it was the last. It never throws. */
+/** Runs one step, and returns whether it was the last. Never throws. */
 type Slice = () => boolean;
 
 const waiting: Slice[] = [];
 
 /**
- * Does work on large data. What is not finished at its first pause goes on in later turns of the event loop, alternately with other such
- * work, so that requests in between are answered.
+ * Runs work on large data. If the work is unfinished at its first yield, it continues in later event loop
+ * turns, round-robin with other such work, so that requests are served in between.
  */
 export function inTimeSlices<Result>(work: Coroutine<Result>): Result | Promise<Result> {
   const first = work.next();
@@ -36,7 +38,7 @@ function runDeferred<Result>(work: Pick<Coroutine<Result>, 'next'>, enqueue: (st
 }
 
 let isTurnDue = false;
-/** When the time ends for work that begins at once in this turn of the event loop. `undefined` until there is such work. */
+/** The deadline for work that starts immediately in this event loop turn. `undefined` until there is such work. */
 let immediateUntilMs: number | undefined;
 
 function wait(step: Slice): void {
@@ -68,22 +70,23 @@ function hasTime(): boolean {
   return nowMs < immediateUntilMs;
 }
 
-/** A task whose steps have taken more than `msMax` together fails with this error. */
+/** A task whose steps have taken more than `msMax` in total fails with `error`. */
 interface TaskLimit {
   readonly msMax: number;
   readonly error: () => Error;
 }
 
 /**
- * The work of one client. Unlike with `inTimeSlices`, even its first step waits if this turn of the event loop has no time left, so hundreds of
- * short tasks hold up nobody either. Its tasks run one after another, and together get the share of one.
+ * The time-sliced work of one client. Unlike with `inTimeSlices`, even the first step is deferred if this
+ * event loop turn has no time left, so hundreds of short tasks do not block other clients either. The
+ * tasks run sequentially, and together get the time share of one task.
  */
 export class WorkQueue {
   readonly #tasks: Slice[] = [];
   readonly #limit: TaskLimit | undefined;
   readonly #onIdle: (() => void) | undefined;
 
-  /** `onIdle` is called when the last task that had to wait has ended. */
+  /** `onIdle` is called when the last queued task has finished. */
   constructor(limit?: TaskLimit, onIdle?: () => void) {
     this.#limit = limit;
     this.#onIdle = onIdle;
@@ -93,7 +96,7 @@ export class WorkQueue {
     return this.#tasks.length > 0;
   }
 
-  /** Returns, or throws, without a promise if there is time for all steps now. */
+  /** Returns or throws synchronously if there is time to run all steps immediately. */
   run<Result>(work: Coroutine<Result | Promise<Result>>): Result | Promise<Result> {
     while (!this.isBusy && hasTime()) {
       const next = work.next();
@@ -102,7 +105,7 @@ export class WorkQueue {
     return runDeferred(this.#limit ? limited(work, this.#limit) : work, this.#enqueue) as Promise<Result>;
   }
 
-  /** The same for a task of one step. */
+  /** Like `run`, for a single-step task. */
   call<Result>(task: () => Result | Promise<Result>): Result | Promise<Result> {
     if (!this.isBusy && hasTime()) return task();
     return runDeferred({ next: () => ({ done: true, value: task() }) }, this.#enqueue) as Promise<Result>;

@@ -1,12 +1,12 @@
 import type { Server, Socket } from 'node:net';
 
-/** Does the TLS handshakes of a port. `serve/` passes the implementation. */
+/** Performs the TLS handshakes of a port. `serve/` supplies the implementation. */
 export interface TlsHandshakes {
   /** Whether clients without TLS are served, too. */
   readonly allowsPlain: boolean;
   start(handlers: {
     onSecure(socket: Socket): void;
-    /** The client speaks without TLS. */
+    /** A client has connected without TLS. */
     onPlain(socket: Socket): void;
   }): void;
   take(socket: Socket): void;
@@ -15,8 +15,8 @@ export interface TlsHandshakes {
 }
 
 /**
- * Puts TLS in front of `server`. Must be called when all its listeners for `connection` are added: they get the connections after
- * the handshake.
+ * Puts TLS in front of `server`. Must be called after all its `connection` listeners have been added:
+ * they then receive each connection after the handshake.
  */
 export function enableTls(server: Server, handshakes: TlsHandshakes, rejectPlain: (socket: Socket) => void): void {
   const listeners = server.listeners('connection');

@@ -1,21 +1,21 @@
 import { adviceFor, MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
 import { backoffMs } from '@meridian/core/base/backoff';
 
-/** A request is given up after this many attempts without progress. */
+/** A request is abandoned after this many attempts without progress. */
 const ATTEMPTS_MAX = 6;
 const FIRST_PAUSE_MS = 200;
 const PAUSE_MS_MAX = 5_000;
-/** If no row gets through a rate limit for this long, other clients are using it up, and waiting will not help. */
+/** If no row passes a rate limit for this long, other clients are exhausting the limit, and waiting will not help. */
 const LIMITED_MS_MAX = 10 * 60_000;
-/** The pause after a rate limit that does not say how long to wait, such as that of a proxy. */
+/** The delay after a rate limit response that specifies no wait time, such as one from a proxy. */
 const LIMITED_PAUSE_MS = 1_000;
 
 /** Resolves after this many milliseconds. The caller supplies it, so that a test can run on simulated time. */
 export type Pause = (ms: number) => Promise<void>;
 
 /**
- * Decides when one request is retried. The pauses double up to a maximum, and progress starts them afresh. A refusal by
- * a rate limit does not count as an attempt: then the node says how long to wait.
+ * Decides when one request is retried. The backoff doubles up to a maximum, and progress resets it. A rate
+ * limit rejection does not count as an attempt, and the node specifies how long to wait.
  */
 export class RetryPolicy {
   #attempts = 0;
@@ -29,9 +29,9 @@ export class RetryPolicy {
   }
 
   /**
-   * Returns the pause before the next attempt in milliseconds, or `undefined` to give up. `error` is why the request
-   * failed, and is `undefined` if only some of its rows did. `left` counts the rows of the request that are still to be
-   * written. `written` counts the rows that the whole import has written, because all its requests share one rate limit.
+   * Returns the delay before the next attempt in milliseconds, or `undefined` to give up. `error` is the request's failure, or
+   * `undefined` if only some of its rows failed. `left` is the number of the request's rows that remain to be written. `written`
+   * is the number of rows that the whole import has written, because all its requests share one rate limit.
    */
   after(error: unknown, left = 1, written = 0): number | undefined {
     if (left < this.#left) this.#attempts = 0;
@@ -53,7 +53,10 @@ export class RetryPolicy {
   }
 }
 
-/** Retries a request that is safe to repeat, as long as its failures are temporary. @throws the last error */
+/**
+ * Retries an idempotent request while its failures are transient.
+ * @throws the last error
+ */
 export async function withRetries<Result>(
   request: () => Promise<Result>,
   pause: Pause,
@@ -71,7 +74,7 @@ export async function withRetries<Result>(
   }
 }
 
-/** Such a request will work later, but not because time has passed. */
+/** Such a request will succeed only after operator action, so waiting does not help. */
 function waitsForOperator(error: unknown): boolean {
   return error instanceof MeridianRequestError && error.code === 'UPGRADE_NOT_READY';
 }

@@ -2,9 +2,9 @@
 export interface ChunkSender<Chunk> {
   /** Writes one chunk, with all its retries. If this fails, no further chunk is started. */
   send(chunk: Chunk): Promise<void>;
-  /** How many chunks may be in flight. It is asked before each chunk, so a sender can slow down on the way. */
+  /** How many chunks may be in flight. Called before each chunk, so a sender can slow down midway. */
   inFlightMax(): number;
-  /** Whether this chunk must be written after one of those in flight. If so, it waits for all of them. */
+  /** Whether this chunk must be written after one of the chunks in flight. If so, it waits for all of them. */
   mustFollow(chunk: Chunk, inFlight: readonly Chunk[]): boolean;
 }
 
@@ -15,8 +15,8 @@ export interface SendFailure<Chunk> {
 }
 
 /**
- * Sends several chunks at once, until all are written or one has failed. No request is in flight when this ends.
- * After a failure `chunks` stays open, so that the caller can save the rest.
+ * Sends several chunks concurrently, until all are written or one has failed. No request is in flight when this
+ * returns. After a failure, `chunks` stays open so that the caller can save the rest.
  */
 export async function sendChunks<Chunk>(
   chunks: AsyncIterator<Chunk, void, void>,
@@ -36,7 +36,7 @@ export async function sendChunks<Chunk>(
     inFlight.set(sent, chunk);
   };
   try {
-    // This is no `for await` loop, because that would close `chunks` at the `break`.
+    // Not a `for await` loop, because that would close `chunks` at the `break`.
     for (let next = await chunks.next(); !next.done; next = await chunks.next()) {
       const chunk = next.value;
       if (sender.mustFollow(chunk, [...inFlight.values()])) await Promise.all(inFlight.keys());

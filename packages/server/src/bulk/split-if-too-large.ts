@@ -1,9 +1,9 @@
 import { MeridianRequestError } from '@meridian/client/errors';
 
 /**
- * Sends the items in one request. If that is refused as too large, as by a proxy, it sends each half in the same way. Returns the
- * results of all requests, in order.
- * @throws what `send` throws, also if a single item is too large. The parts before it have been sent then.
+ * Sends the items in one request. If the request is rejected as too large, for example by a proxy,
+ * each half is sent recursively. Returns the results of all requests, in order.
+ * @throws whatever `send` throws, including when a single item is too large. The preceding items have then already been sent.
  */
 export async function sendSplittingIfTooLarge<Item, Result>(
   items: readonly Item[],

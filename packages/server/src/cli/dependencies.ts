@@ -6,14 +6,14 @@ import type { Backup, BackupAddress } from '../ports/backup-target.ts';
 /** What a node needs to start. */
 export interface ServeOptions {
   readonly clusterFile: ClusterFile;
-  /** The cluster's shared secret. While it is being changed, there are more: the first one is used, and all are accepted. */
+  /** The cluster's shared secret. During a rotation there are several: the first is used, and all are accepted. */
   readonly secrets: readonly [Uint8Array, ...Uint8Array[]];
   /** A node of `clusterFile`. */
   readonly nodeName: string;
   readonly settings: NodeSettings;
 }
 
-/** The log of a running node. A `pino` logger fits. */
+/** The log of a running node. Compatible with a `pino` logger. */
 export interface EventLog {
   info(fields: object, message: string): void;
   warn(fields: object, message: string): void;
@@ -22,7 +22,7 @@ export interface EventLog {
 
 export interface RunningNode {
   readonly log: EventLog;
-  /** Reads the certificate files at once. */
+  /** Reloads the certificate files immediately. */
   reloadCertificates?(): void;
   /**
    * Reports the node as not ready, and keeps serving for `stopDelayMs`, or until `hurry` aborts, so that load balancers
@@ -33,20 +33,23 @@ export interface RunningNode {
   stop(): Promise<void>;
 }
 
-/** An output stream. `isTTY` and `columns` decide how text for people is laid out. */
+/** An output stream. `isTTY` and `columns` determine the layout of human-readable text. */
 export type Output = Writable & { readonly isTTY?: boolean; readonly columns?: number };
 
 /** Everything the command line takes from its environment. Tests pass their own. */
 export interface Dependencies {
-  /** Starts a node, and resolves once it serves. A start that fails closes everything it opened. */
+  /** Starts a node, and resolves once it is serving. A failed start closes everything it opened. */
   readonly serve: (options: ServeOptions) => Promise<RunningNode>;
-  /** Opens a backup to read it, with the secret keys if it is encrypted. @throws BackupTargetError */
+  /**
+   * Opens a backup for reading, with the private keys if it is encrypted.
+   * @throws BackupTargetError
+   */
   readonly openBackup: (address: BackupAddress, identities: readonly string[]) => Promise<Backup>;
   readonly stdout: Output;
   readonly stderr: Output;
   readonly stdin: Readable & { readonly isTTY?: boolean };
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** The working folder: relative paths start here, and meridian.yaml is read from here. */
+  /** The working directory: relative paths are resolved against it, and meridian.yaml is read from it. */
   readonly folder: string;
   readonly version: string;
   /** The command that `demo` runs to start a node: the executable and its arguments before `serve`. */

@@ -1,3 +1,5 @@
+// The CLI's exit codes, and how errors map to them.
+
 import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
 import type { Receipt } from '@meridian/client/types';
 import { SettingError } from '../config/setting-error.ts';
@@ -14,7 +16,7 @@ export const EXIT_CODES_HELP = `Exit codes:
 
 /** Fields that `--json` adds to the error message. */
 export interface FailureFields {
-  /** An error code of the API, if one fits. */
+  /** An API error code, if one applies. */
   readonly code?: string;
   readonly receipt?: Receipt | undefined;
 }
@@ -39,7 +41,7 @@ export function exitCodeOf(error: unknown): number {
   if (!(error instanceof MeridianRequestError)) return EXIT.failed;
   // Other 404s mean that the path is unknown: the endpoint is not a Meridian node, or the node lacks this route.
   if (error.status === 404) return error.code.endsWith('_NOT_FOUND') ? EXIT.notFound : EXIT.failed;
-  // Not a conflict: scripts read again and retry on conflicts, but these changes can never be made.
+  // Not reported as a conflict: scripts re-read and retry on conflicts, but these changes can never succeed.
   if (error.code === 'CONDITION_NEEDS_STRONG_NAMESPACE' || error.code === 'WRONG_TYPE') return EXIT.failed;
   return error.status === 409 || error.status === 412 ? EXIT.conflict : EXIT.failed;
 }

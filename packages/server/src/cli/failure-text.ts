@@ -1,9 +1,11 @@
+// Formats the error message of a failed command.
+
 import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
 import { escapeControls } from '@meridian/core/base/control-characters';
 import { isLoopback } from '../config/loopback.ts';
 import { CommandFailure, exitCodeOf } from './exit-codes.ts';
 
-/** How nodes before 0.8.0 refuse `localReads: home`. */
+/** The message with which nodes before 0.8.0 reject `localReads: home`. */
 const HOME_IS_UNKNOWN = '"localReads" must be one of none, all.';
 
 /** What a failed command writes to stderr: one line of text, or one of JSON. Empty if the error has no message. */
@@ -42,13 +44,13 @@ function adviceFor(error: unknown, hasClusterFile: boolean): string {
     : '. Check that node, or name another with --endpoint.';
 }
 
-/** What `--json` says of an error besides its message. */
+/** The error fields that `--json` prints in addition to the message. */
 export function jsonFields(error: unknown): object {
   if (error instanceof MeridianRequestError) return { ...error.figures, code: error.code, status: error.status };
   return error instanceof CommandFailure ? error.fields : {};
 }
 
-/** How many replicas were required and reached, unless the detail says so already. */
+/** How many replicas were required and reached, unless the error's detail already includes that. */
 function replicasText(error: MeridianRequestError): string {
   const { required, reached, missingRegions } = error.figures;
   if (typeof required !== 'number' || typeof reached !== 'number') return '';

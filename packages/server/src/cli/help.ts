@@ -1,7 +1,7 @@
 import { type Command, Help, type HelpConfiguration } from 'commander';
 import { CONNECTION_OPTIONS, REQUEST_OPTIONS } from './input/options.ts';
 
-/** The top-level commands by task, in the order of `--help`. */
+/** The top-level commands grouped by task, in the order in which `--help` lists them. */
 const TASKS: Readonly<Record<string, readonly string[]>> = {
   'Get started:': ['demo', 'wan', 'help'],
   'Read and write keys:': ['get', 'put', 'delete', 'list', 'watch', 'increment', 'merge', 'touch', 'transaction'],
@@ -20,7 +20,7 @@ export const HELP_COMMAND = ['help [command]', 'print help about a command'] as 
 
 const standard = new Help();
 
-/** Orders and shortens the lists of `--help`. Commander would print everything in the order of its definition. */
+/** Sorts and shortens the lists in `--help`. By default, Commander prints everything in definition order. */
 export const HELP_LAYOUT: HelpConfiguration = {
   groupItems: (all, visible, groupOf) =>
     new Map(inOrder([...standard.groupItems(all, visible, groupOf)], HEADINGS, ([heading]) => heading)),
@@ -34,14 +34,14 @@ export const HELP_LAYOUT: HelpConfiguration = {
 
 /** Call this after all commands have been added. */
 export function groupCommands(root: Command): void {
-  // Subcommands have inherited the root's `help`, and would show it under its heading. So the root gets another.
+  // Subcommands have inherited the root's `help` command, and would show it under the root's heading. The root therefore gets a new one.
   root.helpCommand(...HELP_COMMAND);
   for (const command of standard.visibleCommands(root))
     for (const [heading, names] of Object.entries(TASKS))
       if (names.includes(command.name())) command.helpGroup(heading);
 }
 
-/** Items that `order` does not name come first, and keep their order. */
+/** Items that are not in `order` come first, in their original order. */
 function inOrder<Item>(items: readonly Item[], order: readonly string[], nameOf: (item: Item) => string): Item[] {
   return items.toSorted((one, other) => order.indexOf(nameOf(one)) - order.indexOf(nameOf(other)));
 }

@@ -1,8 +1,10 @@
+// Detects unknown commands and mistyped flags, and suggests what the user may have meant.
+
 import { nearest } from '@meridian/core/base/nearest';
 import type { Command } from 'commander';
 import { CommandFailure, EXIT } from './exit-codes.ts';
 
-/** Words of Redis, etcd, Consul, DynamoDB and Unix for the same thing. Some of each line are commands here, and are suggested. */
+/** Each line lists synonyms from Redis, etcd, Consul, DynamoDB and Unix. Those that are Meridian commands are suggested for the others. */
 const SYNONYMS: readonly (readonly string[])[] = [
   'put set create add new insert write store mset setex setnx put-item',
   'get show read describe fetch cat mget exists ttl get-item',
@@ -21,7 +23,7 @@ const SYNONYMS: readonly (readonly string[])[] = [
   'token auth login user users',
   'watch subscribe psubscribe tail follow monitor',
   'bench benchmark perf stress ycsb',
-  // There is nothing like this.
+  // The CLI has no equivalent command.
   'publish',
 ].map((line) => line.split(' '));
 
@@ -39,7 +41,10 @@ export function checkCommands(root: Command, argv: readonly string[]): void {
   }
 }
 
-/** What to add to commander's `message` if a flag was written with one dash or none. Commander suggests only for those with two. */
+/**
+ * A hint to append to Commander's `message` if a flag was written with one dash or none. Commander
+ * makes suggestions only for flags with two dashes.
+ */
 export function flagHint(command: Command, message: string): string {
   const inner = subcommand(command, command.args[0] ?? '');
   if (inner) return flagHint(inner, message);

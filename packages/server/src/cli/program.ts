@@ -38,7 +38,7 @@ First steps:
 
 ${EXIT_CODES_HELP}`;
 
-/** The command line. Each command imports its code only when it runs, so that `--help` is fast. */
+/** Builds the command-line program. Each command imports its code only when it runs, so that `--help` is fast. */
 export function program(dependencies: Dependencies, isJson = false): Command {
   const root: Command = new Command('meridian')
     .description(INTRODUCTION)
@@ -88,8 +88,8 @@ export function program(dependencies: Dependencies, isJson = false): Command {
 }
 
 /**
- * Runs one command line and resolves with its exit code. `argv` leaves out the executable and the script. An error is
- * printed to stderr as one line.
+ * Runs one command line and resolves with its exit code. `argv` excludes the executable and the
+ * script. An error is printed to stderr as one line.
  */
 export async function run(argv: readonly string[], dependencies: Dependencies): Promise<number> {
   const { stdout, stderr } = dependencies;
@@ -97,7 +97,7 @@ export async function run(argv: readonly string[], dependencies: Dependencies): 
   const isJson = asksForJson(argv);
   try {
     const root = program(dependencies, isJson);
-    // For a name that no command has, commander would print the general help, or suggest `get` for `set`.
+    // For an unknown command name, Commander would print the general help, or suggest `get` for `set`.
     const line = argv[0] === 'help' ? [...argv.slice(1), '--help'] : [...argv];
     checkCommands(root, line);
     await root.parseAsync(line, { from: 'user' });
@@ -112,13 +112,13 @@ export async function run(argv: readonly string[], dependencies: Dependencies): 
   }
 }
 
-/** Searches the arguments itself, so that errors in parsing them are printed as JSON too. */
+/** Scans the raw arguments, so that parse errors are printed as JSON too. */
 function asksForJson(argv: readonly string[]): boolean {
   const end = argv.indexOf('--');
   return (end < 0 ? argv : argv.slice(0, end)).includes('--json');
 }
 
-/** The message that commander prints for a wrong command line, in one line. */
+/** Commander's message for an invalid command line, on one line. */
 function usageLine(text: string, root: Command): string {
   const line = text
     .trimEnd()

@@ -6,8 +6,8 @@ import { issuerRuleOf } from './issuer-rules.ts';
 import type { ConfigErrorFactory } from './setting-error.ts';
 
 /**
- * Checks what the schema cannot express, and fills in defaults. Relative paths start from `folder`. Throws the error that
- * `complain` returns.
+ * Validates the cluster file's `access` section beyond what the schema can express, and fills in defaults.
+ * Relative paths are resolved against `directory`. Throws the error that `errorAt` returns.
  */
 export function accessRulesOf(
   written: NonNullable<ClusterDocument['access']>,

@@ -4,7 +4,7 @@ import type { ConfigErrorFactory } from './setting-error.ts';
 /** Where the nodes send alerts. These URLs may hold secrets. */
 export type AlertReceivers = NonNullable<ClusterDocument['alerts']>;
 
-/** Throws the error that `complain` returns if a text is no URL. The error leaves out the text, which may hold a secret. */
+/** Throws the error that `errorAt` returns if a value is not a URL. The error omits the value, which may hold a secret. */
 export function alertReceiversOf(receivers: AlertReceivers, errorAt: ConfigErrorFactory): AlertReceivers {
   for (const [name, url] of Object.entries(receivers))
     if (!/^https?:/i.test(url) || !URL.canParse(url))

@@ -4,9 +4,9 @@ import type { ConfigErrorFactory } from './setting-error.ts';
 
 type WrittenBackupTarget = NonNullable<NonNullable<ClusterDocument['backup']>['targets']>[number];
 
-/** Where the stores are copied to all the time. */
+/** A target of the continuous backup, from the cluster file. */
 export interface ClusterBackupTarget extends Omit<WrittenBackupTarget, 'keep' | 'every'> {
-  /** How far back it must be possible to go. */
+  /** The retention period: how far back a restore must be possible. */
   readonly keepMs: number;
   readonly everyMs: number;
 }
@@ -16,7 +16,7 @@ const KEEP = '35d';
 const EVERY = '10s';
 const MS_OF: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
-/** Fills in defaults. Throws the error that `complain` returns for targets of the same name, or for a wrong region. */
+/** Fills in defaults. Throws the error that `errorAt` returns for duplicate target names, or for an unknown region. */
 export function backupTargetsOf(
   targets: readonly WrittenBackupTarget[],
   regions: readonly string[],
@@ -42,19 +42,19 @@ export function backupTargetsOf(
   });
 }
 
-/** Throws the error that `complain` returns for a place that is neither a folder nor a bucket. */
+/** Throws the error that `errorAt` returns for a location that is neither a directory nor a bucket. */
 export function backupPlacesOf(places: readonly string[], errorAt: ConfigErrorFactory): readonly string[] {
   for (const [at, url] of places.entries()) checkUrl(url, `backup.places[${at}]`, errorAt);
   return places;
 }
 
-/** The problem leaves out the URL, which may have a secret. */
+/** The error omits the URL, which may contain a secret. */
 function checkUrl(url: string, where: string, errorAt: ConfigErrorFactory): void {
   if (!URL_PATTERN.test(url))
     throw errorAt(where, 'expected file:///backups or s3://bucket/prefix, without credentials');
 }
 
-/** The schema has checked its form. */
+/** The schema has already validated the format. */
 function durationMs(text: string): number {
   return Number(text.slice(0, -1)) * (MS_OF[text.slice(-1)] ?? 0);
 }

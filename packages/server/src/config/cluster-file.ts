@@ -1,3 +1,5 @@
+// Reads and validates the cluster file, which describes the regions, nodes and cluster-wide settings.
+
 import { dirname, resolve } from 'node:path';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
@@ -23,7 +25,7 @@ export interface ClusterNode {
   readonly http: string;
   /** host:port for other nodes. */
   readonly peer: string;
-  /** The absolute path of an embedded store's folder, or the URL of a database. */
+  /** The absolute path of an embedded store's directory, or the URL of a database. */
   readonly store: string;
   readonly cache?: string;
   /** The store's name on the ring of its region. */
@@ -36,7 +38,7 @@ export interface ClusterNode {
   readonly joined: number;
 }
 
-/** A store that left its region, or had another capacity before. */
+/** A store that has left its region, or the previous capacity of a store that was resized. */
 export interface ClusterFormerStore {
   readonly name: string;
   readonly capacity: number;
@@ -53,7 +55,7 @@ export interface ClusterRegion {
   readonly formerStores: readonly ClusterFormerStore[];
 }
 
-/** A token whose text is in a file of its own. */
+/** A token that is stored in a separate file. */
 export interface ClusterTokenFile {
   readonly name: string;
   /** An absolute path. */
@@ -61,7 +63,7 @@ export interface ClusterTokenFile {
   readonly roles: readonly string[];
 }
 
-/** A cluster file that was read and checked: names, addresses and stores are unique, and paths are absolute. */
+/** A parsed and validated cluster file: names, addresses and stores are unique, and paths are absolute. */
 export interface ClusterFile {
   /** As the user wrote it, for messages. */
   readonly path: string;
@@ -69,17 +71,17 @@ export interface ClusterFile {
   /** An absolute path. */
   readonly secretFile: string;
   readonly regions: readonly ClusterRegion[];
-  /** The wall time from which a node that starts with an empty store waits for its cluster. `undefined`: never. */
+  /** The wall-clock time from which a node that starts with an empty store waits for its cluster. `undefined`: never. */
   readonly emptyNodesWaitFromMs?: number | undefined;
-  /** Round trips from the file, in milliseconds, by `linkName`. */
+  /** Round-trip times from the file, in milliseconds, keyed by `linkName`. */
   readonly wanRttMs: ReadonlyMap<string, number>;
-  /** The regions whose nodes may carry connections for others. `undefined`: all. */
+  /** The regions whose nodes may relay connections for other nodes. `undefined`: all. */
   readonly relayRegions: readonly string[] | undefined;
   /** The cap on bulk traffic from one node to a node of another region. `undefined`: none. */
   readonly bulkMbitMax: number | undefined;
   /** `undefined`: the cluster is open, and every client may do everything. */
   readonly access: AccessRules | undefined;
-  /** More tokens of `access`. `withTokensOfFiles` adds them to it. */
+  /** Additional tokens of `access`, which `withTokensOfFiles` merges into it. */
   readonly tokenFiles: readonly ClusterTokenFile[];
   /** `undefined`: no limits. */
   readonly limits: RateLimits | undefined;
@@ -90,12 +92,12 @@ export interface ClusterFile {
   readonly digests: FileDigests;
 }
 
-/** @throws SettingError, one line, if the file is missing, unreadable or wrong. */
+/** @throws SettingError with a one-line message, if the file is missing, unreadable or invalid */
 export function readClusterFile(path: string): ClusterFile {
   return parseClusterFile(path, readNamedFile(path, 'there is no such cluster file').toString());
 }
 
-/** Like `readClusterFile`, for a text that was already read. Relative paths in it start from the folder of `path`. */
+/** Like `readClusterFile`, for a text that was already read. Relative paths in it are resolved against the directory of `path`. */
 export function parseClusterFile(path: string, text: string): ClusterFile {
   const document = parseYaml(path, text);
   const problem = schemaProblem(ClusterDocument, document);
@@ -165,8 +167,8 @@ export function findNode(file: ClusterFile, name: string): { region: ClusterRegi
 }
 
 /**
- * The round trip between two regions in milliseconds: from the file, or else measured, or else estimated from the
- * distance. It is 0 within a region.
+ * The round-trip time between two regions in milliseconds: from the file, or else measured, or else
+ * estimated from the distance. It is 0 within a region.
  */
 export function linkRttMs(file: ClusterFile, one: string, other: string): number {
   if (one === other) return 0;

@@ -3,7 +3,7 @@ import type { Layout, LayoutRegion, LayoutStore } from '@meridian/core/cluster/p
 import type { ClusterFile, ClusterNode, ClusterRegion } from './cluster-file.ts';
 import { parseRedisUrl } from './redis-url.ts';
 
-/** The present and former stores of the cluster file as a layout. Its version is the highest in the file. */
+/** Converts the cluster file's current and former stores into a layout. Its version is the highest in the file. */
 export function layoutOf({ cluster, regions }: ClusterFile): Layout {
   const versions = regions.flatMap(({ nodes, formerStores }) => [
     ...nodes.map(({ joined }) => joined),
@@ -12,7 +12,7 @@ export function layoutOf({ cluster, regions }: ClusterFile): Layout {
   return { version: Math.max(...versions), cluster, regions: regions.map(layoutRegion) };
 }
 
-/** Nodes that share a store have one entry together. */
+/** Nodes that share a store produce a single entry. */
 function storesOf({ name, nodes }: ClusterRegion): LayoutStore[] {
   const first = nodes.filter(({ storeName }, at) => nodes.findIndex((node) => node.storeName === storeName) === at);
   return first.map(({ storeName, capacity, joined, zone }) => ({
@@ -42,14 +42,15 @@ function layoutRegion(region: ClusterRegion): LayoutRegion {
   };
 }
 
-/** Returns the nodes that share this node's store but use another cache, or differ in having one at all. */
+/** Returns the nodes that share this node's store but use a different cache, or differ in whether they have one. */
 export function nodesWithDifferentCache(region: ClusterRegion, node: ClusterNode): string[] {
   const others = region.nodes.filter(({ name, storeName }) => name !== node.name && storeName === node.storeName);
   return others.filter((other) => cacheIdentity(other) !== cacheIdentity(node)).map(({ name }) => name);
 }
 
 /**
- * The same for all URLs of the same entries. All servers of a Redis Cluster belong to one cache, so their names do not count.
+ * Identifies a cache: all URLs that address the same entries give the same result. All servers of a
+ * Redis Cluster belong to one cache, so their names are ignored.
  */
 function cacheIdentity({ cache }: ClusterNode): string | undefined {
   if (cache === undefined) return undefined;

@@ -6,7 +6,10 @@ import { parseRedisUrl } from './redis-url.ts';
 import type { ConfigErrorFactory } from './setting-error.ts';
 import { databaseOf, storeLocation } from './store-location.ts';
 
-/** Checks what the schema cannot express. Throws the error that `complain` returns for the first broken rule. */
+/**
+ * Validates the cluster file's regions, nodes, stores and links beyond what the schema can express.
+ * Throws the error that `errorAt` returns for the first violated rule.
+ */
 export function checkClusterRules(file: ClusterDocument, errorAt: ConfigErrorFactory): void {
   const nodes = file.regions.flatMap((region, r) =>
     region.nodes.map((node, n) => ({ ...node, at: `regions[${r}].nodes[${n}]` })),
@@ -39,7 +42,7 @@ type NodeAt = ClusterDocument['regions'][number]['nodes'][number] & { readonly a
 
 function checkEngine(node: NodeAt, errorAt: ConfigErrorFactory): void {
   const place = storeLocation(node.store);
-  // The text is not shown, because a password could be anywhere in it.
+  // The error omits the value, because a password could be anywhere in it.
   if (!place)
     throw errorAt(
       `${node.at}.store`,
@@ -67,7 +70,7 @@ function problemOf(parse: () => unknown): string | undefined {
   return undefined;
 }
 
-/** A folder belongs to one node. A database belongs to all nodes of one region that name it, as one store. */
+/** A directory belongs to one node. A database is one store, shared by all nodes of one region that specify it. */
 function checkStores(nodes: readonly NodeAt[], errorAt: ConfigErrorFactory): void {
   const directories = nodes.filter(({ store }) => databaseOf(store) === undefined);
   const others = nodes.filter((node) => !directories.includes(node));

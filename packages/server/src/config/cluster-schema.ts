@@ -1,3 +1,5 @@
+// The schema of the cluster file.
+
 import { NAME_PATTERN } from '@meridian/core/base/ids';
 import { ACCESS_MODES, JWT_ALGORITHMS } from '@meridian/core/cluster/access/access-rules';
 import { NAMESPACE_PATTERN, VERBS } from '@meridian/core/cluster/access/grants';
@@ -7,9 +9,9 @@ export { NAME_PATTERN };
 export const SHA256_PATTERN = '^[0-9a-f]{64}$';
 export const SUBJECT_PATTERN = '^(?:CN=|DNS:|URI:)\\S';
 export const CAPACITY_MAX = 1_000;
-/** Requests per second, and at once. More is as good as no limit. */
+/** The maximum of a rate limit's requests per second and of its burst. Anything higher is effectively unlimited. */
 export const RATE_MAX = 1_000_000;
-/** Clocks that are kept in time differ by less than a second. More only helps somebody who has stolen a token. */
+/** Synchronized clocks differ by less than a second. A larger tolerance only helps somebody who has stolen a token. */
 const CLOCK_TOLERANCE_SECONDS_MAX = 300;
 /** The longest round trip that can be simulated. */
 export const LINK_RTT_MS_MAX = 10_000;
@@ -154,7 +156,7 @@ const Backup = Type.Object(
 
 const Alerts = Type.Object({ webhook: Type.Optional(Text), heartbeat: Type.Optional(Text) }, closed);
 
-/** Below this, pings alone would take a noticeable share. */
+/** Below this, pings alone would take a noticeable share of the bandwidth. */
 const BULK_MBIT_MIN = 0.1;
 const Links = Type.Object(
   {

@@ -1,6 +1,6 @@
 import type { SettingKind } from './setting-kinds.ts';
 
-/** The parameters after the `?` of a database URL. Errors are one line, for the user. */
+/** The query parameters of a database URL. Errors have one-line, user-facing messages. */
 export class UrlParameters {
   readonly #given = new Map<string, string>();
 
@@ -27,7 +27,7 @@ export class UrlParameters {
     return given === undefined ? undefined : readPart(name, kind, given);
   }
 
-  /** PEM files: the authorities that may sign the server's certificate, and this node's own certificate and key. */
+  /** PEM files: the CA certificates that may sign the server's certificate, and this node's own certificate and key. */
   certificates(): DatabaseCertificateFiles {
     const certificate = this.get('sslcert');
     const key = this.get('sslkey');
@@ -49,7 +49,7 @@ export function readPart<Value>(name: string, kind: SettingKind<Value>, given: s
   return value;
 }
 
-/** A part of a URL without its percent signs. */
+/** Percent-decodes a URL component. */
 export function decodedPart(part: string, what: string): string {
   try {
     return decodeURIComponent(part);

@@ -1,8 +1,10 @@
+// The cluster file's `emptyNodesWait` setting: whether a node with an empty store waits for its cluster before it serves.
+
 const TIME_PATTERN = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/;
-/** For this long after `init`, the first node of the new cluster serves alone without a command. */
+/** For this long after `init`, the first node of a new cluster serves alone without an operator command. */
 const SETUP_MS = 6 * 3_600_000;
 
-/** The wall time from which the setting `emptyNodesWait` applies, or `undefined` if it is off. */
+/** The wall-clock time from which the setting `emptyNodesWait` applies, or `undefined` if it is off. */
 export function emptyNodesWaitFromMs(
   written: unknown,
   errorAt: (at: string, what: string) => Error,

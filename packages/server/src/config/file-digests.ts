@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 
-/** Short hashes by which `doctor` sees whether two cluster files say the same. Comments and the order of fields do not count. */
+/** Short hashes with which `doctor` checks whether two cluster files are equivalent. Comments and field order are ignored. */
 export interface FileDigests {
-  /** Of the regions and nodes, which `layout apply` changes while the nodes run. */
+  /** The digest of the regions and nodes, which `layout apply` changes online. */
   readonly layout: string;
-  /** Of the rest, which a node reads only at its start. */
+  /** The digest of everything else, which a node reads only at startup. */
   readonly settings: string;
 }
 
@@ -12,7 +12,7 @@ export function digestsOf({ regions, secretFile: _path, ...settings }: Readonly<
   return { layout: digestOf(regions), settings: digestOf(settings) };
 }
 
-/** It is too short to tell anything about a secret, except whether a guess may be right. */
+/** The digest is too short to reveal anything about a secret, except whether a guessed secret may be correct. */
 export function digestOfSecrets(secrets: readonly Uint8Array[]): string {
   return digestOf(secrets.map((secret) => Buffer.from(secret).toString('hex')));
 }

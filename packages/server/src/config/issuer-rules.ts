@@ -7,8 +7,8 @@ type WrittenIssuer = NonNullable<NonNullable<ClusterDocument['access']>['issuers
 const CLOCK_TOLERANCE_SECONDS = 30;
 
 /**
- * Checks what the schema cannot express, and fills in defaults. `complain` gets the field, and returns the error that is
- * thrown.
+ * Validates a JWT issuer entry beyond what the schema can express, and fills in defaults. `errorAt`
+ * receives the field, and returns the error to throw.
  */
 export function issuerRuleOf(
   written: WrittenIssuer,
@@ -29,7 +29,7 @@ export function issuerRuleOf(
   };
 }
 
-/** `fetch` refuses URLs with a password, and the log would have it. */
+/** `fetch` rejects URLs with a password, and the password would appear in the log. */
 function isWebAddress(text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { protocol, username, password } = new URL(text);

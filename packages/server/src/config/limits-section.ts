@@ -4,7 +4,10 @@ import type { ConfigErrorFactory } from './setting-error.ts';
 
 type WrittenLimits = NonNullable<ClusterDocument['limits']>;
 
-/** Fills in defaults. Throws the error that `complain` returns for limits on tokens in a cluster without tokens. */
+/**
+ * Converts the cluster file's `limits` section, and fills in defaults. Throws the error that `errorAt`
+ * returns for token or role limits in a cluster without access control.
+ */
 export function rateLimitsOf(
   { perToken, perAddress, roles = {} }: WrittenLimits,
   hasAccess: boolean,
@@ -20,7 +23,7 @@ export function rateLimitsOf(
   };
 }
 
-/** Without a `burst`, a client may send the requests of one second at once. */
+/** The default `burst` is one second's worth of requests. */
 function rateOf({ perSecond, burst = Math.ceil(perSecond) }: NonNullable<WrittenLimits['perToken']>): Rate {
   return { perSecond, burst };
 }

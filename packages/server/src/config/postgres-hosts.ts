@@ -1,3 +1,5 @@
+// Parses the list of hosts in a PostgreSQL URL.
+
 import { decodedPart, readPart, type UrlParameters } from './database-url.ts';
 import { integer } from './setting-kinds.ts';
 
@@ -9,7 +11,7 @@ export interface PostgresHost {
 
 const PORT = integer(1, 65_535);
 const PORT_DEFAULT = 5432;
-/** The hosts stand between the login, which ends at the last @, and the path. */
+/** The hosts are between the credentials, which end at the last @, and the path. */
 const HOSTS = /^([^/?#]*\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/s;
 /** libpq allows an empty host if the parameter `host` names one, as Cloud SQL does. `URL` needs a placeholder for it. */
 const NO_HOST = /^(?=(:\d+)?$)/;

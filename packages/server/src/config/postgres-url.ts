@@ -27,9 +27,9 @@ export type PostgresTlsMode = 'disable' | 'require' | 'verify-ca' | 'verify-full
 const TLS_MODE = choice<PostgresTlsMode>('disable', 'require', 'verify-ca', 'verify-full');
 const CHANNEL_BINDING = choice('disable', 'prefer', 'require');
 const TRUE_OR_FALSE = choice('true', 'false');
-/** A zero byte would end the text early in the message that opens a connection. */
+/** A zero byte would terminate the string early in the connection's startup message. */
 const TEXT = matching(/^\P{Cc}+$/u, 'text without control characters');
-/** libpq's other values ask for a standby, which a store cannot use. */
+/** libpq's other values request a standby, which a store cannot use. */
 const TARGET = choice('any', 'read-write', 'primary');
 const SCHEMA = matching(/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/, 'lower-case letters, digits and _, at most 63, not pg_');
 const PARAMETERS = [
@@ -58,10 +58,10 @@ const PARAMETERS = [
 ];
 
 /**
- * Parses `postgres://user:password@host:port,host:port/database?sslmode=...&schema=...`. A host that begins with a slash (%2F) is
- * the folder of a Unix socket. Without `sslmode`, connections within this machine are not encrypted, and all others use
- * TLS. The password comes from the URL, or else from `password_file`, or else from PGPASSWORD in `environment`.
- * @throws Error with one line that says what is wrong, without the password
+ * Parses `postgres://user:password@host:port,host:port/database?sslmode=...&schema=...`. A host that starts with a slash (%2F) is
+ * the directory of a Unix socket. Without `sslmode`, connections within this machine are not encrypted, and all others use TLS.
+ * The password comes from the URL, or else from `password_file`, or else from PGPASSWORD in `environment`.
+ * @throws Error with a one-line message that omits the password
  */
 export function parsePostgresUrl(
   text: string,
@@ -145,9 +145,9 @@ function tlsOf(parameters: UrlParameters, hosts: readonly PostgresHost[]): Postg
     hosts.some(({ host }) => !isSocket(host) && !isLoopback(host));
   const mode = parameters.read('sslmode', TLS_MODE, isSystem ? 'verify-full' : needsTls ? 'require' : 'disable');
   if (hasSsl && mode === 'disable') throw new Error('ssl is true, but sslmode is disable');
-  // Like libpq: PostgreSQL has no TLS on Unix sockets, and nobody else can listen there.
+  // As in libpq: PostgreSQL has no TLS on Unix sockets, where nobody else can eavesdrop.
   if (hosts.every(({ host }) => isSocket(host))) return { mode: 'disable' };
-  // Like libpq: anybody can get a certificate from a public authority for a name of their own.
+  // As in libpq, the host name must be verified, because anybody can get a certificate from a public CA for their own name.
   if (isSystem && mode !== 'verify-full')
     throw new Error(`sslrootcert=system needs sslmode=verify-full, found ${mode}`);
   const { rootCertificate, certificate, key } = parameters.certificates();

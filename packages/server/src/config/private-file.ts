@@ -3,11 +3,11 @@ import { SettingError } from './setting-error.ts';
 
 const { S_IWUSR, S_IRGRP, S_IRWXG, S_IRWXO } = constants;
 
-/** A warning if others on this machine can read the file. Windows has no such modes. */
+/** Returns a warning if other users on this machine can read the file. Windows has no such file modes. */
 export function sharedFileWarnings(path: string): readonly string[] {
   if (process.platform === 'win32') return [];
   const { mode, uid } = statSync(path);
-  // A file that this user cannot change was handed over through its group, as Kubernetes does with mode 0440.
+  // If this user cannot modify the file, group read access is how the file was provided, as Kubernetes does with mode 0440.
   const isProvidedViaGroup = uid !== process.getuid?.() || (mode & S_IWUSR) === 0;
   const isShared = (mode & (S_IRWXG | S_IRWXO) & ~(isProvidedViaGroup ? S_IRGRP : 0)) !== 0;
   return isShared ? [`${path} can be read by others on this machine: chmod 600 it`] : [];

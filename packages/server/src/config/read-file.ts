@@ -1,7 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { SettingError } from './setting-error.ts';
 
-/** Reads a file that a setting names. @throws SettingError with `missing` if there is none, or with the code of another error */
+/**
+ * Reads a file specified by a setting.
+ * @throws SettingError with the message `missing` if the file does not exist, or with the code of any other error
+ */
 export function readNamedFile(path: string, missing: string): Buffer {
   try {
     return readFileSync(path);
@@ -11,7 +14,7 @@ export function readNamedFile(path: string, missing: string): Buffer {
   }
 }
 
-/** Says why a file cannot be read. Both usual causes come from mounting it into a container. */
+/** Explains why a file cannot be read. Both common causes come from mounting it into a container. */
 export function unreadable(code: string | undefined): string {
   const problem = `cannot be read (${code})`;
   if (code === 'EISDIR')

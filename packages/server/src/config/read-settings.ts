@@ -7,22 +7,26 @@ import { dashed, flagOf, SETTING_NAMES, SETTINGS, type SettingName, type Setting
 import { parseYaml } from './yaml-text.ts';
 
 export interface SettingSources {
-  /** The given flags by setting. `undefined` if a flag was not given. */
+  /** The command-line flags, keyed by setting. `undefined` if a flag was not given. */
   readonly flags: Readonly<Partial<Record<SettingName, unknown>>>;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** The folder in which to look for `meridian.yaml`. */
+  /** The directory in which to look for `meridian.yaml`. */
   readonly folder: string;
 }
 
-/** Names another settings file. */
+/** The environment variable that specifies a different settings file. */
 const CONFIG_VARIABLE = 'MERIDIAN_CONFIG';
-/** Holds a token. There is no flag for it, because other users of a machine can see the flags of a process. */
+/**
+ * The environment variable that holds a token. There is no flag for it, because other users of a machine can see the flags of a process.
+ */
 export const TOKEN_VARIABLE = 'MERIDIAN_TOKEN';
 /** The variables that are not settings. */
 export const OTHER_VARIABLES: readonly string[] = [CONFIG_VARIABLE, TOKEN_VARIABLE];
 const CONFIG_FILE = 'meridian.yaml';
 const PREFIX = 'MERIDIAN_';
-/** One wrong letter in this many counts as a typing error. With more, it is another program's variable. */
+/**
+ * A variable name with up to one wrong letter per this many counts as a typo. With more, it is assumed to be another program's variable.
+ */
 const LETTERS_PER_TYPO = 8;
 
 interface Source {
@@ -31,8 +35,8 @@ interface Source {
 }
 
 /**
- * Reads each setting from its flag, or else its variable, meridian.yaml or default.
- * @throws SettingError, one line, for an unknown variable or key, or an invalid value
+ * Reads each setting from its flag, or else its environment variable, meridian.yaml or its default.
+ * @throws SettingError with a one-line message, for an unknown variable or key, or an invalid value
  */
 export function readSettings<Name extends SettingName>(
   wanted: readonly Name[],

@@ -1,9 +1,9 @@
 import { type DatabaseCertificateFiles, decodedPart, readPart, UrlParameters } from './database-url.ts';
 import { bytes, integer, matching, type SettingKind } from './setting-kinds.ts';
 
-/** Which Redis to use as a cache, and how. */
+/** The connection and cache settings of a Redis cache. */
 export interface RedisSettings extends DatabaseCertificateFiles {
-  /** One server, or some servers of a cluster, from which the client finds the others. */
+  /** One server, or seed servers of a cluster, from which the client discovers the others. */
   readonly servers: readonly { readonly host: string; readonly port: number }[];
   readonly isCluster: boolean;
   readonly isTls: boolean;
@@ -18,7 +18,7 @@ export interface RedisSettings extends DatabaseCertificateFiles {
   readonly valueBytesMax: number;
   /** How long a read waits for the cache. */
   readonly timeoutMs: number;
-  /** Begins the name of each key. */
+  /** Prepended to each Redis key. */
   readonly prefix: string;
 }
 
@@ -37,10 +37,10 @@ const DATABASE = matching(/^\d{0,5}$/, 'a number after the /');
 const PREFIX = matching(/^[A-Za-z0-9_.:/-]{1,64}$/, '1 to 64 of the characters A-Z a-z 0-9 _ . : / -');
 
 /**
- * Parses `redis://[user:password@]host[:port][/database]?ttl=60s&value_bytes_max=64KiB&timeout=20ms&prefix=meridian:`, or
- * `rediss` with TLS, or `redis+cluster://[user:password@]host:port,host:port` for a cluster (`rediss+cluster` with TLS).
- * `otherPassword` counts if the URL has neither a password nor a file with one.
- * @throws Error with one line that says what is wrong, without the password
+ * Parses `redis://[user:password@]host[:port][/database]?ttl=60s&value_bytes_max=64KiB&timeout=20ms&prefix=meridian:`,
+ * or `rediss` with TLS, or `redis+cluster://[user:password@]host:port,host:port` for a cluster (`rediss+cluster` with
+ * TLS). `otherPassword` is used if the URL has neither a password nor a password file.
+ * @throws Error with a one-line message that omits the password
  */
 export function parseRedisUrl(url: string, otherPassword?: string): RedisSettings {
   // Allows no second @. It would belong to a password with a / or ? in it, and errors would quote a part of that password.

@@ -11,14 +11,14 @@ import {
 } from './cluster-schema.ts';
 
 interface SchemaProblem {
-  /** As people write it: `regions[0].nodes[1].http`. Empty for the whole document. */
+  /** In readable form: `regions[0].nodes[1].http`. Empty for the whole document. */
   readonly path: string;
   readonly problem: string;
 }
 
 type Failure = ReturnType<typeof Value.Errors>[number];
 
-/** Describes the first error of a document for its author. `undefined` if there is none. */
+/** Describes a document's first schema violation for its author. Returns `undefined` if there is none. */
 export function schemaProblem(schema: TSchema, document: unknown): SchemaProblem | undefined {
   const failures = Value.Errors(schema, document).filter((failure) => failure.keyword !== 'boolean');
   const failure = failures.find(({ keyword }) => keyword === 'additionalProperties') ?? failures[0];
@@ -37,10 +37,10 @@ export function schemaProblem(schema: TSchema, document: unknown): SchemaProblem
 function wrongValue(failure: Failure, found: string): string {
   switch (failure.keyword) {
     case 'pattern':
-      // The field may have the token itself, which must not be shown.
+      // The field may contain the token itself, which must not be shown.
       if (String(failure.params.pattern) === SHA256_PATTERN)
         return 'expected 64 hex digits, as from: printf %s TOKEN | sha256sum';
-      // Nor may a secret key that was taken for the public one.
+      // Likewise, never show a private key that was mistaken for the public key.
       if (String(failure.params.pattern) === PUBLIC_KEY_PATTERN) return 'expected a public key, which begins with age1';
       return `${found} is not ${patternText(failure.params.pattern)}`;
     case 'type':

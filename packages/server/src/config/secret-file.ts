@@ -1,3 +1,5 @@
+// Reads and creates the file that holds the cluster's shared secret.
+
 import { randomBytes } from 'node:crypto';
 import { sharedFileWarnings, writePrivateFile } from './private-file.ts';
 import { readNamedFile } from './read-file.ts';
@@ -10,15 +12,15 @@ const SECRET_BYTES_NEW = 32;
 export interface Secret {
   /** The content of the file, without white space around it. */
   readonly bytes: Uint8Array;
-  /** Secrets that are also accepted, while the secret is being changed. */
+  /** Secrets that are also accepted during a rotation. */
   readonly others: readonly Uint8Array[];
-  /** A warning if others on this machine can read the file. */
+  /** A warning if other users on this machine can read the file. */
   readonly warnings: readonly string[];
 }
 
 /**
- * A file with several secrets has a line `sign-with: SECRET`, then lines `accept: SECRET`. Any other file is one secret as a whole,
- * because secrets may have several lines.
+ * A file with several secrets has a line `sign-with: SECRET`, then lines `accept: SECRET`. Any other
+ * file is a single secret, because a secret may span several lines.
  */
 const SIGN_WITH = /^sign-with:/;
 const ACCEPT = /^accept:/m;

@@ -1,4 +1,4 @@
-/** A wrong setting. Its message is one line with the place and what is expected. The program exits with code 2. */
+/** An invalid setting. Its message is one line with the location and what is expected. The program exits with code 2. */
 export class SettingError extends Error {
   override readonly name = 'SettingError';
 
@@ -8,5 +8,5 @@ export class SettingError extends Error {
   }
 }
 
-/** Makes the error for a place in the cluster file, such as `regions[0].name`. */
+/** Creates the error for a location in the cluster file, such as `regions[0].name`. */
 export type ConfigErrorFactory = (at: string, problem: string) => Error;

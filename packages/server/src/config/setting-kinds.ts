@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 
-/** How to read the text of a setting. `expected` completes the sentence "expected ...". */
+/** A parser for the text of a setting. `expected` completes the sentence "expected ...". */
 export interface SettingKind<Value> {
   readonly expected: string;
   /** Returns `undefined` if the text is not a valid value. */
@@ -84,7 +84,7 @@ export function origins(): SettingKind<readonly string[]> {
 
 const HOST_PATTERN = /^(?:\*|(?:\*\.)?[\w-]+(?:\.[\w-]+)*\.?|\[[\da-f:.]+\])$/i;
 
-/** Hosts as in URLs, separated by commas. `*.example` stands for all names below that one, and `*` for any. */
+/** Hosts as in URLs, separated by commas. `*.example` matches all subdomains of `example`, and `*` matches any host. */
 export function hosts(): SettingKind<readonly string[]> {
   return list('hosts without a port, such as db.example or *.db.example, separated by commas, or *', (parts) =>
     parts.every((part) => HOST_PATTERN.test(part)),

@@ -19,7 +19,7 @@ type Scope = 'node' | 'client' | 'demo';
 
 export interface Setting<Value> {
   readonly kind: SettingKind<Value>;
-  /** Written like a user's value. `undefined` if the setting has no default. */
+  /** The default, in the syntax that a user would write. `undefined` if the setting has no default. */
   readonly fallback?: string;
   readonly unit?: string;
   readonly description: string;

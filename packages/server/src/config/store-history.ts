@@ -5,7 +5,7 @@ interface RegionStores {
   readonly formerStores: readonly { readonly name: string; readonly joined: number; readonly left: number }[];
 }
 
-/** The layout versions in which a store was in its region: from `joined` until before `left`. */
+/** The range of layout versions in which a store was in its region: from `joined` (inclusive) to `left` (exclusive). */
 interface Membership {
   readonly name: string;
   readonly joined: number;
@@ -14,8 +14,8 @@ interface Membership {
 }
 
 /**
- * Checks the present and former stores of each region: each left after it joined, and no layout version has the same
- * store twice. Throws the error that `complain` returns for the first mistake.
+ * Validates the current and former stores of each region: each left after it joined, and no layout version has
+ * the same store twice. Throws the error that `errorAt` returns for the first violation.
  */
 export function checkStoreHistory(regions: readonly RegionStores[], errorAt: ConfigErrorFactory): void {
   for (const [r, { nodes, formerStores }] of regions.entries()) {

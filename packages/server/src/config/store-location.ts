@@ -1,31 +1,31 @@
 import { type PostgresUrl, parsePostgresUrl } from './postgres-url.ts';
 
-/** Where a store is: in a folder, or in a database that several nodes can share. */
+/** A store's location: a directory, or a database that several nodes can share. */
 export type StoreLocation =
   | { readonly kind: 'folder' }
-  /** `database` is the same for all URLs of the same data, with any user and order of hosts. */
+  /** `database` is the same for all URLs that address the same data, regardless of the user and the order of hosts. */
   | { readonly kind: 'postgres'; readonly database: string };
 
 const PATH = /^\.{0,2}\//;
 /**
- * Other ways to name a database: a URL within other text, pairs like `host=db`, a command, or a variable. As a folder, such a text would
- * silently put the data on the node's own disk.
+ * Other ways to specify a database: a URL within other text, pairs like `host=db`, a command, or a variable.
+ * Treating such a text as a directory would silently put the data on the node's own disk.
  */
 const CONNECTION = /:\/\/|^[\w ]+=|^psql |^\$/;
 
-/** Returns `undefined` if no engine fits. */
+/** Returns `undefined` if the text matches no storage engine. */
 export function storeLocation(store: string): StoreLocation | undefined {
   if (!/^postgres(ql)?:/i.test(store))
     return PATH.test(store) || !CONNECTION.test(store) ? { kind: 'folder' } : undefined;
   try {
     return { kind: 'postgres', database: identityOf(parsePostgresUrl(store)) };
   } catch {
-    // The rules of the cluster file report what is wrong with the URL.
+    // The cluster file's validation reports what is wrong with the URL.
     return { kind: 'postgres', database: store };
   }
 }
 
-/** Some hosts serve many clusters at one address. Supabase tells them apart by the end of the user's name, and others by an option. */
+/** Some providers serve many clusters at one address. Supabase distinguishes them by a suffix of the user name, and others by an option. */
 function identityOf({ host, port, otherHosts = [], database, schema, user, options = '' }: PostgresUrl): string {
   const project = host.endsWith('.pooler.supabase.com') ? /\.([^.]+)$/.exec(user)?.[1] : undefined;
   const cluster = project ?? /(?:cluster|endpoint|project|reference)=(\S+)/.exec(options)?.[1];

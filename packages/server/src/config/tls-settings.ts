@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { SettingError } from './setting-error.ts';
 import type { NodeSettings } from './settings.ts';
 
-/** `off`: no TLS. `accept`: with and without it. `require`: TLS only. */
+/** `off`: no TLS. `accept`: both TLS and plaintext. `require`: TLS only. */
 export type TlsMode = 'off' | 'accept' | 'require';
 
 export interface TlsSettings {
@@ -14,7 +14,7 @@ export interface TlsSettings {
 
 /**
  * Returns `undefined` if the node uses no TLS.
- * @throws SettingError if settings are missing that others need, so that a node never serves without TLS by mistake
+ * @throws SettingError if a setting that another depends on is missing, so that a node never serves without TLS by mistake
  */
 export function tlsSettings(settings: NodeSettings): TlsSettings | undefined {
   const { tlsCertificateFile: certificate, tlsKeyFile: key, tlsCaFile: ca, httpTls, peerTls: peers } = settings;

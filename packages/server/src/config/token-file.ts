@@ -10,7 +10,7 @@ const MOUNTED_SECRETS = '/run/secrets/';
 
 export interface TokenFile {
   readonly token: string;
-  /** A warning if others on this machine can read the file. */
+  /** A warning if other users on this machine can read the file. */
   readonly warnings: readonly string[];
 }
 
@@ -34,7 +34,7 @@ export function newToken(): string {
   return `mrd_${randomBytes(TOKEN_BYTES).toString('base64url')}`;
 }
 
-/** What a cluster file has instead of the token. */
+/** The hash that a cluster file stores instead of the token. */
 export function hashOfToken(token: string): string {
   return createHash('sha256').update(token).digest('hex');
 }

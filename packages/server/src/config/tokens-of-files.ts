@@ -4,7 +4,7 @@ import { hashOfToken, readTokenFile } from './token-file.ts';
 
 /**
  * Reads the token files that the cluster file names, and adds the hashes of their tokens to its access rules.
- * @throws SettingError if a file cannot be read, or has a token that is there already
+ * @throws SettingError if a file cannot be read, or contains a duplicate token
  */
 export function withTokensOfFiles(file: ClusterFile): {
   readonly clusterFile: ClusterFile;

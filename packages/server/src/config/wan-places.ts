@@ -1,3 +1,5 @@
+// Measured and estimated round-trip times between locations, for WAN emulation.
+
 import table from './wan-rtt.json' with { type: 'json' };
 
 export interface Coordinates {
@@ -11,7 +13,7 @@ export interface WanPlace extends Coordinates {
   readonly city: string;
 }
 
-/** Ten places with measured round trips between them. `wan-rtt.json` names the source. */
+/** Ten locations with measured round-trip times between them. `wan-rtt.json` cites the source. */
 export function wanPlaces(): readonly WanPlace[] {
   return table.regions;
 }
@@ -25,7 +27,7 @@ export function linkName(one: string, other: string): string {
   return one < other ? `${one}|${other}` : `${other}|${one}`;
 }
 
-/** Round trips that are written by `region|region` in any order. */
+/** Re-keys round-trip times by `linkName`. The input keys are `region|region`, in either order. */
 export function byLinkName(rttMs: Readonly<Record<string, number>>): ReadonlyMap<string, number> {
   return new Map(Object.entries(rttMs).map(([link, ms]) => [link.split('|').sort().join('|'), ms]));
 }
@@ -37,11 +39,11 @@ export function measuredRttMs(one: string, other: string): number | undefined {
 }
 
 const EARTH_RADIUS_KM = 6_371;
-/** Light in glass fibre has about two thirds of its speed in vacuum. */
+/** Light in glass fibre travels at about two thirds of its speed in vacuum. */
 const FIBRE_KM_PER_MS = 200;
 /**
- * Cables are longer than the direct way, and routers take time. This is the median of measured / direct for the 45
- * pairs of `wan-rtt.json` (1.27 to 3.38).
+ * Cables are longer than the direct path, and routers add delay. This is the median of measured /
+ * direct for the 45 pairs of `wan-rtt.json` (1.27 to 3.38).
  */
 const DETOUR_FACTOR = 1.56;
 

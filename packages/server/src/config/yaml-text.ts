@@ -1,7 +1,10 @@
 import { parseDocument } from 'yaml';
 import { SettingError } from './setting-error.ts';
 
-/** Parses a YAML file. @throws SettingError, one line, if it is not valid, or expands to too much. */
+/**
+ * Parses a YAML file.
+ * @throws SettingError with a one-line message, if the file is invalid or its aliases expand too much
+ */
 export function parseYaml(path: string, text: string): unknown {
   const document = parseDocument(text, { prettyErrors: true, uniqueKeys: true });
   const [failure] = document.errors;
@@ -11,7 +14,7 @@ export function parseYaml(path: string, text: string): unknown {
   try {
     return document.toJS({ maxAliasCount: 100 });
   } catch (error) {
-    // An alias without an anchor, or aliases of aliases that would fill the memory.
+    // An alias without an anchor, or nested aliases that would exhaust memory.
     throw new SettingError(path, firstLine(error as Error));
   }
 }

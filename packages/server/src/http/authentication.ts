@@ -5,14 +5,15 @@ import { cacheService } from './request/client.ts';
 import { traceIdOf } from './request/trace-parent.ts';
 import { abort, reject } from './response/send.ts';
 
-/** Paths that need no credentials: health checks, the description of the API, the console, and the start page, which leads there. */
+/** Paths that need no credentials: health checks, the API description, the console, and the start page that leads to them. */
 const PUBLIC = /^\/(?:health(?:\/(?:live|ready|cluster))?\/?|openapi\.json\/?|console\/?|docs(?:\/[^?]*)?)?(?:\?|$)/;
-/** Shows more to clients with the right `monitor`. */
+/** This path returns more details to clients with the `monitor` permission. */
 const HEALTH = /^\/health\/?(?:\?|$)/;
 
 /**
- * Refuses requests that nothing is allowed to, before their body is read and before the router looks for their path. Both
- * HTTP readers pass their requests through here. Routes check the rights on what they do, also those of public paths.
+ * Rejects requests from clients that have no permissions at all, before the body is read and before routing. Both HTTP readers
+ * pass their requests through here. Each route checks the permissions for its own operation, including the routes of public
+ * paths.
  */
 export function authenticated(http: HttpContext, handle: RequestListener): RequestListener {
   const { access } = http;
@@ -40,7 +41,7 @@ export function authenticated(http: HttpContext, handle: RequestListener): Reque
     else
       identity
         .then((verified) => {
-          // A client that has left may have sent the same write to another node.
+          // A client that has disconnected may have sent the same write to another node.
           if (!request.socket.destroyed) proceed(verified, request, response);
         })
         .catch((thrown: unknown) => abort(http, request, thrown));
@@ -48,7 +49,7 @@ export function authenticated(http: HttpContext, handle: RequestListener): Reque
 }
 
 function isPublic({ method, url = '', headers }: IncomingMessage): boolean {
-  // Browsers send no credentials when they ask whether a page may send a request.
+  // Browsers send no credentials with a CORS preflight request.
   if (method === 'OPTIONS' && headers['access-control-request-method'] !== undefined) return true;
   return PUBLIC.test(url);
 }

@@ -1,3 +1,5 @@
+// Error responses that are written directly to the socket: for malformed or timed-out requests, CONNECT, and plaintext on a TLS port.
+
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { ERRORS, MeridianError } from '@meridian/core/base/errors';
@@ -10,12 +12,12 @@ import { BODY_BYTES_PER_SECOND_MIN, HEADER_BYTES_MAX } from './limits.ts';
 import { PROBLEM_TYPE, renderProblem } from './response/problem.ts';
 import { commonHeaders } from './response/send.ts';
 
-/** How often to look at a late request, in the time that a whole one may take. */
+/** How many times per request timeout the arrival rate of an overdue request is checked. */
 const CHECKS_PER_TIMEOUT = 6;
 
 /**
- * Answers input that Node could not parse as an HTTP request, and closes the connection. `requestTimeoutMs` is how long a whole
- * request may take to arrive.
+ * Responds to input that Node.js could not parse as an HTTP request, and closes the connection.
+ * `requestTimeoutMs` is how long a whole request may take to arrive.
  */
 export function handleClientError(
   error: NodeJS.ErrnoException,
@@ -23,8 +25,8 @@ export function handleClientError(
   requestId: string,
   requestTimeoutMs: number,
 ): void {
-  // Node reports the same error again with each packet that arrives after it. Closing the connection now would make the client's
-  // system drop the answer.
+  // Node.js reports the same error again for each later packet. Closing the connection at this point
+  // would make the client's operating system drop the response.
   if (socket.writableEnded && error.code !== 'ECONNRESET') return;
   const isLost = error.code === 'ECONNRESET' || !socket.writable;
   const last = lastPipelined(socket);
@@ -34,8 +36,9 @@ export function handleClientError(
   } else if (error.code !== 'ERR_HTTP_REQUEST_TIMEOUT') {
     end();
   } else if (last) {
-    // This node does not read the rest of a request while earlier ones wait, so the delay is not the client's fault. Node
-    // reports a late request only once, so its time starts again with its turn.
+    // The server does not read the rest of a request while earlier pipelined requests are waiting, so the
+    // delay is not the client's fault. Node.js reports a request timeout only once, so the timer is
+    // restarted when the request reaches the head of the queue.
     onBecomingCurrent(last.response, () => {
       const check = () => {
         if (!last.request.complete) handleClientError(error, socket, requestId, requestTimeoutMs);
@@ -48,8 +51,8 @@ export function handleClientError(
 }
 
 /**
- * For a request that has taken too long: calls `end` as soon as its body arrives too slowly, looking every `forMs`, or at once if its head
- * is incomplete.
+ * Handles a request that has exceeded its timeout. Calls `end` immediately if its head is incomplete,
+ * and otherwise as soon as its body arrives too slowly, checking every `forMs`.
  */
 export function whenTooSlow(socket: Socket, forMs: number, end: () => void): void {
   const request = incompleteRequest(socket);
@@ -64,11 +67,11 @@ function watch(socket: Socket, request: IncomingMessage, forMs: number, end: () 
     if ((socket.bytesRead - bytesRead) * 1_000 < BODY_BYTES_PER_SECOND_MIN * forMs) end();
     else watch(socket, request, forMs, end);
   };
-  // After a pause of this process, what has arrived meanwhile is read first.
+  // After a pause of this process, read the data that has arrived meanwhile before checking.
   setTimeout(() => setImmediate(checkRate), forMs).unref();
 }
 
-/** Whether a request was answered before its body has arrived. It must get no second answer. */
+/** Whether a response was sent before the request's body had arrived. The request must not get a second response. */
 function hasRespondedEarly(socket: Socket): boolean {
   return incompleteRequest(socket) !== undefined && currentResponse(socket) === undefined;
 }
@@ -89,7 +92,10 @@ function isOfRedisClient({ rawPacket }: Error & { readonly rawPacket?: Buffer })
   return /^\*\d+\r\n\$/.test(rawPacket?.toString('latin1', 0, 16) ?? '');
 }
 
-/** Answers the method CONNECT, for which Node passes on the bare socket. Otherwise the client would not know why it closed. */
+/**
+ * Responds to the CONNECT method, for which Node.js hands over the raw socket. Otherwise the client
+ * would not know why the connection closed.
+ */
 export function rejectConnect(socket: Socket, requestId: string, requestTimeoutMs: number): void {
   socket.on('error', () => {});
   if (!socket.writable || hasPendingResponse(socket)) {
@@ -102,7 +108,7 @@ export function rejectConnect(socket: Socket, requestId: string, requestTimeoutM
   closeWithin(socket, requestTimeoutMs);
 }
 
-/** Answers a client that speaks without TLS to a port that requires it, whatever it sent, and closes the connection. */
+/** Sends an error to a plaintext client on a port that requires TLS, regardless of what it sent, and closes the connection. */
 export function rejectPlaintext(socket: Socket, requestId: string, lingerMs: number): void {
   const error = new MeridianError(
     'INVALID_REQUEST',
@@ -125,7 +131,7 @@ function problemOf(code: string): MeridianError {
         'REQUEST_TIMEOUT',
         'The request has stopped arriving, or arrives too slowly. Nothing was done. Send it again.',
       );
-    // `fetch` writes `put` in capitals, but not `patch`.
+    // `fetch` converts `put` to upper case, but not `patch`.
     case 'HPE_INVALID_METHOD':
       return new MeridianError(
         'INVALID_REQUEST',
@@ -137,8 +143,8 @@ function problemOf(code: string): MeridianError {
 }
 
 /**
- * Whether another answer has begun, or is due for an earlier request. Then no error must be sent: the client would take it
- * for that answer, although the earlier request may have taken effect.
+ * Whether another response has started, or is pending for an earlier request. No error may be sent then: the client
+ * would mistake it for that response, although the earlier request may have taken effect.
  */
 function hasPendingResponse(socket: Socket): boolean {
   const current = currentResponse(socket);
@@ -146,8 +152,8 @@ function hasPendingResponse(socket: Socket): boolean {
 }
 
 /**
- * If an earlier request still waits for its answer, makes the connection close after that answer. So a client that sent one
- * byte too many still learns the result of its write. Returns whether there is such a request.
+ * If an earlier request is still waiting for its response, closes the connection after that response. A client that sent
+ * one byte too many thus still gets the result of its write. Returns whether there is such a request.
  */
 function closesAfterResponse(socket: Socket): boolean {
   const current = currentResponse(socket);

@@ -1,22 +1,27 @@
+// Negotiates HTTP content codings (compression) for responses and request bodies.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { isCompressedType } from '@meridian/core/base/media-types';
 import type { Coding } from '../ports/compressor.ts';
 
-/** Shorter answers are sent sooner than they are compressed. gzip takes ten times as long as zstd. */
+/**
+ * The minimum response size for each coding. Shorter responses take less time to send than to
+ * compress. gzip takes ten times as long as zstd.
+ */
 const BYTES_MIN: Readonly<Record<Coding, number>> = { zstd: 2 * 1024, gzip: 16 * 1024 };
 export const COMPRESSED_BYTES_MIN = BYTES_MIN.zstd;
 const TYPE = /^Content-Type: (.*)/im;
 const WEIGHT = /;\s*q\s*=\s*([^;\s]*)/;
 
-/** What an `Accept-Encoding` asks for (RFC 9110, 12.5.3). */
+/** A parsed `Accept-Encoding` header (RFC 9110, 12.5.3). */
 interface AcceptedCodings {
-  /** The codings that the client likes at least as much as no coding, the best first. */
+  /** The codings that the client weights at least as high as no coding, best first. */
   readonly codings: readonly Coding[];
-  /** Whether it refuses answers without a coding. */
+  /** Whether the client rejects uncompressed responses. */
   readonly needsCoding: boolean;
 }
 
-/** Clients send the same header again and again, so the last one is kept. */
+/** Clients send the same header repeatedly, so the last result is cached. */
 let last: { readonly header: string; readonly wanted: AcceptedCodings } | undefined;
 
 export function wantedCodings(header: string): AcceptedCodings {
@@ -32,27 +37,30 @@ function parseAcceptEncoding(header: string): AcceptedCodings {
     weights.set(name === 'x-gzip' ? 'gzip' : name, Number.isNaN(weight) ? 1 : weight);
   }
   const weightOf = (coding: Coding): number => weights.get(coding) ?? weights.get('*') ?? 0;
-  // A header that does not name `identity` allows it, as the last choice.
+  // A header that does not list `identity` allows it, as the last choice.
   const plain = weights.get('identity') ?? weights.get('*');
   const codings = (['zstd', 'gzip'] as const).filter((one) => weightOf(one) > 0 && weightOf(one) >= (plain ?? 0));
   return { codings: codings.sort((one, other) => weightOf(other) - weightOf(one)), needsCoding: plain === 0 };
 }
 
-/** Chooses from `codings` how to compress an answer with these headers and this size. `undefined`: not at all. */
+/** Chooses one of `codings` to compress a response with these headers and this size. Returns `undefined` for no compression. */
 export function codingFor(
   codings: readonly Coding[],
   accept: string | undefined,
   headers: string,
   bytes: number,
 ): Coding | undefined {
-  // Only a header with a weight can ask for the compression of a short answer.
+  // Only a header with a weight can require the compression of a short response.
   if (accept === undefined || (bytes < BYTES_MIN.zstd && !accept.includes('='))) return undefined;
   const wanted = wantedCodings(accept);
   if (!wanted.needsCoding && isCompressedType(TYPE.exec(headers)?.[1] ?? '')) return undefined;
   return wanted.codings.find((one) => codings.includes(one) && (wanted.needsCoding || bytes >= BYTES_MIN[one]));
 }
 
-/** The one of `codings` that a `Content-Encoding` names; `undefined` for a body as it is. @throws UNSUPPORTED_MEDIA_TYPE */
+/**
+ * The entry of `codings` that a `Content-Encoding` header names, or `undefined` for an uncompressed body.
+ * @throws UNSUPPORTED_MEDIA_TYPE
+ */
 export function codingOf(codings: readonly Coding[], header: string): Coding | undefined {
   const name = header.trim().toLowerCase();
   if (name === '' || name === 'identity') return undefined;

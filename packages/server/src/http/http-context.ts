@@ -28,30 +28,30 @@ export interface WanChange {
   readonly oneWay?: boolean;
   readonly cut?: readonly (readonly [string, string])[];
   readonly heal?: true;
-  /** At the other nodes too. */
+  /** Whether to apply the change at the other nodes too. */
   readonly everywhere?: boolean;
-  /** Round-trip time in milliseconds, by `region|region`. */
+  /** Round-trip time in milliseconds, keyed by `region|region`. */
   readonly rtt?: Readonly<Record<string, number>>;
-  /** Bandwidth in Mbit/s, likewise. */
+  /** Bandwidth in Mbit/s, keyed by `region|region`. */
   readonly mbit?: Readonly<Record<string, number>>;
-  /** Share of messages to lose, from 0 to 0.9. */
+  /** The fraction of messages to lose, from 0 to 0.9. */
   readonly loss?: number;
 }
 
 export interface WanLab {
   status(): unknown;
-  /** Makes the change. Returns an error message, one sentence, if it cannot. */
+  /** Applies the change. Returns a one-sentence error message if it cannot. */
   apply(change: WanChange): string | undefined;
 }
 
-/** What all routes of a server share. */
+/** The dependencies and state that all routes of a server share. */
 export interface HttpContext {
   readonly access: ServiceAccess;
-  /** `undefined` if clients may send as many requests as they like. */
+  /** `undefined` if there are no rate limits. */
   readonly requestLimits: RequestLimits | undefined;
   readonly addresses: ClientAddresses;
   readonly ids: RequestIds;
-  /** `undefined` unless the node has a collector. */
+  /** `undefined` unless a trace collector is configured. */
   readonly spans: RequestSpans | undefined;
   readonly metrics: MetricsSource;
   readonly history: HistorySource;
@@ -69,15 +69,15 @@ export interface HttpContext {
   /** The regions of the layout. They can change. */
   readonly regions: () => readonly string[];
   readonly corsOrigins: CorsOrigins;
-  /** `undefined` if clients speak without TLS. */
+  /** `undefined` if clients connect without TLS. */
   readonly tls: (TlsHandshakes & ClientCertificates) | undefined;
-  /** How many requests were refused because the node had too many. */
+  /** How many requests were rejected because the node was overloaded. */
   rejectedForLoad: number;
-  /** Whether the node has lost the rest of its region. */
+  /** Whether the node is cut off from the rest of its region. */
   readonly isCutOff?: (() => boolean) | undefined;
-  /** New requests are refused. Set by `HttpServer.stop`. */
+  /** Whether new requests are rejected. Set by `HttpServer.stop`. */
   isStopping: boolean;
-  /** Answers close their connections, so that clients connect to another node. Set before the node stops. */
+  /** Whether each response closes its connection, so that clients reconnect to another node. Set before the node stops. */
   closesConnections: boolean;
 }
 

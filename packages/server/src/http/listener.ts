@@ -21,8 +21,8 @@ import { UnknownHeaders } from './unknown-headers.ts';
 const CHECK_INTERVAL_MS = 500;
 
 /**
- * Creates the server that listens for requests, checks limits, refuses requests while the node stops, and passes all others to
- * `handle`, Fastify's router.
+ * Creates the HTTP server. It enforces limits, rejects requests while the node is stopping, and passes
+ * all other requests to `handle`, Fastify's router.
  */
 export function createListener(http: HttpContext, handle: RequestListener): Server {
   const { limits } = http;
@@ -43,10 +43,10 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   };
   const traced = (next: RequestListener): RequestListener => http.spans?.around(next) ?? next;
   const listener = traced((request, response) => {
-    // This connection closes after its last answer and gets no further ones (closing.ts).
+    // This connection is closing after its last response, and gets no further responses (`closing.ts`).
     if (request.socket.writableEnded) return;
     if (isEndUncertain(request)) response.shouldKeepAlive = false;
-    // Without a socket, the response has to wait for earlier ones. This is rare.
+    // A response without a socket has to wait for earlier responses on its connection. This is rare.
     if (response.socket === null) enqueuePipelined(begin, request, response);
     else begin(request, response);
   });
@@ -102,7 +102,7 @@ function isEndUncertain({ headers, httpVersion }: IncomingMessage): boolean {
   return headers.upgrade !== undefined || (httpVersion === '1.0' && headers['transfer-encoding'] !== undefined);
 }
 
-/** Why a request must be refused, whatever its path is. */
+/** Returns the error with which a request must be rejected regardless of its path, if any. */
 function faultOf({ headers, rawHeaders, httpVersion }: IncomingMessage): MeridianError | undefined {
   const { host, 'transfer-encoding': coding } = headers;
   if (host === undefined) {

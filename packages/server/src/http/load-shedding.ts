@@ -1,13 +1,18 @@
+// Load shedding for HTTP: queues requests while the node is busy, and rejects some under overload.
+
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { overloaded, RequestQueue } from '../admission/request-queue.ts';
 import type { HttpContext } from './http-context.ts';
 import { abort, reject, writeResponses } from './response/send.ts';
 
-/** Load balancers and operators need these most when a node has too much to do. */
+/** Paths that bypass the queue: load balancers and operators need them most when a node is overloaded. */
 const URGENT = /^\/(?:health|metrics|admin)(?:[/?]|$)/;
-/** Bodies of requests that wait. Further requests do not wait: the store refuses writes when it has too many. */
+/**
+ * The limit on the total body size of queued requests. Requests beyond it bypass the queue: the store
+ * rejects writes when it has too many.
+ */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
-/** Requests with larger bodies are refused at once, so that these do not stay in memory. */
+/** When the queue is full, requests with larger bodies are rejected immediately, so that their bodies do not stay in memory. */
 const SMALL_BYTES = 16 * 1024;
 
 type QueuedRequest = Parameters<RequestListener>;
@@ -18,8 +23,7 @@ interface Queued {
 }
 
 /**
- * Lets requests wait while the node is busy, and refuses some if more arrive than it can answer. This comes before anything is done for
- * them.
+ * Queues requests while the node is busy, and rejects some if more arrive than it can serve. Runs before any work is done for a request.
  */
 export function queued(http: HttpContext, next: RequestListener): Queued {
   const handle: RequestListener = (request, response) => {
@@ -34,7 +38,7 @@ export function queued(http: HttpContext, next: RequestListener): Queued {
   const queue = new RequestQueue<QueuedRequest>(http.limits.queueMsMax || Infinity, performance, setImmediate, {
     handle: ([request, response]) => {
       waitingBytes -= bytesOf(request);
-      // The client has left.
+      // Skip the request if the client has disconnected.
       if (!request.socket.destroyed) handle(request, response);
     },
     reject: ([request, response]) => {

@@ -2,8 +2,9 @@ import type { Socket } from 'node:net';
 import type { ConnectionLimits, LimitedConnection } from '../admission/connection-limits.ts';
 
 /**
- * Watches and waiting reads. The node limits their number itself, so their connections do not count for the limit of all others: watchers
- * must not lock writers out. They end first when the node stops, because they would not end by themselves.
+ * Tracks watches and long polls. The node limits their number separately, so their connections do not
+ * count toward the general connection limit: watchers must not lock out writers. They are ended first
+ * when the node stops, because they would not end by themselves.
  */
 export class LongRequests {
   readonly #limits: ConnectionLimits;
@@ -20,10 +21,13 @@ export class LongRequests {
     this.#limits.admit(connection);
   };
 
-  /** `end` is called if the connection closes or the node stops. Returns what must be called when the request is over. */
+  /**
+   * Registers a long request. `end` is called if the connection closes or the node stops. Returns a
+   * function to call when the request is over.
+   */
   begin(socket: Socket, end: () => void): () => void {
     const connection = this.#connections.get(socket);
-    // Requests that are pipelined share a connection, and only the first sets it aside.
+    // Pipelined requests share a connection, and only the first request exempts it from the limit.
     this.#connections.delete(socket);
     const countAgain = connection && this.#limits.exempt(connection);
     this.#running.add(end);

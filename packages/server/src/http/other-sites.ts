@@ -10,8 +10,8 @@ const OTHER_ORIGIN =
   'This node does not allow requests from pages of other origins. Add the origin of the page to its setting --cors-origins.';
 
 /**
- * Refuses what a browser sends on behalf of another web site. A browser reaches nodes that the site itself cannot, and shows its
- * user's client certificate. Both HTTP readers pass their requests through here, before anything is done for them.
+ * Rejects requests that a browser sends on behalf of another web site. A browser can reach nodes that the site itself cannot, and
+ * presents its user's client certificate. Both HTTP readers pass their requests through here before any work is done for them.
  */
 export function guardedFromOtherSites(
   http: HttpContext,
@@ -28,14 +28,14 @@ export function guardedFromOtherSites(
 }
 
 /**
- * Guards against DNS rebinding: a site points its own name at the node's address, so the browser takes both for one origin. Only
- * `Host` tells them apart.
+ * Guards against DNS rebinding: a site points its own name at the node's address, so the browser
+ * treats both as one origin. Only `Host` distinguishes them.
  */
 function hostCheck(allowedHosts: readonly string[]): (request: IncomingMessage) => boolean {
   if (allowedHosts.includes('*')) return () => true;
   const names = new Set(allowedHosts.map(nameOf));
   const endings = [...names].filter((name) => name.startsWith('*.')).map((name) => name.slice(1));
-  /** Most requests have the same `Host` as the one before. */
+  /** Cached because most requests have the same `Host` as the previous request. */
   let lastListed: string | undefined;
   return ({ headers: { host }, socket }) => {
     // Browsers always send the header. Health checks in HTTP/1.0 may not.
@@ -51,22 +51,23 @@ function hostCheck(allowedHosts: readonly string[]): (request: IncomingMessage) 
   };
 }
 
-/** The host in lower case, without a port and without the dot of a fully qualified name. */
+/** The host in lower case, without a port and without the trailing dot of a fully qualified name. */
 function nameOf(host: string): string {
   return host.toLowerCase().replace(/\.?(?::\d*)?$/, '');
 }
 
-/** Whether a page of another origin wants to change something, or to embed an answer, such as a value as a script. */
+/** Whether a cross-origin page is trying to change something, or to embed a response, such as a value as a script. */
 function isUnsafeCrossOrigin({ method, headers }: IncomingMessage): boolean {
   const { origin, 'sec-fetch-site': site } = headers;
   if (site === undefined ? origin === undefined : site === 'same-origin' || site === 'none') return false;
   const isRead = method === 'GET' || method === 'HEAD' || method === 'OPTIONS';
   if (site !== undefined) {
-    // The page cannot see where a link leads to, and the browser hides an answer without CORS headers from it.
+    // Navigations and CORS reads are safe: the page cannot see the target of a link, and the browser hides
+    // a response without CORS headers from the page.
     return !isRead || (headers['sec-fetch-mode'] !== 'cors' && headers['sec-fetch-dest'] !== 'document');
   }
   // Browsers send `Sec-Fetch-Site` only over TLS and to loopback. Elsewhere `Cross-Origin-Resource-Policy` protects reads.
   if (isRead || origin === `http://${headers.host}` || origin === `https://${headers.host}`) return false;
-  // A proxy may have changed `Host`. The console sends this header, which another origin can do only after a preflight allowed it.
+  // A proxy may have changed `Host`. The console sends this header, which another origin can send only after a successful preflight.
   return headers['meridian-timeout'] === undefined;
 }

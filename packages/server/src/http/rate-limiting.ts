@@ -1,3 +1,5 @@
+// Applies the rate limits per address and per client to HTTP requests.
+
 import type { IncomingMessage, RequestListener } from 'node:http';
 import type { LimitReached, RequestLimits } from '../node/service/request-limits.ts';
 import type { HttpContext } from './http-context.ts';
@@ -5,10 +7,10 @@ import { cachedService } from './request/client.ts';
 import { traceIdOf } from './request/trace-parent.ts';
 import { reject } from './response/send.ts';
 
-/** A load balancer must not take a node out of service because of its own questions. */
+/** Health checks are exempt: a load balancer must not take a node out of service because its own probes were rate-limited. */
 const HEALTH = /^\/health(?:\/(?:live|ready|cluster))?\/?(?:\?|$)/;
 
-/** Refuses requests from an address that sends too many. This comes before the credentials, so that nobody can try many tokens. */
+/** Rejects requests from an address that exceeds its rate limit. Runs before authentication, to prevent brute-force guessing of tokens. */
 export function limitedByAddress(http: HttpContext, handle: RequestListener): RequestListener {
   return limited(http, handle, (limits, request) => {
     const address = http.addresses.of(request);
@@ -16,7 +18,7 @@ export function limitedByAddress(http: HttpContext, handle: RequestListener): Re
   });
 }
 
-/** Refuses requests of a client that sends too many, wherever they come from. */
+/** Rejects requests from a client that exceeds its rate limit, regardless of their source address. */
 export function limitedByToken(http: HttpContext, handle: RequestListener): RequestListener {
   return limited(http, handle, (limits, request) => {
     const client = cachedService(request)?.client;

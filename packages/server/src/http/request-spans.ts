@@ -8,10 +8,10 @@ import type { SpanSink, TracedRequest, TraceParent } from '../ports/spans.ts';
 import { PlainResponse } from './connection/plain/plain-response.ts';
 import { traceParentOf } from './request/trace-parent.ts';
 
-/** OpenTelemetry's conventions for HTTP name only these. */
+/** OpenTelemetry's HTTP conventions define only these methods. */
 const KNOWN_METHOD = /^(?:GET|HEAD|PUT|POST|PATCH|DELETE|OPTIONS|QUERY|TRACE)$/;
 
-/** Makes spans of the requests that their callers have sampled. Only a node with a collector has this. */
+/** Creates trace spans for requests that their callers have sampled. Exists only on a node that has a collector configured. */
 export class RequestSpans {
   readonly #sink: SpanSink;
   readonly #open = new WeakMap<IncomingMessage, OpenSpan>();
@@ -20,7 +20,7 @@ export class RequestSpans {
     this.#sink = sink;
   }
 
-  /** Wraps the first listener that gets a request, so that requests which never reach a route have a span too. */
+  /** Wraps the outermost request listener, so that requests that never reach a route have a span too. */
   around(next: RequestListener): RequestListener {
     return (request, response) => {
       const parent = traceParentOf(request);
@@ -75,11 +75,11 @@ class OpenSpan {
     this.#error = error;
   }
 
-  /** The conventions ask for `url.path` and `url.query` too, but those have keys. */
+  /** Ends the span. The conventions also require `url.path` and `url.query`, which are omitted because they contain keys. */
   end({ method = '', headers }: IncomingMessage, { headersSent, statusCode }: ServerResponse): TracedRequest {
     const [startMs, endMs, error] = [this.#startMs, performance.now(), this.#error];
     const isKnown = KNOWN_METHOD.test(method);
-    // A status below 500 is no failure of the server, nor is a lookup that finds nothing.
+    // Neither a status below 500 nor a lookup that finds nothing is a server failure.
     const hasFailed = !headersSent || ((error?.status ?? statusCode) >= 500 && !(error instanceof UnknownWrite));
     const missing = error?.figures.missingRegions;
     return {

@@ -1,3 +1,5 @@
+// Assembles a node's HTTP server from its request pipeline and routes, and handles its graceful shutdown.
+
 import type { IncomingMessage, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -39,9 +41,9 @@ import { declareRoutes } from './routes/routes.ts';
 export interface HttpServerOptions {
   readonly access: ServiceAccess;
   readonly requestLimits?: RequestLimits | undefined;
-  /** Addresses and subnets of proxies whose `X-Forwarded-For` counts. */
+  /** Addresses and subnets of the proxies whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies?: readonly string[] | undefined;
-  /** Whether the node has lost the rest of its region. */
+  /** Whether the node has lost contact with the rest of its region. */
   readonly isCutOff?: (() => boolean) | undefined;
   readonly metrics: MetricsSource;
   readonly history: HistorySource;
@@ -53,17 +55,17 @@ export interface HttpServerOptions {
   readonly hasConsole?: boolean | undefined;
   readonly limits?: Partial<HttpLimits> | undefined;
   readonly log: Log;
-  /** Gets the spans of sampled requests. */
+  /** Receives the spans of sampled requests. */
   readonly spans?: SpanSink | undefined;
   readonly version: string;
   /** Names of the layout's regions. */
   readonly regions: () => readonly string[];
   readonly corsOrigins?: CorsOrigins | undefined;
-  /** The names in `Host` that the node answers to. Default: `*`, which is any. */
+  /** The `Host` names that the node accepts. Default: `*`, which accepts any. */
   readonly allowedHosts?: readonly string[] | undefined;
   /** Whether `?method=` and `?key=` are accepted. Default: true. */
   readonly allowsQueryOverrides?: boolean | undefined;
-  /** Without it, clients speak without TLS. */
+  /** If unset, clients connect without TLS. */
   readonly tls?: (TlsHandshakes & ClientCertificates) | undefined;
 }
 
@@ -84,23 +86,25 @@ export class HttpServer {
     this.#sockets = new ListeningSockets(app.server);
   }
 
-  /** How many requests were refused because the node had too many. */
+  /** The number of requests that were rejected because of overload. */
   get rejectedForLoad(): number {
     return this.#http.rejectedForLoad;
   }
 
-  /** Starts to listen. Port 0 chooses a free port. @throws Node's error if the address cannot be used */
+  /**
+   * Starts listening. Port 0 chooses a free port.
+   * @throws Node's error if the address cannot be used
+   */
   listen(host: string, port: number): Promise<AddressInfo> {
     return this.#sockets.open(host, port, (options) => this.app.listen(options));
   }
 
   /**
-   * Continues to serve for `forMs`, or until `hurry` aborts, so that load balancers can notice that this node is not ready.
-   * In the second half each answer closes its connection, which moves the remaining clients to another node. Any earlier, a
-   * load balancer might send them back here.
-   *
-   * Then it refuses new connections and closes idle ones. A client that cannot connect knows that nothing was done and tries
-   * another node. An error answer instead would reach the user through many load balancers.
+   * Keeps serving for `forMs`, or until `hurry` aborts, so that load balancers can notice that this node is not ready.
+   * In the second half, each response closes its connection, which moves the remaining clients to
+   * another node. If this started earlier, a load balancer might send them back here.
+   * Then stops accepting connections and closes idle ones. A client that cannot connect knows that nothing was done, and
+   * tries another node. Many load balancers would pass an error response on to the user instead.
    */
   async drainClients(forMs: number, hurry: AbortSignal): Promise<void> {
     const { server } = this.app;
@@ -116,8 +120,8 @@ export class HttpServer {
   }
 
   /**
-   * Refuses new connections, answers new requests with `SHUTTING_DOWN`, and finishes the current ones. After `graceMs` it
-   * closes the remaining connections. May be called again. Resolves when everything is closed.
+   * Stops accepting connections, rejects new requests with `SHUTTING_DOWN`, and finishes those in flight. Closes the
+   * remaining connections after `graceMs`. May be called more than once. Resolves when everything is closed.
    */
   async stop(graceMs: number): Promise<void> {
     if (!this.#http.isStopping) {
@@ -138,7 +142,7 @@ export class HttpServer {
   }
 }
 
-/** Resolves after `forMs`, or at once when `hurry` aborts. */
+/** Resolves after `forMs`, or immediately when `hurry` aborts. */
 async function pause(forMs: number, hurry: AbortSignal): Promise<void> {
   await sleep(forMs, undefined, { signal: hurry }).catch(() => undefined);
 }
@@ -214,8 +218,8 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
 
 function newApp(http: HttpContext, { allowedHosts = ['*'], allowsQueryOverrides = true }: HttpServerOptions): App {
   const app = fastify({
-    // A request passes these in turn: the guard against other sites, the queue, the limit of its address, authentication, and the limit
-    // of its token. Then it reaches its route.
+    // A request passes through these stages in order: the cross-site guard, the queue, the rate limit of its
+    // address, authentication, and the rate limit of its token. Then it reaches its route.
     serverFactory: (handle) => {
       const authentic = authenticated(http, limitedByToken(http, handle));
       const { onConnection, onRequest } = queued(http, limitedByAddress(http, authentic));
@@ -223,12 +227,12 @@ function newApp(http: HttpContext, { allowedHosts = ['*'], allowsQueryOverrides 
       const listener = allowsQueryOverrides ? fromProxySafeForm(guarded) : guarded;
       return createListener(http, withOptionsAsHealthCheck(listener)).on('connection', onConnection);
     },
-    // Fastify would create a logger for each request. `response/` logs slow and failed ones itself.
+    // Fastify would create a logger per request. `response/` logs slow and failed requests itself.
     logger: false,
     genReqId: http.ids.of,
     requestIdHeader: false,
     return503OnClosing: false,
-    // The listener handles these errors (client-errors.ts). Fastify's handler would answer a second time.
+    // The listener handles these errors (`client-errors.ts`). Fastify's handler would send a second response.
     clientErrorHandler: () => {},
     frameworkErrors: (error, request, reply) => {
       failBeforeRoute(http, error, request, reply);

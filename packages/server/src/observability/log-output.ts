@@ -1,8 +1,11 @@
-/** How much waits if the reader is slow: some thousand lines. */
+/** The buffer limit for a slow reader: a few thousand lines. */
 export const WAITING_CHARS_MAX = 1024 * 1024;
 
 export interface LogOutputOptions {
-  /** Writes without waiting, and returns how many bytes were taken. @throws the system's error */
+  /**
+   * Writes without blocking, and returns the number of bytes written.
+   * @throws the system's error
+   */
   readonly write: (bytes: Buffer) => number;
   /** Calls `retry` a moment later. Must not keep the process alive. */
   readonly retryLater: (retry: () => void) => void;
@@ -11,14 +14,14 @@ export interface LogOutputOptions {
 }
 
 /**
- * Writes the lines of the log. If nobody reads the pipe, or the disk is full, lines are lost, but the node keeps
- * working. The library's own output would block the whole process until somebody reads.
+ * Writes log lines without blocking. If nobody reads the pipe, or the disk is full, lines are dropped, but the node keeps
+ * working. The logging library's own output would block the whole process until somebody reads.
  */
 export class LogOutput {
   readonly #options: LogOutputOptions;
   #waiting: string[] = [];
   #waitingChars = 0;
-  /** The rest of a line that was written in part. */
+  /** The remainder of a partially written line. */
   #rest: Buffer | undefined;
   #lost = 0;
   /** Whether the last write ended within a line. */
@@ -38,11 +41,11 @@ export class LogOutput {
     }
     this.#waiting.push(line);
     this.#waitingChars += line.length;
-    // If other lines wait, the next retry writes this one too.
+    // If other lines are queued, the next retry writes this line too.
     if (isIdle) this.flush();
   }
 
-  /** Writes what waits, as far as the output takes it. */
+  /** Writes as many queued lines as the output accepts. */
   flush(): void {
     try {
       while (this.#rest || this.#waiting.length > 0) this.#writeNext();

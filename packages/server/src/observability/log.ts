@@ -37,15 +37,15 @@ export function openLog({ level, format, node, region }: LogOptions): Logger {
   return log;
 }
 
-/** Events name keys and paths that clients have chosen, and logs are read on terminals. */
+/** Escapes control characters, because events contain client-chosen keys and paths, and logs are read on terminals. */
 function jsonStream(output: LogOutput): { write(line: string): void } {
   return { write: (line) => output.write(escapeControls(line)) };
 }
 
-/** Fields that the beginning of the line shows already. */
+/** Fields that the start of the line already shows. */
 const NOT_SHOWN: ReadonlySet<string> = new Set(['level', 'time', 'msg', 'node', 'region']);
 
-/** A format for people: time, level, node, message, then the fields. */
+/** A human-readable format: time, level, node, message, then the fields. */
 function prettyStream(output: LogOutput): { write(line: string): void } {
   return {
     write: (line) => {

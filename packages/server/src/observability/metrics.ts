@@ -6,10 +6,7 @@ import { OperationTimes } from './operation-times.ts';
 
 type NodeMetricsSnapshot = ReturnType<MeridianNode['metrics']>;
 
-/**
- * The metrics of one node. Most figures are counted elsewhere, and read when somebody asks. Only operations are
- * measured here.
- */
+/** A node's Prometheus metrics. Most values are counted elsewhere, and read at scrape time. Only operations are measured here. */
 export class Metrics {
   readonly #registry = new Registry();
   readonly meter = new OperationTimes();
@@ -24,7 +21,7 @@ export class Metrics {
     }
   }
 
-  /** Adds the figures of the node and its adapters. */
+  /** Registers the metrics of the node and its adapters. */
   watch(
     metrics: () => NodeMetricsSnapshot,
     adapterMetrics: readonly AdapterMetric[],
@@ -214,7 +211,7 @@ export class Metrics {
     for (const ofEach of labeledMetrics) this.#readEach(ofEach);
   }
 
-  /** Adds the number of requests that were refused, by the name of the limit. */
+  /** Registers the count of rejected requests, labeled by the name of the limit. */
   watchRejections(read: () => Readonly<Record<string, number>>): void {
     this.#readEach({
       name: 'requests_refused_total',
@@ -228,7 +225,7 @@ export class Metrics {
     this.#readEach({ name, help, labels: [], read: () => [{ labels: {}, value: read() }] });
   }
 
-  /** Adds several counters of one name, with different labels. */
+  /** Registers several counters with the same name and different labels. */
   #readCounters(name: string, sources: readonly AdapterMetric[]): void {
     const [first] = sources;
     this.#readEach({
@@ -239,7 +236,7 @@ export class Metrics {
     });
   }
 
-  /** Has no value while the store does not answer, or if it does not know. */
+  /** The gauge has no value while the store does not respond, or if the store does not know the value. */
   #storeGauge(name: string, help: string, metrics: () => NodeMetricsSnapshot, field: 'bytesUsed' | 'bytesFree'): void {
     const gauge: Gauge = new Gauge({
       name: `meridian_${name}`,
@@ -303,7 +300,7 @@ export class Metrics {
     this.#readEach({ name, help, labels: ['namespace'], read: readAll });
   }
 
-  /** Adds a counter if the name ends in `_total`, and a gauge otherwise. */
+  /** Registers a counter if the name ends in `_total`, and a gauge otherwise. */
   #readEach({ name, help, labels: labelNames, read }: LabeledMetric): void {
     const Kind = name.endsWith('_total') ? Counter : Gauge;
     const metric: Counter | Gauge = new Kind({

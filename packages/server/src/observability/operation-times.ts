@@ -1,9 +1,12 @@
 import type { Meter } from '../ports/meter.ts';
 
-/** From a read in memory to a request that waits for the other side of the world. */
+/** Latency histogram bounds, from an in-memory read to a request that waits for the other side of the world. */
 export const BUCKETS_MS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000];
 
-/** Errors of the cluster, which alerts count. Their counters start at 0: Prometheus sees no rise in a counter that begins with its first error. */
+/**
+ * Cluster errors, which alerts count. Their counters start at 0, because Prometheus sees no increase
+ * in a counter that first appears with its first error.
+ */
 export const COUNTED_FROM_START = [
   'INTERNAL',
   'OUTCOME_UNKNOWN',
@@ -17,7 +20,7 @@ const OPERATIONS = ['get', 'put', 'create', 'delete', 'increment', 'touch', 'mer
 const LEVELS = ['eventual', 'session', 'quorum', 'strong'];
 
 interface Times {
-  /** One count more than there are bounds: the last is for everything slower. */
+  /** One count per bucket bound, plus a last count for everything slower. */
   readonly counts: number[];
   sumMs: number;
   readonly outcomes: Map<string, number>;
@@ -38,8 +41,8 @@ interface MetricFamily {
 }
 
 /**
- * Measures how long operations take and how they end. This runs for every request, so it uses plain counters: the
- * library's histogram looks up labels each time, which took a tenth of a read.
+ * Measures the latency and outcome of operations. This runs for every request, so it uses plain counters: the
+ * library's histogram looks up labels each time, which cost a tenth of a read's time.
  */
 export class OperationTimes implements Meter {
   readonly #byKind = new Map<string, Map<string, Times>>();
@@ -72,7 +75,7 @@ export class OperationTimes implements Meter {
     return times;
   }
 
-  /** How many operations ended in which way. */
+  /** Operation counts, by outcome. */
   outcomes(): ReadonlyMap<string, number> {
     const counts = new Map<string, number>();
     for (const byLevel of this.#byKind.values())
@@ -89,7 +92,7 @@ export class OperationTimes implements Meter {
     );
   }
 
-  /** How long all operations took together. */
+  /** The total latency of all operations. */
   sumMs(): number {
     return this.#each((_labels, { sumMs }) => [sumMs]).reduce((sum, ms) => sum + ms, 0);
   }
@@ -100,7 +103,7 @@ export class OperationTimes implements Meter {
     );
   }
 
-  /** The figures as the metrics library wants them. */
+  /** The metrics in the format that the metrics library expects. */
   families(): readonly MetricFamily[] {
     return [
       {

@@ -5,32 +5,35 @@ import type { FrontEnd } from './front-end.ts';
 import { LARGE_BYTES } from './limits.ts';
 import { rejection } from './protocol/replies.ts';
 
-/** Ends an attempt that has to wait for memory. Clients never see it. */
+/** Aborts an attempt that has to wait for memory. Clients never see this error. */
 const NO_MEMORY = new MeridianError('RATE_LIMITED', 'The read waits for memory, and is then repeated.');
 
-/** Says how many bytes of values an attempt is about to hold in all. It throws if they are not free, and that must end the attempt. */
+/**
+ * Declares the total bytes of values that an attempt is about to hold. It throws if that much memory
+ * is not available, and the exception must abort the attempt.
+ */
 export type Reserve = (bytes: number) => void;
 
-/** Reads or makes values. It must change nothing before its last call of `reserve`, because it may be repeated. */
+/** Work that reads or builds values. It must change nothing before its last call of `reserve`, because it may be retried. */
 export type BudgetedWork<Result> = (reserve: Reserve) => Result | Promise<Result>;
 
-/** The bytes that one attempt has, and those that it has asked for last. */
+/** The bytes that one attempt holds, and the bytes that it last requested. */
 interface Reservation {
   bytes: number;
   wantedBytes: number;
 }
 
 /**
- * The time and memory that the commands of one connection may take. A short command can read or make a value of the largest size, so
- * this counts values and not commands.
+ * The time and memory budget for one connection's commands. A short command can read or build a
+ * maximum-size value, so the budget counts values and not commands.
  */
 export class Budget {
   readonly queue: WorkQueue;
-  /** Of answers that are being put together. */
+  /** The bytes of replies that are being assembled. */
   gatheredBytes = 0;
-  /** Its connection is closed, so nobody waits for its answers. */
+  /** Whether the connection is closed, so that nobody waits for its replies. */
   isGone = false;
-  /** Set by the connection, which then counts `gatheredBytes` anew, and begins further commands if it may. */
+  /** Set by the connection, which then recounts `gatheredBytes`, and starts further commands if allowed. */
   onChange: (() => void) | undefined;
   readonly #frontEnd: Pick<FrontEnd, 'limits' | 'memory'>;
   readonly #own: ByteSemaphore;
@@ -49,18 +52,21 @@ export class Budget {
     this.queue = new WorkQueue({ msMax: workMsMax, error }, () => this.onChange?.());
   }
 
-  /** Whether commands wait for time or memory. Further ones should not begin then. */
+  /** Whether commands are waiting for time or memory. No further commands should start then. */
   get isSpent(): boolean {
     return this.#waiting > 0 || this.queue.isBusy;
   }
 
-  /** With a negative number, it gives bytes back. */
+  /** Adds to `gatheredBytes`. A negative number releases bytes. */
   gather(bytes: number): void {
     this.gatheredBytes += bytes;
     this.onChange?.();
   }
 
-  /** Says how many bytes of answers only wait for the client. No large values are read for a client that does not take them. */
+  /**
+   * Sets the bytes of replies that the client has yet to read. As backpressure, no large values are read
+   * for a client that does not consume them.
+   */
   setUnsent(bytes: number): void {
     if (bytes === this.#unsentBytes) return;
     const more = bytes - this.#unsentBytes;
@@ -69,9 +75,9 @@ export class Budget {
   }
 
   /**
-   * Runs an attempt, and holds what it reserves until it ends. If that is not free, the attempt is repeated once it is. So whoever waits
-   * holds neither a value nor the lock of a key, and no two can wait for each other.
-   * @throws RATE_LIMITED if it has waited for others so long that the client may have given up
+   * Runs an attempt, and holds the memory that it reserves until it ends. If the memory is not available, the attempt is retried
+   * once it is. A waiting attempt therefore holds neither a value nor a key lock, so no deadlock is possible.
+   * @throws RATE_LIMITED if the attempt has waited for other connections so long that the client may have given up
    */
   withMemory<Result>(
     attempt: BudgetedWork<Result>,
@@ -123,7 +129,7 @@ export class Budget {
     await this.#frontEnd.memory.take(held.wantedBytes);
     held.bytes = held.wantedBytes;
     this.#waiting -= 1;
-    // A client that is still there expects to wait for its own earlier commands.
+    // A client that is still connected expects to wait for its own earlier commands, so that time does not count.
     if (performance.now() - (this.isGone ? beganAtMs : queuedAtMs) > this.#frontEnd.limits.operationTimeoutMs)
       throw this.#released(held, tooManyValues());
     return this.queue.call(() => this.withMemory(attempt, held));

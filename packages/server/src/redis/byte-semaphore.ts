@@ -1,4 +1,4 @@
-/** Limits the bytes that are in use at once. Callers that exceed the limit wait in FIFO order. */
+/** Limits the bytes that are in use concurrently. Callers that exceed the limit wait in FIFO order. */
 export class ByteSemaphore {
   readonly #bytesMax: number;
   #bytes = 0;
@@ -12,12 +12,12 @@ export class ByteSemaphore {
     return this.#waiting.length > 0;
   }
 
-  /** Whether so many bytes can be taken without waiting. */
+  /** Whether this many bytes can be acquired without waiting. */
   has(bytes: number): boolean {
     return !this.isAwaited && this.#fits(bytes);
   }
 
-  /** Counts bytes that are in use already, whatever the limit says. With a negative number, it gives bytes back. */
+  /** Counts bytes that are already in use, regardless of the limit. A negative number releases bytes. */
   add(bytes: number): void {
     this.#bytes += bytes;
     for (let next = this.#waiting[0]; next && this.#fits(next.bytes); next = this.#waiting[0]) {
@@ -27,7 +27,7 @@ export class ByteSemaphore {
     }
   }
 
-  /** Resolves once the bytes are taken. */
+  /** Resolves once the bytes are acquired. */
   take(bytes: number): Promise<void> {
     return new Promise((enter) => {
       this.#waiting.push({ bytes, enter });
@@ -35,7 +35,7 @@ export class ByteSemaphore {
     });
   }
 
-  /** What is larger than the limit gets its turn alone. */
+  /** A request larger than the limit is admitted when nothing else is in use. */
   #fits(bytes: number): boolean {
     return this.#bytes === 0 || this.#bytes + bytes <= this.#bytesMax;
   }

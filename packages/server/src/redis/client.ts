@@ -9,36 +9,36 @@ import { Keyspace } from './keyspace.ts';
 import { type Protocol, type RedisError, Rejection, redisErrorOf, rejection } from './protocol/replies.ts';
 import { copyOf } from './protocol/values.ts';
 
-/** The expected size of an answer, until the connection has had one. */
+/** The expected reply size, until the connection has had its first reply. */
 const FIRST_REPLY_BYTES = 1024 * 1024;
 
 const USER_LENGTH_MAX = 256;
 
-/** The commands since `MULTI`. */
+/** The commands queued since `MULTI`. */
 export interface MultiTransaction {
   readonly commands: (readonly string[])[];
   bytes: number;
-  /** The keys that they name, but not many more than a strong namespace allows. */
+  /** The keys that the commands name, capped slightly above the limit of a strong namespace. */
   readonly keys: Set<string>;
   mayWrite: boolean;
-  /** One was refused, so none will run. */
+  /** Whether a command was rejected, so that none will run. */
   isAborted: boolean;
 }
 
-/** The keys since `WATCH`. */
+/** The keys watched with `WATCH`. */
 export interface Watched {
   readonly namespace: string;
-  /** The version that each key had then. */
+  /** Each key's version at the time of `WATCH`. */
   readonly versions: Map<string, string>;
-  /** How many `WATCH` commands have not succeeded. After one, `EXEC` must not run as if its keys were not watched. */
+  /** The number of `WATCH` commands that have not succeeded. If there are any, `EXEC` must not run as if their keys were not watched. */
   unconfirmed: number;
 }
 
-/** What the commands of one connection have set: who the client is, its namespace, its transaction. */
+/** The state of one Redis connection, as set by its commands: the client's identity, namespace and transaction. */
 export class Client {
   readonly frontEnd: FrontEnd;
   readonly id: number;
-  /** Of all its requests. */
+  /** The options for all of this client's requests. */
   readonly options: RequestOptions;
   readonly budget: Budget;
   /** Changes only while no other command runs. */
@@ -46,13 +46,13 @@ export class Client {
   name = '';
   transaction: MultiTransaction | undefined;
   watched: Watched | undefined;
-  /** The expected size of each answer that is not ready yet. */
+  /** The expected size of each pending reply. */
   expectedBytes = FIRST_REPLY_BYTES;
-  /** It has sent `QUIT`. */
+  /** Whether the client has sent `QUIT`. */
   isLeaving = false;
-  /** Set by its connection. */
+  /** Set by the client's connection. */
   outlet: Outlet | undefined;
-  /** Set by its first command that subscribes. */
+  /** Set by the client's first subscribe command. */
   subscriptions: { readonly count: number; close(): void } | undefined;
   readonly #certificate: ClientCertificate | undefined;
   #user = DEFAULT_NAMESPACE;
@@ -81,7 +81,7 @@ export class Client {
     this.#certificate = certificate;
   }
 
-  /** The user is the name of a namespace. */
+  /** The Redis user name, which is the name of a namespace. */
   get user(): string {
     return this.#user;
   }
@@ -90,16 +90,16 @@ export class Client {
     return this.#database;
   }
 
-  /** Takes effect even if the token is wrong, so that the commands behind it do not reach another namespace. */
+  /** Takes effect even if the token is wrong, so that the commands pipelined after the login do not reach another namespace. */
   logIn(user: string, token: string): void {
-    // They are kept as long as the connection. Neither a name nor a token is valid at the length where it is cut.
+    // Both strings are kept for the connection's lifetime, so they are truncated. No name or token is valid at the truncation length.
     this.#user = copyOf(user.slice(0, USER_LENGTH_MAX));
     this.#authorization =
       token === '' ? undefined : `Bearer ${copyOf(token.slice(0, this.frontEnd.limits.lineBytesMax))}`;
     this.#keyspace = undefined;
   }
 
-  /** As it was when it connected, but for the protocol: earlier commands may still have to be answered. */
+  /** Restores the connection's initial state, except for the protocol: earlier commands may still need their replies. */
   reset(): void {
     this.subscriptions?.close();
     this.logIn(DEFAULT_NAMESPACE, '');
@@ -112,7 +112,7 @@ export class Client {
     this.#keyspace = undefined;
   }
 
-  /** Finds out what the client may do now. Connections outlive tokens, so this comes before each batch of commands. Never rejects. */
+  /** Resolves the client's current permissions. Connections outlive tokens, so this runs before each batch of commands. Never rejects. */
   identify(): Promise<void> | undefined {
     const identity = this.frontEnd.access.identify(this.#authorization, this.#certificate);
     if (identity instanceof Promise) return identity.then((later) => this.#setIdentity(later));
@@ -120,7 +120,10 @@ export class Client {
     return undefined;
   }
 
-  /** The same for its subscriptions, which get messages between commands. @throws UNAUTHENTICATED */
+  /**
+   * Like `identify`, for the client's subscriptions, which receive messages between commands.
+   * @throws UNAUTHENTICATED
+   */
   reidentify(): Service | Promise<Service> {
     const identity = this.frontEnd.access.identify(this.#authorization, this.#certificate);
     return identity instanceof Promise ? identity.then((later) => this.#serviceOf(later)) : this.#serviceOf(identity);
@@ -153,14 +156,14 @@ export class Client {
     return namespaceOf(this.#user, this.#database);
   }
 
-  /** @throws UNAUTHENTICATED, or REPLICA_UNAVAILABLE if its token cannot be checked */
+  /** @throws UNAUTHENTICATED, or REPLICA_UNAVAILABLE if the client's token cannot be verified */
   keyspace(): Keyspace {
     const service = this.#serviceOf(this.#identity);
     this.#keyspace ??= new Keyspace(this.frontEnd, this.budget, service, this.namespace, this.options);
     return this.#keyspace;
   }
 
-  /** The reply for anything that was thrown. What clients must not see is logged. */
+  /** Converts any thrown value to an error reply. Errors that clients must not see are logged. */
   readonly failed = (thrown: unknown): RedisError => {
     const error = redisErrorOf(thrown);
     if (error instanceof Rejection) this.#logOnce(error);
@@ -173,7 +176,10 @@ export class Client {
     return rejection('INTERNAL', `The node failed unexpectedly. Look for ${requestId} in its log.`);
   };
 
-  /** Some frameworks swallow every error of their cache. The text is left out, because it may quote a key. */
+  /**
+   * Logs the first rejection of each kind, because some frameworks swallow every cache error. The
+   * message is omitted, because it may quote a key.
+   */
   #logOnce({ kind }: Rejection): void {
     const { loggedRejections, log } = this.frontEnd;
     if (loggedRejections.has(kind)) return;

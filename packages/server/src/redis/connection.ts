@@ -11,15 +11,15 @@ import type { OutputPart } from './protocol/output.ts';
 import { bytesOfCommand, CommandParser, HttpInput, ProtocolError } from './protocol/parser.ts';
 import { RedisError, Rejection } from './protocol/replies.ts';
 
-/** Then other connections have their turn, or earlier if these take long. */
+/** The most commands started before yielding to other connections. The connection yields earlier if the commands are slow. */
 const COMMANDS_PER_SLICE = 128;
-/** To read the clock for each command would add 3 % to a small read. */
+/** Reading the clock for every command would add 3% to a small read. */
 const CLOCK_EVERY = 4;
-/** Input that is read while earlier commands run. */
+/** How much input is read ahead while earlier commands run. */
 const READ_AHEAD_BYTES = 256 * 1024;
-/** Answers are written in such parts, so that it shows whether a slow reader still gets some. */
+/** Replies are written in chunks of this size, so that the progress of a slow reader is visible. */
 const WRITTEN_BYTES = 256 * 1024;
-/** How long a closed connection still takes input. Otherwise the client's system might drop the last answers. */
+/** How long a closed connection still accepts input. Otherwise the client's operating system might drop the last replies. */
 const LINGER_MS = 1_000;
 const HTTP_RESPONSE =
   'HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port of Meridian speaks the Redis protocol. Its HTTP API has another one.\n';
@@ -29,17 +29,17 @@ const LEFT_DURING_PAUSE = new Rejection(
   'TRYAGAIN The node was stalled, and the client closed its side of the connection meanwhile. This command and the following ones were not run.',
 );
 
-/** What the server does for its connections. */
+/** The services that the server provides to its connections. */
 export interface ConnectionHost {
-  /** Calls `work` of the connection, now or when the node has time. */
+  /** Calls the connection's `work`, immediately or when the node has time. */
   schedule(connection: Connection): void;
-  /** Calls `flush` of the connection at the end of this turn of the event loop. */
+  /** Calls the connection's `flush` at the end of this turn of the event loop. */
   flushSoon(connection: Connection): void;
-  /** The connection holds so many bytes more, or fewer. */
+  /** Reports a change, positive or negative, in the bytes that the connection holds. */
   hold(bytes: number): void;
 }
 
-/** Reads the commands of one client, and writes their answers. It takes no more than the node and the client can deal with. */
+/** Reads one client's commands, and writes their replies. It applies backpressure when the node or the client cannot keep up. */
 export class Connection implements LimitedConnection, Outlet {
   readonly address: string;
   heldBytes = 0;
@@ -48,19 +48,19 @@ export class Connection implements LimitedConnection, Outlet {
   readonly #host: ConnectionHost;
   readonly #parser: CommandParser;
   readonly #pipeline: Pipeline;
-  /** The part of the answers that is being written, and how much of it the socket has taken. */
+  /** The output part that is being written, and how much of it the socket has accepted. */
   #part: OutputPart = '';
   #partAt = 0;
-  /** Whether it waits for its turn, or for the check of a token. */
+  /** Whether the connection is waiting to be scheduled, or for a token check. */
   #isScheduled = false;
-  /** Of the command whose arguments are being checked, if there is one. */
+  /** The size of the command whose arguments are being checked, if any. */
   #plannedBytes = 0;
   #isFlushDue = false;
-  /** Whether the parser has no whole command. */
+  /** Whether the parser has no complete command. */
   #needsInput = true;
-  /** It begins no further command, and closes once all are answered. */
+  /** Once set, the connection starts no further command, and closes after sending all replies. */
   #isEnding = false;
-  /** For how long no command has come, and for how long no byte has moved. `watch` counts them. */
+  /** The time since the last command, and the time since a byte was last transferred. `watch` advances both. */
   #quietMs = 0;
   #stalledMs = 0;
 
@@ -87,7 +87,7 @@ export class Connection implements LimitedConnection, Outlet {
     socket.once('close', () => this.destroy());
   }
 
-  /** The namespace that its memory counts for. Clients that have not logged in count together. */
+  /** The namespace to which the connection's memory is charged. Unauthenticated clients are counted together. */
   get namespace(): string | undefined {
     return this.#client.isLoggedIn ? this.#client.namespace : undefined;
   }
@@ -104,7 +104,7 @@ export class Connection implements LimitedConnection, Outlet {
     return this.#pipeline.isIdle && this.#plannedBytes === 0;
   }
 
-  /** For a failure that no reply can report. Only this connection ends. */
+  /** Handles a failure that no reply can report. Only this connection is closed. */
   readonly #abort = (thrown: unknown): void => {
     this.#client.failed(thrown);
     this.destroy();
@@ -124,7 +124,7 @@ export class Connection implements LimitedConnection, Outlet {
     this.#account();
   }
 
-  /** Answers the commands that have begun, and closes. Clients know that the others may not have run. */
+  /** Replies to the commands that have started, and closes. Clients know that the other commands may not have run. */
   end(): void {
     this.#isEnding = true;
     this.#flushSoon();
@@ -157,7 +157,7 @@ export class Connection implements LimitedConnection, Outlet {
     this.destroy();
   }
 
-  /** Called regularly, with the time since the call before. */
+  /** Called periodically, with the time since the previous call. */
   watch(sinceMs: number): void {
     this.#quietMs += sinceMs;
     const isHalfSent = this.#needsInput && this.#parser.hasInput && !this.#isEnding;
@@ -167,7 +167,7 @@ export class Connection implements LimitedConnection, Outlet {
     else this.#fail(new ProtocolError('the rest of the command has not arrived in time'));
   }
 
-  /** Whether the client reads its answers more slowly than they are made. */
+  /** Whether the client reads its replies more slowly than they are produced. */
   get #isBlocked(): boolean {
     return this.#socket.writableNeedDrain;
   }
@@ -194,7 +194,10 @@ export class Connection implements LimitedConnection, Outlet {
     else afterNextTurn(() => (this.#socket.readableEnded ? this.#dropAfterPause() : this.#host.schedule(this)));
   }
 
-  /** A client that has closed its side may still read. It is told, unless it could take the error for the reply to a command that has run. */
+  /**
+   * A client that has closed its side may still read. It is sent an error, unless it could mistake the
+   * error for the reply to a command that has run.
+   */
   #dropAfterPause(): void {
     const error = this.#client.failed(LEFT_DURING_PAUSE);
     this.#isScheduled = false;
@@ -202,7 +205,7 @@ export class Connection implements LimitedConnection, Outlet {
     else this.destroy();
   }
 
-  /** Begins the next commands. With `isOverloaded`, it refuses those on keys. */
+  /** Starts the next commands. With `isOverloaded`, commands on keys are rejected. */
   work(isOverloaded: boolean): void {
     try {
       const checking = this.#client.identify();
@@ -264,7 +267,7 @@ export class Connection implements LimitedConnection, Outlet {
     this.#host.flushSoon(this);
   }
 
-  /** Writes what is ready, and decides how to go on. Returns how many bytes it has written. */
+  /** Writes the ready replies, and decides how to continue. Returns the number of bytes written. */
   flush(): number {
     this.#isFlushDue = false;
     if (this.#socket.destroyed || this.#socket.writableEnded) return 0;
@@ -286,14 +289,14 @@ export class Connection implements LimitedConnection, Outlet {
       this.#close();
       return;
     }
-    // A client that sends a whole pipeline before it reads would wait for ever if nobody read it.
+    // A client that sends a whole pipeline before it reads would wait forever if the node stopped reading.
     const bytesMax = this.#isBlocked ? this.#client.frontEnd.limits.unreadBytesMax : READ_AHEAD_BYTES;
     if (!this.#needsInput && this.#parser.unreadBytes > bytesMax) socket.pause();
     else if (socket.isPaused()) socket.resume();
     this.#wake();
   }
 
-  /** A part stays in memory until all of it is written. */
+  /** An output part stays in memory until all of it is written. */
   get #unsentBytes(): number {
     return this.#part.length + this.#pipeline.ready.bytes;
   }
@@ -301,7 +304,7 @@ export class Connection implements LimitedConnection, Outlet {
   #write(): number {
     let bytes = 0;
     while (this.#unsentBytes > 0 && !this.#isBlocked) {
-      // A client that reads as fast as the node writes never blocks the socket.
+      // Yield explicitly, because a client that reads as fast as the node writes never blocks the socket.
       if (bytes >= TURN_WRITTEN_BYTES) {
         this.#flushSoon();
         break;

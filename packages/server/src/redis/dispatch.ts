@@ -9,10 +9,11 @@ import { ALONE, type CommandWork, replying } from './execution/work.ts';
 import { RedisError } from './protocol/replies.ts';
 
 /**
- * What to do for a command that has arrived: its work, or the refusal that an HTTP request would get too. It neither throws nor rejects.
- * It returns a promise if there are too many arguments to check at once, or if the command has to wait for the `earlier` ones. No further
- * command may be dispatched meanwhile.
- * `isOverloaded`: the node has no time for commands on keys.
+ * Plans an incoming command. Returns its work, or work that replies with the error that an HTTP
+ * request would also get. It never throws or rejects.
+ * It returns a promise if there are too many arguments to check synchronously, or if the command must
+ * wait for the `earlier` commands. No further command may be dispatched meanwhile.
+ * `isOverloaded`: the node has no capacity for commands on keys.
  */
 export function dispatch(
   client: Client,
@@ -27,7 +28,7 @@ export function dispatch(
     if (client.isOnlySubscriber) checkWhileSubscribed(name, known, command);
     const queueing = client.transaction && queued(client, client.transaction, named, command);
     if (queueing) return queueing;
-    // Commands that have not ended may still ask the client for its namespace and its rights.
+    // Unfinished commands may still read the client's namespace and permissions.
     if (known.changesKeyspace && earlier?.isIdle === false)
       return earlier.untilIdle().then(() => dispatch(client, command, isOverloaded, earlier));
     const planning = known.work(command.slice(1), client);
@@ -37,7 +38,7 @@ export function dispatch(
         (later) => admitted(client, later, isOverloaded),
         (thrown: unknown) => rejected(client, command, thrown),
       );
-    // If it were refused, the commands behind it would run by themselves.
+    // `MULTI` is always admitted. If it were rejected, the following commands would run outside a transaction.
     return name === 'multi' ? work : admitted(client, work, isOverloaded);
   } catch (thrown) {
     return rejected(client, command, thrown);

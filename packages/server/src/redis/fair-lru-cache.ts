@@ -1,12 +1,12 @@
 interface Holdings {
-  /** The one that was used longest ago comes first. */
+  /** Least recently used first. */
   readonly names: Set<string>;
   bytes: number;
 }
 
 /**
- * What the node keeps for its clients between their commands, up to a number of entries and of bytes in their values. When it is full,
- * whoever has most loses the least recently used. So no client can push out the few entries of another.
+ * An LRU cache for state that the node keeps between a client's commands, bounded by entry count and by value bytes. When it is
+ * full, the owner that holds the most loses its least recently used entry. So no client can evict the few entries of another.
  */
 export class FairLruCache {
   readonly #countMax: number;
@@ -27,7 +27,7 @@ export class FairLruCache {
     return entry?.value;
   }
 
-  /** The new entry always stays. */
+  /** The new entry is never the one evicted. */
   set(owner: string, name: string, value: string): void {
     this.delete(name);
     const own = this.#byOwner.get(owner) ?? { names: new Set<string>(), bytes: 0 };

@@ -11,10 +11,10 @@ import type { FairLruCache } from './fair-lru-cache.ts';
 import type { RespLimits } from './limits.ts';
 import type { Statistics } from './statistics.ts';
 
-/** What all connections of a node's Redis port share. */
+/** The state shared by all connections on a node's Redis port. */
 export interface FrontEnd {
   readonly access: ServiceAccess;
-  /** `undefined` if clients may send as many commands as they like. */
+  /** `undefined` if there are no rate limits. */
   readonly requestLimits: RequestLimits | undefined;
   /** The cluster's clock, by which values expire. */
   readonly clock: WallClock;
@@ -24,20 +24,20 @@ export interface FrontEnd {
   readonly version: string;
   readonly limits: RespLimits;
   readonly pauses: Pauses;
-  /** For the large values of running commands. */
+  /** Limits the memory for the large values of running commands. */
   readonly memory: ByteSemaphore;
-  /** The key at which each `SCAN` goes on, by its namespace and cursor. */
+  /** The key at which each `SCAN` resumes, by namespace and cursor. */
   readonly cursors: FairLruCache;
   /** The scripts that clients have loaded, by their namespace and their hash. */
   readonly scripts: FairLruCache;
   readonly lua: ScriptEngine;
-  /** Gives turns to the steps that are looking for keys which they have not named. */
+  /** Serializes, per key, the atomic steps that are discovering keys which they did not name. */
   readonly searches: KeyOrder;
-  /** How often each command was refused because it is not supported. */
+  /** The number of rejections per unsupported command. */
   readonly refused: Map<string, number>;
   readonly statistics: Statistics;
-  /** The kinds of refusals that are in the log. */
+  /** The kinds of rejection that have already been logged. */
   readonly loggedRejections: Set<string>;
-  /** How many commands were refused because the node had too many. */
+  /** The number of commands rejected because the node was overloaded. */
   rejectedForLoad: number;
 }

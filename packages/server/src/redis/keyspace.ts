@@ -22,16 +22,16 @@ import { WorkingCopy } from './execution/working-copy.ts';
 import type { FrontEnd } from './front-end.ts';
 import { hasCode, RedisError } from './protocol/replies.ts';
 
-/** Works on a key in memory. Work that can be long is done in steps. */
+/** Operates on a key's in-memory working copy. Potentially long work is a coroutine, so that it can yield. */
 export type OnCopy<Result> = (copy: WorkingCopy, head: ResultHead) => Result | Coroutine<Result>;
 
-/** The fields of a hash take about so many times the memory of its stored form. */
+/** The fields of a hash take about this many times the memory of its stored form. */
 const FIELDS_GROWTH = 8;
-/** A string that a command makes is in memory as text, as bytes, in the thread that compresses it, and in its record. */
+/** A string that a command builds is in memory four times: as text, as bytes, in the compression thread, and in its record. */
 const MADE_COPIES = 4;
 const GONE = new RedisError('ERR The connection has ended.');
 
-/** The keys of one namespace, as one client may use them. Commands reach the node only through here. */
+/** One client's access to the keys of one namespace. Commands reach the node only through this class. */
 export class Keyspace {
   readonly frontEnd: FrontEnd;
   readonly budget: Budget;
@@ -57,7 +57,7 @@ export class Keyspace {
     return this.service.namespaces.find(this.name, this.options);
   }
 
-  /** It may be out of date, so it must decide only which of two correct ways is faster. */
+  /** May be stale, so use it only to choose the faster of two correct strategies. */
   get seemsStrong(): boolean {
     this.#seemsStrong ??= this.service.namespaces
       .all()
@@ -65,22 +65,28 @@ export class Keyspace {
     return this.#seemsStrong;
   }
 
-  /** @throws RedisError if nobody waits for the answer any more */
+  /** @throws RedisError if the client has disconnected */
   ensureConnected(): void {
     if (this.budget.isGone) throw GONE;
   }
 
-  /** Who the entries belong to that the node remembers for this client. */
+  /** The owner of the cache entries that the node keeps for this client. */
   get owner(): string {
     return `${this.name} ${this.service.client?.name ?? ''}`;
   }
 
-  /** For a command that makes several calls, before the first one. @throws FORBIDDEN */
+  /**
+   * Checks a permission before the first call of a command that makes several calls.
+   * @throws FORBIDDEN
+   */
   checkAhead(verb: Verb, key: string): void {
     this.service.checkAhead({ verb, namespace: this.name, key }, this.options);
   }
 
-  /** Runs a command that `obstacle` keeps from being atomic. @throws `obstacle` if the namespace does not allow that */
+  /**
+   * Runs a command that cannot be atomic because of `obstacle`.
+   * @throws `obstacle` if the namespace does not allow non-atomic commands
+   */
   runNonAtomic<Result>(
     command: NonAtomic['command'],
     obstacle: unknown,
@@ -90,7 +96,7 @@ export class Keyspace {
     return asking ? asking.then(run) : run();
   }
 
-  /** Reads the winning value of a key. `use` must not keep more of it than it returns. */
+  /** Reads the winning value of a key. `use` must not retain more of the value than it returns. */
   get<Result>(key: string, use: (readResult: KeyReadResult) => Result): Result | Promise<Result> {
     return this.budget.withMemory((reserve) => {
       this.ensureConnected();
@@ -103,7 +109,7 @@ export class Keyspace {
     return this.#reservedOnceRead(this.service.keyValues.get(this.name, key, this.#optionsOfRead(reserve)), reserve);
   }
 
-  /** The fields are named one by one, because a spread would take a tenth of the time of a read. */
+  /** The fields are listed one by one, because a spread would take a tenth of the time of a read. */
   #optionsOfRead(onDecompress: Reserve, isTentative = false): RequestOptions {
     const { requestId, address, level, isDefaultLevel, timeoutMs, isOrderedWithUpdates, lastWrites } = this.options;
     const scheduleDecode = this.#inWorkQueue;
@@ -138,16 +144,16 @@ export class Keyspace {
     return readResult;
   }
 
-  /** About how many bytes it takes to work on a value that was read. */
+  /** The approximate memory needed to work on a value that was read. */
   memoryOf({ values }: KeyReadResult): number {
     const winner = values[0];
     if (typeof winner?.fields !== 'object') return winner?.body.length ?? 0;
     const bytes = winner.fields.storedBytes;
-    // The number of entries is limited, so a long value consists mostly of long texts, which do not grow.
+    // The number of entries is limited, so a long value consists mostly of long strings, which do not grow when decoded.
     return Math.max(bytes, Math.min(FIELDS_GROWTH * bytes, this.frontEnd.limits.connectionBytesMax));
   }
 
-  /** A working copy that is only looked at needs no `namespace`, which has the default TTL. */
+  /** A read-only working copy needs no `namespace`, which only supplies the default TTL. */
   copyOf(found: KeyReadResult | undefined, namespace?: Namespace, nowMs = this.nowMs()): WorkingCopy {
     const seconds = namespace?.defaultTtlSeconds;
     return new WorkingCopy(found?.values[0], nowMs, seconds ? seconds * 1_000 : null, this.frontEnd.limits);
@@ -162,18 +168,18 @@ export class Keyspace {
     return unless(this.service.keyValues.create(this.name, key, value, undefined, this.options), 'KEY_EXISTS');
   }
 
-  /** Returns whether the key had a value. With a `context`, what others have written since stays. */
+  /** Returns whether the key had a value. With a `context`, later writes by other clients are kept. */
   async delete(key: string, context?: string): Promise<boolean> {
     return (await this.service.keyValues.delete(this.name, key, context, this.options)).existed;
   }
 
-  /** Writes different keys in one step, and returns for each whether it had a value. */
+  /** Writes distinct keys atomically, and returns for each whether it had a value. */
   async writeAll(operations: readonly StepOperation[]): Promise<readonly boolean[]> {
     const outcomes = await this.service.severalKeys.commit(this.name, operations, this.options);
     return outcomes.map((outcome) => resultOf(outcome).existed);
   }
 
-  /** Reads the keys of a run at one moment. `use` must not keep more of their values than it returns. */
+  /** Reads a consistent snapshot of a run's keys. `use` must not retain more of their values than it returns. */
   getAll<Result>(
     keys: readonly string[],
     use: (readResults: readonly KeyReadResult[]) => Result,
@@ -189,7 +195,7 @@ export class Keyspace {
     });
   }
 
-  /** Like `getAll`, for different keys of which some may be written. */
+  /** Like `getAll`, for distinct keys of which some may be written. */
   commit<Result>(
     operations: readonly StepOperation[],
     use: (outcomes: readonly Outcome<KeyReadResult>[]) => Result,
@@ -220,7 +226,7 @@ export class Keyspace {
     return unless(this.edit(key, edit), 'KEY_NOT_FOUND');
   }
 
-  /** Reads a key, for commands that only look at it. */
+  /** Reads a key, for read-only commands. */
   inspect<Result>(key: string, onCopy: OnCopy<Result>): Result | Promise<Result> {
     return this.budget.withMemory((reserve) => {
       this.ensureConnected();
@@ -246,11 +252,10 @@ export class Keyspace {
   }
 
   /**
-   * Lets `onCopy` change a key. The node reads the key, calls `decide` with its value, and writes what that returns
-   * (`node/kv/update.ts`). It calls `decide` again if another write came first.
-   *
-   * The rest only keeps one connection from holding up the others: `reserve` counts its memory, and `queue` runs the read (`schedule`) and
-   * the command in turn with other clients.
+   * Lets `onCopy` change a key. The node reads the key, calls `decide` with its value, and writes the
+   * result (`node/kv/update.ts`). It calls `decide` again if another write came first.
+   * The remaining code only keeps one connection from delaying the others: `reserve` counts its memory, and
+   * `queue` interleaves the read (`schedule`) and the command with other clients' work.
    */
   async update<Result>(key: string, onCopy: OnCopy<Result>): Promise<Result> {
     const { queue } = this.budget;
@@ -278,7 +283,7 @@ export function writtenBytesOf({ mutation, edits = [] }: Omit<Updated<unknown>, 
   );
 }
 
-/** Resolves with `false` if the write was refused with one of these codes. */
+/** Resolves with `false` if the write was rejected with one of these codes. */
 export function unless(writing: Promise<unknown>, ...codes: readonly MeridianError['code'][]): Promise<boolean> {
   return writing.then(
     () => true,

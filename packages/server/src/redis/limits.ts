@@ -10,60 +10,66 @@ export interface RespSettings {
   readonly connectionsMax: number;
   readonly connectionsPerAddressMax: number;
   readonly operationTimeoutMs: number;
-  /** If commands wait longer than this for the event loop, some are refused. With 0, none are. */
+  /** If commands wait longer than this for the event loop, some are rejected. 0 disables this. */
   readonly queueMsMax: number;
 }
 
 export const RESP_LIMITS = {
-  /** Each takes memory besides its bytes. Also the commands of a transaction. */
+  /** The arguments of a command, each of which has memory overhead. Also limits the commands of a transaction. */
   argumentsMax: 100_000,
-  /** Of a command, and of a transaction. A node that takes larger values allows one of them. */
+  /** The size of a command, and of a transaction. A node that accepts larger values allows one such value. */
   commandBytesMax: 32 * MIB,
-  /** Longer arguments than a node takes are skipped, so that their connection can go on. Redis takes none beyond this either. */
+  /**
+   * Up to this size, arguments that are too long for the node are skipped, so that their connection can
+   * continue. Redis accepts no longer arguments either.
+   */
   skippedBytesMax: 512 * MIB,
-  /** A command in one line, as people type it. Also any command before a login: a JWT must fit. */
+  /** The size of an inline command, as typed by hand. Also limits any command before login, so a JWT must fit. */
   lineBytesMax: 64 * 1024,
-  /** Of the answer to one command or transaction. */
+  /** The size of the reply to one command or transaction. */
   answerBytesMax: 64 * MIB,
-  /** Commands of one connection that have begun, and whose answer is not sent. */
+  /** The commands per connection that have started, and whose reply has not been sent. */
   pipelinedMax: 256,
-  /** Input of a client that does not read its answers. Some send a whole pipeline before they read. */
+  /** The buffered input of a client that is not reading its replies. Some clients send a whole pipeline before they read. */
   unreadBytesMax: 64 * MIB,
-  /** Messages that a subscriber has not read. Beyond it, the subscriber is disconnected, as Redis does by default. */
+  /** The size of the messages that a subscriber has not read. Beyond this, the subscriber is disconnected, as Redis does by default. */
   unreadMessageBytesMax: 32 * MIB,
-  /** Subscriptions of one connection to the events of the same keys. Each event is compared with all of them. */
+  /** The subscriptions per connection to the events of the same keys. Each event is matched against all of them. */
   keySubscriptionsMax: 64,
-  /** Input and answers in memory, over all connections. Beyond it, the one that holds most is closed. */
+  /** Input and replies in memory, across all connections. Beyond this, the connection that holds the most is closed. */
   heldBytesMax: 512 * MIB,
-  /** Large values that running commands have read or made, over all connections. Further commands on large values wait. */
+  /** Large values that running commands have read or built, across all connections. Further commands on large values wait. */
   workingBytesMax: 64 * MIB,
-  /** The part of that for one connection. Its answers that are not sent yet count too. */
+  /** One connection's share of `workingBytesMax`. Its unsent replies count too. */
   connectionBytesMax: 16 * MIB,
-  /** Time on the event loop for the work of one command on one key, and for a transaction, which locks its keys. */
+  /** Event loop time for one command's work on one key, and for a transaction, which locks its keys. */
   workMsMax: 5_000,
-  /** How long half a command may wait for its next byte, and an answer for its reader. */
+  /** How long a partial command may wait for its next byte, and a reply for its reader. */
   stallTimeoutMs: 60_000,
-  /** The entries of a hash or a set. Each change stores it whole, and sends it whole to the other regions. */
+  /** The entries of a hash or a set. Each change stores the whole collection, and sends all of it to the other regions. */
   fieldsMax: COLLECTION_ENTRIES_MAX,
-  /** What `SUNION` answers. A larger set holds up the node each time that it grows. */
+  /** The members in a `SUNION` reply. A larger set blocks the node each time that it grows. */
   unionMembersMax: 500_000,
-  /** What `KEYS` answers, and `SRANDMEMBER` with a negative count. */
+  /** The items in a reply to `KEYS`, or to `SRANDMEMBER` with a negative count. */
   listedKeysMax: 100_000,
   /** Cursors of `SCAN` that a node remembers. */
   cursorsMax: 10_000,
-  /** Loaded scripts that a node remembers. A client sends a forgotten one again. */
+  /** Loaded scripts that a node caches. A client resends an evicted script. */
   scriptsMax: 1_000,
-  /** The same for their texts together. */
+  /** The total source size of the cached scripts. */
   loadedScriptsBytesMax: 32 * MIB,
-  /** The text of one script. */
+  /** The source size of one script. */
   scriptBytesMax: MIB,
-  /** Then a script is ended, and writes nothing. Redis takes a script as stuck after the same time. */
+  /** After this time, a script is stopped and writes nothing. Redis considers a script stuck after the same time. */
   scriptMsMax: 5_000,
-  /** A script has 56 MiB of memory, and holds its answer there several times over. This is room for a value of the usual largest size. */
+  /**
+   * The size of a script's reply. A script has 56 MiB of memory, and holds several copies of its reply
+   * there. This leaves room for a value of the usual maximum size.
+   */
   scriptAnswerBytesMax: 9 * MIB,
 };
 
-/** Shorter values are simply copied, and do not count for `workingBytesMax`. */
+/** Shorter values are simply copied, and do not count toward `workingBytesMax`. */
 export const LARGE_BYTES = 64 * 1024;
 
 export type RespLimits = RespSettings & Readonly<typeof RESP_LIMITS>;

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 
-/** The rate of commands is measured over at least this time. */
+/** The command rate is measured over at least this interval. */
 const RATE_MS = 1_000;
 
-/** What a Redis port has counted since its start, for `INFO`. */
+/** The counters of a Redis port since startup, for `INFO`. */
 export class Statistics {
-  /** Differs after each start. Clients tell servers and restarts apart by it. */
+  /** Differs after each start. Clients use it to distinguish servers and detect restarts. */
   readonly runId = randomBytes(20).toString('hex');
-  /** The port on which it listens. */
+  /** The port on which the server listens. */
   port = 0;
   openConnections = 0;
   acceptedConnections = 0;

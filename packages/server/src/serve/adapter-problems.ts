@@ -2,20 +2,20 @@ import type { CertificateFiles } from '../adapters/tls/certificate-files.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { JwtVerifier } from '../ports/jwt-verifier.ts';
 
-/** Long enough to replace a certificate without haste. Authorities that renew by themselves do so earlier. */
+/** Long enough to replace a certificate without haste. Certificate authorities that renew automatically do so earlier. */
 export const EXPIRES_SOON_MS = 14 * 24 * 3_600_000;
 const REJECTIONS_SHOWN_MS = 60_000;
 
 interface Watched {
   readonly certificates: CertificateFiles | undefined;
   readonly jwtVerifier: JwtVerifier | undefined;
-  /** Requests refused since the start, because the node had too many. */
+  /** The requests rejected since startup because the node was overloaded. */
   readonly rejectedForLoad: () => number;
   readonly alerts?: { problems(): readonly string[] } | undefined;
   readonly clock: Clock;
 }
 
-/** What operators must know of these adapters. Called with each ping. */
+/** Lists the problems of these adapters for operators. The returned function is called with each ping. */
 export function adapterProblems({
   certificates,
   jwtVerifier,

@@ -49,20 +49,20 @@ import { tuneHeap } from './tune-heap.ts';
 
 /**
  * How long a stopped node waits for its store to close, once no request is in progress. The store waits for its
- * database or disk, which may never answer. Acknowledged writes are on disk before that.
+ * database or disk, which may never respond. Acknowledged writes are on disk before that.
  */
 const CLOSE_MS_MAX = 10_000;
 const BYTES_IN_MBIT = 125_000;
 
 export interface StartOptions extends ServeOptions {
   readonly version: string;
-  /** Called if the store has not closed within its time when the node stops. */
+  /** Called if the store does not close in time when the node stops. */
   readonly onStoreLeftOpen: () => void;
-  /** Called if the collector has not taken the last spans within its time. */
+  /** Called if the collector has not received the last spans in time. */
   readonly onSpansLeft?: () => void;
 }
 
-/** Starts a node, and starts it again whenever its store has to be salvaged. If that fails, the process ends. */
+/** Starts a node, and restarts it whenever its store has to be salvaged. If the restart fails, the process exits. */
 export async function startNode(options: StartOptions): Promise<RunningNode> {
   const { nodeName, clusterFile, settings, version } = options;
   const found = findNode(clusterFile, nodeName);
@@ -128,7 +128,7 @@ async function startOnce(options: NodeStart): Promise<StartedNode> {
     await meridian.start();
     await shrinkHeap();
     const { host, port } = splitAddress(address);
-    // Whoever finds the node ready over HTTP can use both.
+    // The Redis port opens first, so that a client that finds the node ready over HTTP can use both ports.
     await redis?.listen();
     await http.listen(host, port);
     tls?.files.watch();
@@ -143,7 +143,8 @@ async function startOnce(options: NodeStart): Promise<StartedNode> {
 }
 
 /**
- * Gives the node the adapters that its settings ask for, and its front ends. `node/wiring/connect-parts.ts` builds what is inside the node.
+ * Builds the node with the adapters that its settings require, and its front ends.
+ * `node/wiring/connect-components.ts` builds the node's internals.
  */
 export async function assembleNode(options: NodeStart) {
   const { clusterFile, secrets, nodeName, settings, version, place, inFile, log, onStoreCorrupt } = options;
@@ -410,7 +411,7 @@ function openTcp(
   });
 }
 
-/** Delays messages between regions as long as they take between the real places. */
+/** Delays messages between regions by the latency between the real locations. */
 function simulateWan(
   tcp: TcpTransport,
   region: RegionName,

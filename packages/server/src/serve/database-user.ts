@@ -5,7 +5,10 @@ import { CLUSTER_ENTRY } from '../node/cluster/membership.ts';
 
 const FINGERPRINT_BYTES = 8;
 
-/** A renamed cluster keeps its secret and its peer addresses, while another cluster has its own. */
+/**
+ * Builds the node's identity in a shared database, with fingerprints of the secret and the peer
+ * addresses. A renamed cluster keeps these, while a different cluster has its own.
+ */
 export function databaseUser(
   file: ClusterFile,
   node: ClusterNode,

@@ -10,9 +10,9 @@ import { parseYaml } from '../config/yaml-text.ts';
 const RESPONSE_MS_MAX = 4_000;
 
 /**
- * Asks the node that these settings describe for `/health/PROBE`. A container runs this every few seconds, in a new
- * process (deploy/health-check.mjs), so it loads as little code as it can.
- * @throws unless the node answers with status 200
+ * Requests `/health/PROBE` from the node that these settings describe. A container runs this every few
+ * seconds, in a new process (deploy/health-check.mjs), so it loads as little code as it can.
+ * @throws unless the node responds with status 200
  */
 export async function checkHealth(probe: string, sources: Omit<SettingSources, 'flags'>): Promise<void> {
   const { cluster, node, ...settings } = readSettings(['cluster', 'node', ...NODE_SETTINGS], { ...sources, flags: {} });
@@ -24,7 +24,7 @@ export async function checkHealth(probe: string, sources: Omit<SettingSources, '
   if (status !== 200) throw new Error(`${url} responded with status ${status}.`);
 }
 
-/** The node has checked the file. To check it again with `readClusterFile` would cost more than all the rest. */
+/** The node has already validated the file. Validating it again with `readClusterFile` would cost more than everything else. */
 function addressInFile(path: string, name: string | undefined): string {
   const text = readNamedFile(path, 'there is no such cluster file').toString();
   const document = parseYaml(path, text) as Partial<ClusterDocument> | null;

@@ -11,8 +11,8 @@ type Listening = Pick<NodeSettings, (typeof LISTENING)[number]>;
 type Lookup = (host: string) => Promise<readonly { readonly address: string; readonly family: number }[]>;
 
 /**
- * A node that is to listen on all interfaces does so with IPv6 too, if the name in its `address` has only such addresses. Whoever wrote its
- * settings on another machine could not know that.
+ * Makes a node that is configured to listen on all interfaces also listen on IPv6, if the host name in its `address`
+ * resolves only to IPv6 addresses. Whoever wrote its settings on another machine could not know that.
  */
 export async function inOwnFamily<Settings extends Listening>(
   settings: Settings,

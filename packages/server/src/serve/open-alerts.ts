@@ -6,7 +6,7 @@ import { ClusterAlerts } from '../observability/alerts/cluster-alerts.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 
-/** `undefined` if the cluster file names no receiver of alerts. */
+/** Builds the node's alerting. `undefined` if the cluster file names no alert receiver. */
 export function openAlerts(
   { cluster, alerts: { webhook, heartbeat } }: ClusterFile,
   self: { readonly node: NodeName; readonly region: RegionName },

@@ -21,16 +21,19 @@ import {
 interface Marker {
   readonly format: number;
   readonly cluster: string;
-  /** That of the node that wrote the marker. A cluster knows its stores, so this tells clusters of the same name apart. Old markers lack it. */
+  /**
+   * The store of the node that wrote the marker. A cluster knows its stores, so this distinguishes
+   * clusters with the same name. Old markers lack it.
+   */
   readonly store?: StoreId;
-  /** Whether the first copy was encrypted. Then all must be. */
+  /** Whether the first copy was encrypted. If so, all copies must be. */
   readonly isEncrypted?: boolean;
 }
 
-/** Opens the targets of a cluster's backups, for its nodes. */
+/** Opens a cluster's backup targets, for its nodes. */
 export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces }: ClusterFile): OpenBackupTarget {
   const stores = regions.flatMap(({ nodes }) => nodes.map(({ store }) => store)).filter((store) => !databaseOf(store));
-  /** The number that this cluster has in each place that it has used. */
+  /** This cluster's number in each backup location that it has used. */
   const numbers = new Map<string, number>();
   return async ({ target, ...wanted }, writer) => {
     const found = backupTargets.find(({ name }) => name === target);
@@ -41,19 +44,22 @@ export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces 
     const { CodedBackup } = await import('../adapters/backup/coded-backup.ts');
     await ensureAllowed(url, { stores, places: found ? undefined : backupPlaces });
     const place = await openBackupTarget(url, options);
-    // The marker is the same in all formats. With a higher number, nodes of the previous release could not add to the backup.
+    // The marker is the same in all formats. With a higher format number, nodes of the previous release could not add to the backup.
     const marker = { format: FIRST_BACKUP_FORMAT, cluster, store: writer.store, isEncrypted: publicKey !== undefined };
     const number = await numberIn(place, target, marker, writer, numbers.get(url));
     const own = targetOfCluster(place, number);
     const { store } = await claim(own, target, marker, writer);
-    // Another cluster may have marked it at the same time.
+    // Another cluster may have marked the location concurrently.
     if (!(await isOwn(own, store, writer))) throw usedByAnother(target, cluster);
     numbers.set(url, number);
     return new CodedBackup(own, { publicKey });
   };
 }
 
-/** The number of the writer's cluster in this place. If a former cluster of its name has used the place, it may get the next one. */
+/**
+ * The number of the writer's cluster in this location. If a former cluster of the same name has used
+ * the location, the writer's cluster may get the next number.
+ */
 async function numberIn(
   place: BackupTarget,
   target: string,
@@ -80,14 +86,20 @@ async function numberIn(
   return Math.max(...numbers) + 1;
 }
 
-/** A marker never changes, so each later name of its cluster has an object. All credentials for a backup cover `stores/`. */
+/**
+ * A marker never changes, so each later name of its cluster is recorded in a separate object. All
+ * credentials for a backup cover `stores/`.
+ */
 const renameObjectName = (cluster: string): string => `stores/_renamed/${cluster}`;
 
 async function hasName(place: BackupTarget, marker: Marker, cluster: string): Promise<boolean> {
   return marker.cluster === cluster || place.has(renameObjectName(cluster));
 }
 
-/** Continues the backup of a renamed cluster. A clone that was given another name looks the same, so an operator has to ask for it. */
+/**
+ * Continues the backup of a renamed cluster. A clone that was given another name looks the same, so an
+ * operator must request this explicitly.
+ */
 async function addName(
   place: BackupTarget,
   target: string,
@@ -115,7 +127,10 @@ function unknownName(target: string, known: readonly { readonly name: string }[]
   return new BackupTargetError('INVALID', `The cluster file has no backup "${target}".${names} ${advice}`);
 }
 
-/** Opens a backup to read it. `identities`: the secret keys, if it is encrypted. @throws BackupTargetError */
+/**
+ * Opens a backup for reading. `identities` are the secret keys, if it is encrypted.
+ * @throws BackupTargetError
+ */
 export async function openBackup(
   { url, ...options }: BackupAddress,
   identities: readonly string[] = [],
@@ -134,7 +149,7 @@ async function hasSegments(place: BackupTarget): Promise<boolean> {
   return false;
 }
 
-/** Marks the target for this cluster. Two clusters must not write to the same one: a restore would mix their data. */
+/** Marks the target for this cluster. Two clusters must not write to the same target: a restore would mix their data. */
 async function claim(place: BackupTarget, target: string, wanted: Marker, writer: BackupWriter): Promise<Marker> {
   const found = await markerOf(place, target);
   if (!found && !writer.mayBegin)
@@ -168,7 +183,9 @@ function usedByAnother(target: string, cluster: string): BackupTargetError {
   );
 }
 
-/** Whether the place is that of the writer's cluster. One store that it knows is enough. `marked` is the store in the marker. */
+/**
+ * Whether the location belongs to the writer's cluster. One store that the cluster knows is enough. `marked` is the store in the marker.
+ */
 async function isOwn(
   place: BackupTarget,
   marked: StoreId | undefined,
@@ -185,13 +202,16 @@ async function isOwn(
   return takesUnused && !isUsed;
 }
 
-/** Marks an empty place, or one of this cluster that has lost its marker. Returns the marker that is there then, perhaps another node's. */
+/**
+ * Marks an empty location, or a location of this cluster that has lost its marker. Returns the marker
+ * that is there afterwards, which may be another node's.
+ */
 async function mark(place: BackupTarget, target: string, marker: Marker): Promise<Marker> {
   for await (const { name } of place.list('')) {
     if (clusterNumberOf(name) !== undefined || isWriterEntry(name)) continue;
     // Another node has marked the target since, or the marker was lost.
     if (name === BACKUP_MARKER || (name.startsWith('stores/') && (await hasSegments(place)))) break;
-    // The client may name any folder of this machine, so it must not learn what is in there.
+    // The client may name any directory on this machine, so the error must not reveal its contents.
     throw new BackupTargetError('INVALID', `${target} has other files. Use an empty location.`);
   }
   await place.write(BACKUP_MARKER, Buffer.from(`${JSON.stringify(marker)}\n`));

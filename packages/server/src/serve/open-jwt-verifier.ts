@@ -5,7 +5,7 @@ import type { Log } from '../ports/log.ts';
 
 const LOOPBACK = /^http:\/\/(?:localhost|127\.[\d.]+|\[::1\])[:/]/;
 
-/** Begins to load the keys of the issuers. Returns `undefined` if there are none. */
+/** Builds the JWT verifier, and starts loading the issuers' keys. Returns `undefined` if there are no issuers. */
 export async function openJwtVerifier(
   issuers: readonly IssuerRule[] = [],
   system: { readonly clock: Clock; readonly log: Log },

@@ -1,3 +1,5 @@
+// Implements the `Machine` port: host stats and precautions for `meridian doctor` and `/health/`, and the test alert.
+
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { receiverAt } from '../adapters/alerts/call-receiver.ts';
 import { openFileStats, syncMsIn } from '../adapters/system/machine-stats.ts';
@@ -14,7 +16,7 @@ import { EXPIRES_SOON_MS } from './adapter-problems.ts';
 import type { OpenedTls } from './open-tls.ts';
 
 const TOKENS_SHOWN = 20;
-/** Whoever may monitor can ask for the time of a sync, so it is measured at most this often. */
+/** Anyone with the `monitor` permission can request the disk sync time, so it is measured at most once per this interval. */
 const SYNC_EVERY_MS = 5_000;
 
 interface Dependencies {
@@ -85,7 +87,7 @@ export function openMachine({ clusterFile, secrets, place, settings, tls, tokenE
   };
 }
 
-/** A new layout needs no restart, so the file counts as it is now. */
+/** A new layout needs no restart, so the file's current contents count. */
 function layoutNow({ path }: ClusterFile): string {
   return orUndefined(() => readClusterFile(path).digests.layout) ?? '';
 }

@@ -9,7 +9,7 @@ import type { OpenedTls } from './open-tls.ts';
 export interface RedisPort {
   listen(): Promise<unknown>;
   stop(graceMs: number): Promise<void>;
-  /** How many commands were refused because the node had too many. */
+  /** The number of commands rejected because the node was overloaded. */
   rejectedForLoad(): number;
   readonly metrics: readonly LabeledMetric[];
 }
@@ -21,7 +21,7 @@ interface Dependencies {
   readonly version: string;
 }
 
-/** The front end for clients of Redis. `undefined` if the settings name no address for it. */
+/** Builds the front end for Redis clients. `undefined` if the settings name no address for it. */
 export async function openRedisPort(
   address: string | undefined,
   limits: RespSettings,

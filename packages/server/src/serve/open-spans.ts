@@ -2,7 +2,7 @@ import type { OtlpOptions } from '../adapters/otlp/otlp-spans.ts';
 import type { SpanSink } from '../ports/spans.ts';
 import { endsWithin } from './ends-within.ts';
 
-/** How long a node that has stopped waits for the collector to take the last spans. */
+/** How long a stopped node waits for the collector to receive the last spans. */
 const LAST_SPANS_MS_MAX = 1_000;
 
 export interface OpenedSpans {
@@ -12,8 +12,8 @@ export interface OpenedSpans {
 }
 
 /**
- * Loads OpenTelemetry if its standard variables name a collector. Wrong ones are only logged: platforms set them for all their programs,
- * and that must not keep a node from starting.
+ * Loads OpenTelemetry if its standard environment variables name a collector. Invalid values are only logged:
+ * platforms set these variables for all their programs, and that must not keep a node from starting.
  */
 export async function openSpans(
   environment: NodeJS.ProcessEnv,
@@ -41,7 +41,7 @@ export async function openSpans(
   }
   const { OtlpSpans } = await import('../adapters/otlp/otlp-spans.ts');
   const sink = new OtlpSpans({ ...options, url, isJson: protocol === 'http/json' });
-  // The rest of the URL may have a secret.
+  // Log only the origin, because the rest of the URL may contain a secret.
   log.info(
     { event: 'tracing.enabled', collector: new URL(url).origin, protocol },
     'exporting the spans of sampled requests to a collector',

@@ -27,18 +27,18 @@ interface System {
 export interface OpenedStore {
   readonly store: Store;
   readonly engine: 'leveldb' | 'postgres';
-  /** What the store's adapters count. */
+  /** The metrics of the store's adapters. */
   readonly storeMetrics: readonly AdapterMetric[];
   readonly cacheProblem?: () => string | undefined;
-  /** Counts since the start. */
+  /** Counted since startup. */
   readonly cacheReads?: () => CacheReads;
 }
 
 type CacheSettings = RedisSettings & { readonly tls: ConnectionOptions };
 
 /**
- * Opens the store that the cluster file names for this node: LevelDB in a folder, or PostgreSQL, which may have a Redis
- * cache in front. Each engine is loaded only if it is used.
+ * Opens the store that the cluster file names for this node: LevelDB in a directory, or PostgreSQL,
+ * which may have a Redis cache in front. Each engine is loaded only if it is used.
  */
 export async function openStore(
   place: ClusterNode,
@@ -53,7 +53,7 @@ export async function openStore(
     );
   if (storeLocation(place.store)?.kind !== 'postgres')
     return openEmbedded(place, hasOtherStores, settings, system, onError);
-  // The cache's settings come first: if they are wrong, nothing is open yet.
+  // Read the cache's settings first, so that nothing is open yet if they are invalid.
   const cache = place.cache === undefined ? undefined : await readCacheSettings(place.cache);
   const opened = await openPostgres(place, system, onError);
   return cache ? addCache(opened, cache, system) : opened;
@@ -116,7 +116,7 @@ async function openEmbedded(
 
 const REPORT_MS = 2_000;
 
-/** The first start after an upgrade takes a while, and the log says how far it is. */
+/** The first start after an upgrade takes a while, so its progress is logged. */
 function progressReporter(
   unit: 'rows' | 'bytes',
   report: (progress: object) => void,
@@ -171,7 +171,7 @@ async function readCacheSettings(url: string): Promise<CacheSettings> {
   }
 }
 
-/** Does not wait for the cache: a node also starts while its cache cannot be reached. */
+/** Does not wait for the cache: a node starts even while its cache is unreachable. */
 async function addCache(opened: OpenedStore, settings: CacheSettings, system: System): Promise<OpenedStore> {
   const [{ CachedStore }, { cacheMetrics, cacheReadsOf }, { RedisCache }] = await Promise.all([
     import('../adapters/cache/cached-store.ts'),

@@ -16,21 +16,21 @@ interface System {
 }
 
 export interface OpenedTls {
-  /** `undefined` if HTTP clients speak without TLS. */
+  /** `undefined` if HTTP clients connect without TLS. */
   readonly httpPort: TlsPort | undefined;
-  /** Makes one for Redis clients, which use TLS as HTTP clients do. */
+  /** Creates the TLS port for Redis clients, which have the same TLS settings as HTTP clients. */
   readonly redisPort: () => TlsPort | undefined;
-  /** `undefined` if nodes speak without TLS. */
+  /** `undefined` if nodes connect to each other without TLS. */
   readonly peers: PeerTls | undefined;
   readonly metrics: readonly AdapterMetric[];
   readonly metricsOfEach: readonly LabeledMetric[];
-  /** The certificate files. `watch` and `stop` begin and end the search for changes. */
+  /** The certificate files. `watch` and `stop` start and stop monitoring them for changes. */
   readonly files: CertificateFiles;
 }
 
 /**
- * Reads the certificate files that the settings name. Returns `undefined` if they name none. `clientsMayLogIn`: the certificates
- * of HTTP clients can give them rights.
+ * Reads the certificate files that the settings name. Returns `undefined` if they name none. With
+ * `clientsMayLogIn`, the certificates of HTTP clients can grant them permissions.
  * @throws SettingError if a file cannot be used
  */
 export async function openTls(
@@ -73,7 +73,7 @@ export async function openTls(
       : new TlsPort({
           ...system,
           files,
-          // With `require`, the handshake of the nodes refuses them and says why.
+          // With `require`, the node handshake rejects plaintext connections and gives the reason.
           allowsPlain: true,
           clientCertificates: 'required',
           handshakeMs: TCP_LIMITS.handshakeMs,

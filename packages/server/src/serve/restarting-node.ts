@@ -1,27 +1,27 @@
 import type { RunningNode } from '../cli/dependencies.ts';
 
-/** A node that can be stopped for a new start. */
+/** A node that can be stopped for a restart. */
 export interface StartedNode extends RunningNode {
   /** Like `stop`, but waits until the store is closed, however long that takes. */
   stopWhole(): Promise<void>;
 }
 
 export interface Restarts {
-  /** Starts the node. It calls `startAgain` if it has to be started anew. */
+  /** Starts the node, which calls `restart` if it needs a restart. */
   readonly start: (restart: () => void) => Promise<StartedNode>;
-  /** Waits for a new start that is under way when the node must stop. Resolves with whether it has ended in time. */
+  /** Waits for a restart that is in progress when the node must stop. Resolves with whether the restart finished in time. */
   readonly waitFor: (starting: Promise<void>) => Promise<boolean>;
-  /** No node runs any more. */
+  /** Called if a restart fails, which leaves no node running. */
   readonly onFailed: (error: unknown) => void;
 }
 
-/** A node that starts again within its process when it asks for that. So nothing that it has read from a damaged store stays in memory. */
+/** Runs a node that restarts within its process on request, so that nothing read from a corrupt store stays in memory. */
 export async function restartingNode({ start, waitFor, onFailed }: Restarts): Promise<RunningNode> {
   let starting: Promise<void> | undefined;
   let isEnding = false;
   const restart = (): void => {
     if (isEnding) return;
-    // The node that asks may not have finished its own start yet.
+    // The node that requests the restart may not have finished starting yet.
     const next: Promise<void> = (starting ?? first)
       .then(async () => {
         await node.stopWhole();

@@ -5,11 +5,10 @@ import { runInNewContext } from 'node:vm';
 type Collect = (options: { type: 'major'; execution: 'sync'; flavor: 'last-resort' }) => void;
 
 /**
- * Frees the memory that only the start needed, such as compiled sources and schemas. This blocks for about 80 ms, so
- * call it before the node serves requests.
- *
- * It also shrinks the space for young objects. That space is large (`--max-semi-space-size` in bin/node-flags), because with a
- * small one V8 spends a sixth of a write's time on moving objects. Without this call, an idle node would keep 35 MB of it.
+ * Frees the memory that only startup needed, such as compiled sources and schemas. This blocks for
+ * about 80 ms, so call it before the node serves requests.
+ * It also shrinks V8's young generation. That space is large (`--max-semi-space-size` in bin/node-flags), because with a small
+ * one V8 spends a sixth of a write's time moving objects. Without this call, an idle node would keep 35 MB of it.
  */
 export async function shrinkHeap(): Promise<void> {
   await keepTickShape();

@@ -1,23 +1,25 @@
+// Handles stop signals that arrive while a node is still starting.
+
 import { setImmediate } from 'node:timers/promises';
 import { onStopSignals } from '../cli/input/stop-signals.ts';
 
-/** Enough for the rest of a usual start. A longer one waits for a database, or checks a large store. */
+/** Enough for the rest of a normal start. A longer start is waiting for a database, or checking a large store. */
 const GRACE_MS_MAX = 2_000;
 
-/** Without a terminal, SIGHUP asks to reload the certificates, and is no stop signal. */
+/** Without a terminal, SIGHUP requests a certificate reload, and is not a stop signal. */
 function onStop(stop: () => void): () => void {
   return onStopSignals(process, stop, () => undefined, process.stdout.isTTY ? undefined : ['SIGINT', 'SIGTERM']);
 }
 
 /**
- * While a node loads its code, it has opened nothing, so a stop signal ends it at once. SIGHUP does not: the node has yet
- * to read its certificates. Await the returned function before the node opens anything.
+ * While a node loads its code, it has opened nothing, so a stop signal exits immediately. SIGHUP does not exit: the node
+ * has yet to read its certificates. Await the returned function before the node opens anything.
  */
 export function exitIfStoppedWhileLoading(): () => Promise<void> {
   const removeListeners = onStop(() => process.exit(0));
   process.on('SIGHUP', () => undefined);
   return async () => {
-    // Loading blocks the event loop, which notices a signal only in a full turn. The first call may end a partial one.
+    // Loading blocks the event loop, which handles a signal only in a full turn. The first call may end only a partial turn.
     await setImmediate();
     await setImmediate();
     removeListeners();
@@ -25,8 +27,8 @@ export function exitIfStoppedWhileLoading(): () => Promise<void> {
 }
 
 /**
- * A node that gets a stop signal while it opens its store finishes its start first, so that it can close the store. If
- * that takes long, the process exits, which is as safe as a crash. Call the returned function once the start is over.
+ * A node that gets a stop signal while it opens its store finishes starting first, so that it can close the store. If that takes
+ * too long, the process exits, which is as safe as a crash. Call the returned function once startup has finished.
  */
 export function exitIfStartHangs(stopTimeoutMs: number): () => void {
   const graceMs = Math.min(stopTimeoutMs, GRACE_MS_MAX);

@@ -5,12 +5,12 @@ import { freePorts, type NodeProcess, NodeProcesses } from './node-processes.ts'
 import type { StartCluster, TestCluster } from './types.ts';
 
 const POLL_MS = 25;
-/** Time is counted in looks, because a test may have replaced the clocks. */
+/** The timeout is counted in polls, because a test may have mocked the clocks. */
 const POLLS_MAX = 2_400;
 const STARTS_MAX = 3;
 const OPTIONS = ['regions', 'namespaces', 'rttMs'];
 
-/** Starts a throwaway cluster for the tests of an application. */
+/** Starts a throwaway cluster for an application's tests. */
 export const startCluster: StartCluster = async (options = {}) => {
   const { regions = ['local'], namespaces = {}, rttMs = 0 } = options;
   const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
@@ -37,7 +37,7 @@ export const startCluster: StartCluster = async (options = {}) => {
       return cluster;
     } catch (error) {
       await cluster.stop();
-      // Another process may take a port between its choice and the start of its node.
+      // Another process may take a port after it was chosen and before its node starts.
       if (starts === STARTS_MAX || !/another process uses it/.test((error as Error).message)) throw error;
     }
   }
@@ -98,7 +98,7 @@ class Cluster implements TestCluster {
 
   async untilReady(): Promise<void> {
     await this.#until('start', ({ status, upgrade }) => status === 'ok' && upgrade?.isFinished === true);
-    // The nodes learn a moment later that the others count in quorums.
+    // The nodes learn only a moment later that the others count in quorums.
     const canRead = (region: string) =>
       this.client(region)
         .get('any', { consistency: 'strong' })

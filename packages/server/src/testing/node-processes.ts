@@ -6,10 +6,10 @@ import { hostname, tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The bundle lies as deep in the package as this file. */
+/** The bundle is at the same directory depth in the package as this file. */
 const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), '../../../../bin/meridian');
 const HOST = '127.0.0.1';
-/** With the name of the host, because containers that share a temporary folder do not see each other's processes. */
+/** Includes the host name, because containers that share a temporary directory do not see each other's processes. */
 const DIRECTORY_PREFIX = `meridian-test-${hostname().replaceAll(/\W/g, '')}-`;
 
 export interface NodeProcess {
@@ -18,7 +18,7 @@ export interface NodeProcess {
   readonly redisAddress: string;
 }
 
-/** A node for each region. Each has a channel to this process, and stops when that closes. */
+/** Runs one node process per region. Each has an IPC channel to this process, and stops when the channel closes. */
 export class NodeProcesses {
   readonly nodes: readonly NodeProcess[];
   readonly #directory = newDirectory();
@@ -26,7 +26,7 @@ export class NodeProcesses {
   readonly #ended: readonly Promise<unknown>[];
   #hasEnded = false;
 
-  /** `ports` has three free ones for each region. */
+  /** `ports` has three free ports per region. */
   constructor(regions: readonly string[], rttMs: number, ports: readonly number[]) {
     const addressOf = (at: number, kind: number): string => `${HOST}:${ports[3 * at + kind]}`;
     this.nodes = regions.map((region, at) => ({
@@ -49,7 +49,7 @@ export class NodeProcesses {
         ),
       },
     };
-    // JSON is YAML.
+    // JSON is valid YAML.
     writeFileSync(join(this.#directory, 'cluster.yaml'), JSON.stringify(cluster));
     writeFileSync(join(this.#directory, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
     this.#children = this.nodes.map((node) => this.#start(node));
@@ -60,7 +60,7 @@ export class NodeProcesses {
   }
 
   #start({ region, redisAddress }: NodeProcess): ChildProcess {
-    // The settings of the application's own cluster must not reach this one.
+    // The settings of the application's own cluster must not leak into the test cluster.
     const env = Object.fromEntries(
       Object.entries(process.env).filter(([name]) => !/^(?:MERIDIAN_|NODE_OPTIONS$)/.test(name)),
     );
@@ -83,13 +83,13 @@ export class NodeProcesses {
       stdio: ['ignore', log, log, 'ipc'],
     });
     closeSync(log);
-    // A test that forgets `stop` must still end.
+    // A test that forgets `stop` must still exit.
     child.unref();
     child.channel?.unref();
     return child;
   }
 
-  /** What the nodes have said, if one of them has ended. */
+  /** The nodes' log output, if one of them has exited. */
   get failure(): string | undefined {
     return this.#hasEnded ? readFileSync(join(this.#directory, 'log'), 'utf8').trim() : undefined;
   }
@@ -110,20 +110,20 @@ export class NodeProcesses {
   };
 }
 
-/** A process that was killed has left its folder, so each start first removes those of processes that are gone. */
+/** A killed process leaves its directory behind, so each start first removes the directories of dead processes. */
 function newDirectory(): string {
   for (const name of readdirSync(tmpdir())) {
     const [, pid] = new RegExp(`^${DIRECTORY_PREFIX}(\\d+)-\\w{6}$`).exec(name) ?? [];
     try {
       if (pid !== undefined && !isRunning(Number(pid))) remove(join(tmpdir(), name));
     } catch {
-      // It belongs to another user.
+      // The directory belongs to another user.
     }
   }
   return mkdtempSync(join(tmpdir(), `${DIRECTORY_PREFIX}${process.pid}-`));
 }
 
-/** It tries again, because a node that is still stopping may add files meanwhile. */
+/** Retries, because a node that is still stopping may add files meanwhile. */
 function remove(directory: string): void {
   rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
 }

@@ -1,3 +1,5 @@
+// Defines the `meridian token` and `meridian role` commands.
+
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { addClientOptions, examples } from '../input/options.ts';

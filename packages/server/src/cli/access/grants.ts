@@ -2,9 +2,7 @@ import type { Grant } from '@meridian/client/types';
 import { escapeControls } from '@meridian/core/base/control-characters';
 import { InvalidArgumentError } from 'commander';
 
-/**
- * Reads a grant such as `read,list:shop-*:cart/`: verbs, a namespace, and a prefix of keys, which may contain colons.
- */
+/** Parses a grant such as `read,list:shop-*:cart/`: verbs, a namespace, and a key prefix, which may contain colons. */
 export function parseGrant(text: string): Grant {
   const [, verbs = '', namespace = '', prefix = ''] = /^([^:]+):([^:]+)(?::(.*))?$/.exec(text) ?? [];
   if (namespace === '') throw new InvalidArgumentError('Expected VERBS:NAMESPACE or VERBS:NAMESPACE:PREFIX.');
@@ -12,7 +10,7 @@ export function parseGrant(text: string): Grant {
   return { verbs: named, namespace, ...(prefix === '' ? {} : { prefix }) };
 }
 
-/** The grant as `parseGrant` reads it. */
+/** Formats a grant in the syntax that `parseGrant` accepts. */
 export function grantText({ verbs, namespace, prefix }: Grant): string {
   return [verbs.join(','), namespace, ...(prefix ? [escapeControls(prefix)] : [])].join(':');
 }

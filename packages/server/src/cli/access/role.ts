@@ -1,3 +1,5 @@
+// Implements `meridian role set`, `list` and `delete`.
+
 import type { Grant } from '@meridian/client/types';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';

@@ -1,3 +1,5 @@
+// Implements `meridian token create`, `list` and `revoke`.
+
 import { rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { momentText } from '@meridian/client/reports/figures';

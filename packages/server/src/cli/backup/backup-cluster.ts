@@ -1,3 +1,5 @@
+// Gives restores and restore drills access to a running cluster, through the HTTP client.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReadingCluster } from '../../restore/compare/compare-reads.ts';
 import type { RestoreCluster, Time } from '../../restore/contract/dependencies.ts';
@@ -8,14 +10,14 @@ import { listValues, readValues } from './running-cluster.ts';
 
 export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sleep };
 
-/** Nodes of that release refuse a restore that sends more than values. */
+/** Nodes of release 0.4.0 reject a restore that sends anything other than values. */
 const isLegacyRelease = (version: string | null): boolean => version === '0.4.0';
 
-/** Makes the calls of a restore over HTTP, at the node that flags and settings name. Only listings are retried here. */
+/** Makes a restore's calls over HTTP, to the node specified by the flags and settings. Only listings are retried here. */
 export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies): RestoreCluster {
   const client = clientOf(flags, dependencies);
   let versions: readonly (string | null)[] | undefined;
-  /** Whether some node runs 0.4.0. Behind a load balancer, that one may get the next request. */
+  /** Whether any node runs 0.4.0. Behind a load balancer, that node may receive the next request. */
   const hasLegacyNode = async (): Promise<boolean> => {
     versions ??= (await client.regions()).flatMap(({ nodes }) => nodes.map(({ version }) => version));
     return versions.some(isLegacyRelease);
@@ -47,7 +49,7 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
     },
     async canReadAtHome() {
       const { version, isFinished } = await client.upgradeStatus();
-      // It came with 0.8.0. A later release may wait for its own upgrade.
+      // This feature was added in 0.8.0. On a later release, an unfinished upgrade may be that release's own, so it is ignored.
       return version.startsWith('0.8.') ? isFinished : !/^0\.[0-7]\./.test(version);
     },
     async store() {
@@ -79,12 +81,12 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const recordProblem = (error: unknown): undefined => void problems.push(errorLine(error));
       const status = await client.backups().catch(recordProblem);
       const stores = status?.stores ?? [];
-      // A node that has just started has tried no target yet, and names them only in its health.
+      // A node that has just started has not tried any target yet, and lists its targets only in its health report.
       const health = stores.some(({ state }) => state === 'none')
         ? await client.health().catch(recordProblem)
         : undefined;
       const waiting = [...stores.filter(({ state }) => state !== 'done'), ...(health?.backups ?? [])];
-      // Only the cluster file gives names. Other targets have URLs.
+      // Only targets from the cluster file have names. Other targets are URLs.
       const names = new Set(waiting.flatMap(({ target }) => (target && !/[:/]/.test(target) ? target : [])));
       for (const name of names) await client.startBackup(name, { takeOver: true }).catch(recordProblem);
       return problems;
@@ -92,7 +94,7 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
   };
 }
 
-/** Reads what a drill has restored, over HTTP. */
+/** Reads the data restored by a drill, over HTTP. */
 export function readingClusterOf(flags: ClientFlags, dependencies: Dependencies): ReadingCluster {
   const client = clientOf(flags, dependencies);
   return { nowMs: Date.now, read: (namespace, keys) => readValues(client, namespace, keys) };

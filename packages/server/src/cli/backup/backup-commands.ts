@@ -1,3 +1,5 @@
+// Defines the `meridian backup` commands and their options.
+
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { addClientOptions, addSettings, examples } from '../input/options.ts';

@@ -1,3 +1,5 @@
+// Implements `meridian backup get`: prints one key's value at a restore point.
+
 import type { Observer } from '../../restore/contract/dependencies.ts';
 import { readOrAdvise } from '../../restore/plan/alternatives.ts';
 import { type BackupSource, readBackup } from '../../restore/read/read-backup.ts';
@@ -32,7 +34,7 @@ export function get(given: string, wantedKey: string, flags: GetFlags, dependenc
         }
         const { stdout } = dependencies;
         const body = values[0]?.body ?? new Uint8Array();
-        // A file gets exactly the bytes of the value, as with `meridian get`.
+        // Redirected output gets the exact bytes of the value, as with `meridian get`.
         await print(stdout, stdout.isTTY ? `${readableBytes(body, values[0]?.contentType ?? '')}\n` : body);
         return;
       }
@@ -43,7 +45,10 @@ export function get(given: string, wantedKey: string, flags: GetFlags, dependenc
   }).catch(explainBackupErrors(given, flags));
 }
 
-/** The caller closes the rows. @throws RestoreRefused */
+/**
+ * The caller must close the rows.
+ * @throws RestoreRejected
+ */
 async function readKey(source: BackupSource, namespace: string, wantedKey: string, observer: Observer) {
   const { rows, named, check } = await readBackup(
     { ...source, isOneKey: true },

@@ -9,7 +9,7 @@ import { printNotice } from '../output/print.ts';
 import { NO_PROGRESS, startProgress } from '../transfer/progress.ts';
 import { asFailure, secondText } from './backup-target.ts';
 
-/* The sentences in which the commands tell what `backup/` reports: its warnings and its errors. */
+/* Formats the warnings and errors that the backup and restore code reports as messages for the command line. */
 
 const REPLACED = 'That drops the current keys, which can be restored like a dropped namespace.';
 const MOMENTS = {
@@ -162,8 +162,8 @@ function riskText(risk: RestoreRisk): string {
 }
 
 /**
- * Returns a handler for `catch` that gives the errors of `backup/` their sentence and exit code, and passes other errors
- * on. `given` is the target as the user has named it.
+ * Returns a `catch` handler that converts backup and restore errors into a message and an exit code,
+ * and rethrows other errors. `given` is the target as the user specified it.
  */
 export function explainBackupErrors(given: string, flags: ReportFlags): (error: unknown) => never {
   return (error) => {
@@ -174,7 +174,7 @@ export function explainBackupErrors(given: string, flags: ReportFlags): (error: 
   };
 }
 
-/** `--allow-missing` is advised only if nothing else works. `accepted` says what it does. */
+/** `--allow-missing` is suggested only if there is no alternative. `accepted` describes its effect. */
 function adviceText(ways: readonly RestoreAlternative[], accepted: string): string {
   if (ways.length === 0) return `No other time was found that works. --allow-missing ${accepted}.`;
   return alternativesText(ways).trimStart();

@@ -1,3 +1,5 @@
+// Implements `meridian backup create`, `list`, `verify`, `prune`, `exclude` and `key`.
+
 import { closeSync, fsyncSync, openSync, writeSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { bytesText, countText, durationText, plural } from '@meridian/client/reports/figures';
@@ -44,7 +46,10 @@ export async function create(given: string, flags: CreateFlags, dependencies: De
   );
 }
 
-/** Has all stores copied, and warns of those that cannot be reached, and of a missing cut. @throws CommandFailure if a copy fails, or none is made */
+/**
+ * Backs up all stores, and warns about unreachable stores and a missing cut (a consistent snapshot across stores).
+ * @throws CommandFailure if a store's backup fails, or no store is backed up
+ */
 async function backUp(
   target: string,
   { publicKey, takeOver, ...flags }: CreateFlags,
@@ -58,7 +63,7 @@ async function backUp(
   };
   const take = () => takeBackup(target, cluster, REAL_TIME, printingObserver(flags, dependencies));
   const first = await take();
-  // The request may have joined a scheduled copy that began before the take-over, and was therefore refused.
+  // The request may have joined a scheduled backup that started before the takeover and was therefore rejected.
   const { stores, missing } = takeOver && first.stores.some(({ state }) => state === 'failed') ? await take() : first;
   if (stores.length === 0)
     throw new CommandFailure(EXIT.unreachable, 'No store was copied, because none can be reached. Try again later.');

@@ -12,8 +12,9 @@ const FINDINGS: readonly (readonly [DifferenceFinding, string])[] = [
 ];
 
 /**
- * What `backup drill --compare` prints, and the failure with which it then ends, if any. `recovered` names the namespaces with writes from
- * lost disks, and `clusterNumber` says which of the clusters that have written to the place was read.
+ * Builds the output of `backup drill --compare`, and the failure that the command then ends with, if any.
+ * `recovered` lists the namespaces with writes recovered from lost disks. `clusterNumber` identifies the
+ * cluster that was read, among those that have written to the target.
  */
 export function comparisonReport(
   { namespaces, notCompared }: LiveComparison,
@@ -39,7 +40,7 @@ export function comparisonReport(
     lines.push(
       `This is the backup of cluster ${clusterNumber}. It does not show whether all of cluster ${clusterNumber - 1} was restored.`,
     );
-  // Every cluster has the namespace `default`, so it proves nothing that one is empty, or has only keys that were written later.
+  // Every cluster has the namespace `default`, so a namespace that is empty, or has only keys written after the backup, proves nothing.
   const hasKeys = sum('equal') > 0;
   const hasCompared = hasKeys || (namespaces.length > 0 && notCompared.length === 0);
   const differing = namespaces.filter(

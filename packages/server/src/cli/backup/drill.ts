@@ -29,12 +29,15 @@ interface DrillFlags extends ClientFlags, ReadingFlags {
   readonly compare?: boolean;
 }
 
-/** Restores everything into a new cluster of one node, and reads each key there. `--compare` also reads the running cluster. */
+/**
+ * Implements `meridian backup drill`: restores everything into a temporary single-node cluster, and
+ * reads each key back. `--compare` also reads the running cluster.
+ */
 export function drill(given: string, flags: DrillFlags, dependencies: Dependencies): Promise<void> {
   return inScratchDirectory(dependencies.signals, async (directory) => {
-    // A large backup takes long to read, so a wrong endpoint or a token without the right `admin` should show before that.
+    // Reading a large backup takes a long time, so fail early on a wrong endpoint or a token without the `admin` permission.
     if (flags.compare) await clientOf(flags, dependencies).backups();
-    // A drill writes to no store but its own.
+    // A drill writes only to its own store, so a full store means that the scratch space is full.
     const explainFull = (error: unknown): never => {
       throw isStoreFull(error) ? scratchFull(directory) : error;
     };
@@ -78,7 +81,7 @@ async function drillAt(
   };
   const plan = await planOrAdvise(source, { kind: 'all' }, { cluster, observer });
   try {
-    // Where the drill's one node puts the keys says nothing about a real restore.
+    // The placement on the drill's single node is irrelevant to a real restore.
     const namespaces = plan.namespaces.map((one) => ({
       ...one,
       placement: one.from.definition.placement,
@@ -87,12 +90,12 @@ async function drillAt(
     }));
     if (!flags.json) await printPlan(dependencies.stderr, { ...plan, namespaces });
     const readMs = performance.now() - startedMs;
-    // This comes first, because nodes remember only for a while which keys they have removed.
+    // Compare before restoring, because nodes keep track of removed keys only for a limited time.
     const compared = flags.compare
       ? await compareLive(plan, runningClusterOf(flags, dependencies), observer)
       : undefined;
     const restoringMs = performance.now();
-    // The cluster belongs to the drill, so there is nobody to ask, and only the outcome of the comparison matters.
+    // The cluster belongs to the drill, so no confirmation is needed, and only the result of the comparison matters.
     await restore(plan, { cluster, observer, time: REAL_TIME, confirm: async () => {}, onRestored: async () => {} });
     const tookMs = Math.round(readMs + performance.now() - restoringMs);
     const found = await compareReads(plan, readingClusterOf(access, dependencies), observer);
@@ -139,7 +142,7 @@ async function startCluster(directory: string, dependencies: Dependencies) {
   return { node, access: { endpoint: `http://127.0.0.1:${basePort}`, tokenFile: join(directory, TOKEN_FILES.admin) } };
 }
 
-/** Finds a free port for HTTP, such that the port for peers that goes with it is free too. */
+/** Finds a free HTTP port whose corresponding peer port is also free. */
 async function freeBasePort(): Promise<number> {
   for (;;) {
     const port = await freePort(0);

@@ -9,7 +9,7 @@ import { type Placement, placementText } from '../input/placement.ts';
 import { printLine } from '../output/print.ts';
 import { secondText } from './backup-target.ts';
 
-/* The sentences in which a restore says what it writes, what else it changes, and what it leaves out. */
+/* Formats a restore plan: what the restore writes, what else it changes, and what it omits. */
 
 const SKIPPED: Readonly<Record<Skipped['reason'], string>> = {
   restored: 'skipped, because it has all keys of this restore point already. Its settings stay as they are.',
@@ -19,7 +19,7 @@ const SKIPPED: Readonly<Record<Skipped['reason'], string>> = {
 
 const NOT_COUNTED = { slow: 'that takes too long', unreadable: 'they cannot be read' };
 
-/** Without a cluster, a plan has no `liveKeys`. */
+/** `liveKeys` is absent if the plan was made without a cluster. */
 export interface CountedPlan extends RestorePlan {
   readonly liveKeys?: ReadonlyMap<string, KeyChanges> | undefined;
 }

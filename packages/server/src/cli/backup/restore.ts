@@ -20,7 +20,10 @@ import { accessText, type CountedPlan, changesText, ledgerText, printPlan, skipp
 import { inScratchDirectory } from './scratch-directory.ts';
 import { UnfinishedRestore } from './unfinished-restore.ts';
 
-/** Counting the live keys delays a restore by at most the first time. With `--plan`, the counts are the purpose. */
+/**
+ * Time limits for counting the live keys. The first bounds the delay to a real restore. The second
+ * applies with `--plan`, whose purpose is the counts.
+ */
 const [COUNT_MS_MAX, PLAN_COUNT_MS_MAX] = [5_000, 30_000];
 
 interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
@@ -34,7 +37,10 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
   readonly placement?: Placement;
 }
 
-/** Reads the flags, shows the plan, asks, and prints each outcome. The restore itself is in `restore/write/restore.ts`. */
+/**
+ * Implements `meridian backup restore`: parses the flags, shows the plan, asks for confirmation, and
+ * prints each result. The restore itself is in `restore/write/restore.ts`.
+ */
 export function restoreBackup(given: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
   const unfinished = new UnfinishedRestore(flags, dependencies);
   const inDirectory = async (directory: string): Promise<void> => {
@@ -89,7 +95,7 @@ async function withLiveKeyCounts(
   return { ...plan, liveKeys: await countKeyChanges(plan, { cluster, nowMs: Date.now(), signal }) };
 }
 
-/** Keys that are the same at two moments cannot tell which of them the interrupted restore was of. */
+/** If the keys are identical at two restore points, they do not reveal which point the interrupted restore used. */
 async function showAssumedRestorePoint(
   plan: RestorePlan,
   flags: RestoreFlags,
@@ -107,13 +113,13 @@ function postponedFailure(keys: number): CommandFailure {
   );
 }
 
-/** The roles and tokens of the backup that a restore of everything does not bring back, if there are any. */
+/** The number of roles and tokens in the backup that a full restore does not bring back, if there are any. */
 function missingAccess({ wanted, access, withAccess }: RestorePlan) {
   const [roles, tokens] = [access.roles.length, access.tokens.length];
   return wanted.kind === 'all' && !withAccess && roles + tokens > 0 ? { roles, tokens } : undefined;
 }
 
-/** The plan has said this too, but hours may have passed since, and `--json` shows no plan. */
+/** Repeats what the plan omitted, because hours may have passed since the plan was printed, and `--json` prints no plan. */
 async function showLeftOut(plan: RestorePlan, flags: RestoreFlags, { stderr }: Dependencies): Promise<void> {
   for (const skipped of plan.skipped)
     await printNotice(stderr, skippedText(skipped), flags, { note: skippedText(skipped), skipped });
@@ -126,7 +132,7 @@ async function showLeftOut(plan: RestorePlan, flags: RestoreFlags, { stderr }: D
   await printNotice(stderr, note, flags, { note, missingAccess: missing });
 }
 
-/** A plan is also made while no cluster runs, as after the loss of everything. */
+/** A plan can also be made without a running cluster, for example after a total loss. */
 async function isReachable(cluster: RestoreCluster, flags: RestoreFlags, { stderr }: Dependencies): Promise<boolean> {
   try {
     await cluster.regions();
@@ -170,7 +176,7 @@ function wantedOf({
   return { kind: 'namespace', namespace: name };
 }
 
-/** With `--plan`, the plan is the result and goes to stdout. Otherwise it only comes before the question, on stderr. */
+/** With `--plan`, the plan is the command's result and goes to stdout. Otherwise it goes to stderr, before the confirmation prompt. */
 async function showPlan(plan: CountedPlan, flags: RestoreFlags, { stdout, stderr }: Dependencies): Promise<void> {
   const missing = missingAccess(plan);
   if (!flags.json) {
@@ -211,7 +217,7 @@ function questionOf(wanted: WantedRestore): string {
     : 'Restore this?';
 }
 
-/** `beganMs` is how long the namespaces before this one have taken. */
+/** `beganMs` is the time taken by the preceding namespaces. */
 function showRestored(
   { namespace, counts, changes, withLedger, former, tookMs }: RestoredNamespace,
   beganMs: number,

@@ -14,7 +14,7 @@ const PAGE_SIZE = 1_000;
 
 const retrying = <Result>(call: () => Promise<Result>): Promise<Result> => withRetries(call, sleep);
 
-/** Reads the cluster that flags and settings name, over HTTP, to compare it with a backup. */
+/** Reads the cluster specified by the flags and settings over HTTP, to compare it with a backup. */
 export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies): RunningCluster {
   const client = clientOf(flags, dependencies);
   const { protocol } = new URL(endpointOf(flags, dependencies));
@@ -31,7 +31,7 @@ export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const nodes = (await retrying(() => client.regions())).flatMap((region) => region.nodes);
       const stores = new Map<string, RunningStore | undefined>();
       for (const { store, http } of nodes) {
-        // The endpoint may be a load balancer, so it stands for a store only if there is no other.
+        // The endpoint may be a load balancer, so it is used to reach a store only if the cluster has a single node.
         const at = nodes.length === 1 ? client : clientAt(`${protocol}//${http}`, flags, dependencies);
         stores.set(store, stores.get(store) ?? (await storeAt(at)));
       }
@@ -42,7 +42,7 @@ export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies)
   };
 }
 
-/** Lists the keys in order, as a quorum shows them. */
+/** Lists the keys in order, with quorum consistency. */
 export async function* listValues(
   client: MeridianClient,
   namespace: string,
@@ -83,7 +83,7 @@ async function storeAt(client: MeridianClient): Promise<RunningStore | undefined
   };
 }
 
-/** Reads the keys in one batch at the nearest replicas, and returns the values of each. */
+/** Reads the keys in one batch from the nearest replicas, and returns each key's values. */
 export function readValues(
   client: MeridianClient,
   namespace: string,
@@ -109,7 +109,7 @@ function valuesOf(entry: Partial<Entry>): readonly ReturnedValue[] {
   }));
 }
 
-/** Gives `undefined` if the call is refused with this code. */
+/** Returns `undefined` if the call is rejected with this error code. */
 async function undefinedOnError<Result>(code: string, call: () => Promise<Result>): Promise<Result | undefined> {
   try {
     return await retrying(call);

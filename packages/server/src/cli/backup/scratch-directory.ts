@@ -5,15 +5,16 @@ import type { SignalSource } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
 
-/** The type that `statfs` gives on Linux for a file system in memory. */
+/** The file system type that `statfs` returns on Linux for tmpfs. */
 const TMPFS = 0x01021994;
-/** What the system, LevelDB and a store say of a full disk. They have no error code in common. */
+/** The disk-full messages of the operating system, LevelDB and a store. They share no error code. */
 const NO_ROOM = /no space left on device|quota exceeded|ENOSPC|EDQUOT|too little room|is full/i;
 const ADVICE = 'Set TMPDIR to a directory with enough free space.';
 
 /**
- * Works in a new folder, of which nothing stays on this machine, also if a signal ends the command. It is made in the first of `places`
- * that can be written. @throws CommandFailure if there is none, or its disk gets full
+ * Runs `work` in a new temporary directory, which is always removed, even if a signal ends the
+ * command. It is created in the first writable entry of `places`.
+ * @throws CommandFailure if no entry is writable, or the disk fills up
  */
 export async function inScratchDirectory<Result>(
   signals: SignalSource,
@@ -38,7 +39,7 @@ export function scratchFull(directory: string): CommandFailure {
   return new CommandFailure(EXIT.failed, `The scratch space in ${dirname(directory)} is full. ${ADVICE}`);
 }
 
-/** Many systems keep `/tmp` in memory, where a large backup does not fit. A folder that the user names has no substitute. */
+/** Many systems keep `/tmp` in memory, where a large backup does not fit. If the user specifies a directory, there is no fallback. */
 export function scratchLocations(env: NodeJS.ProcessEnv, isInMemory = isTmpfs): readonly string[] {
   if (env.TMPDIR || env.TMP || env.TEMP) return [tmpdir()];
   return isInMemory('/tmp') ? ['/var/tmp', '/tmp'] : ['/tmp', '/var/tmp'];

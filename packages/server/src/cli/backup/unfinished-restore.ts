@@ -16,7 +16,7 @@ type Flags = ClientFlags & { readonly all?: boolean; readonly placement?: Placem
 
 const NOT_BEGUN = 'Nothing was changed.';
 
-/** Tells the operator where a restore has ended early, by an error or a signal, and how to continue it. */
+/** Reports where an error or a signal interrupted a restore, and how to resume it. */
 export class UnfinishedRestore {
   readonly #flags: Flags;
   readonly #dependencies: Dependencies;
@@ -29,7 +29,10 @@ export class UnfinishedRestore {
     this.#dependencies = dependencies;
   }
 
-  /** Runs the restore. @throws its errors, with the namespace, its nodes and the advice if the cluster is the cause */
+  /**
+   * Runs the restore.
+   * @throws the restore's errors. If the cluster is the cause, they include the namespace, its unreachable nodes and advice.
+   */
   async run(work: () => Promise<void>): Promise<void> {
     const release = beforeSignalExit(this.#dependencies.signals, () => this.#onSignal());
     try {
@@ -41,12 +44,15 @@ export class UnfinishedRestore {
     }
   }
 
-  /** The command that continues names the moment as a time, because an age or the latest moment would have moved on by then. */
+  /**
+   * Builds the resume command. It uses an absolute time, because an age or the latest restore point
+   * would have shifted by the time it runs.
+   */
   onStarted(target: string, atMs: number, namespaces: readonly PlannedNamespace[]): void {
     const { endpoint, all, placement } = this.#flags;
     const flags = Object.entries({
       ...this.#flags,
-      // The variable may have been set for this command only.
+      // The environment variable may have been set for this command only.
       endpoint: endpoint ?? (this.#dependencies.env.MERIDIAN_ENDPOINT || undefined),
       placement: placement && placementText(placement),
       at: new Date(atMs).toISOString(),
@@ -67,7 +73,7 @@ export class UnfinishedRestore {
   #onSignal(): void {
     const { stderr } = this.#dependencies;
     const note = `The restore was stopped. ${this.#advice}`;
-    // A terminal has a progress bar or a question on its last line.
+    // On a terminal, the last line holds a progress bar or a prompt.
     if (stderr.isTTY) stderr.write('\n');
     void printNotice(stderr, note, this.#flags, { note, command: this.#command });
   }
@@ -105,5 +111,5 @@ export class UnfinishedRestore {
   }
 }
 
-/** The node that was asked has answered, but others may be missing. */
+/** Whether the contacted node responded, but other nodes may be unreachable. */
 const isUnavailable = (error: unknown): boolean => error instanceof MeridianRequestError && isTemporary(error);

@@ -1,3 +1,5 @@
+// Defines the `meridian bench` command and its options.
+
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { bytes, integer, type SettingKind } from '../../config/setting-kinds.ts';
 import type { Dependencies } from '../dependencies.ts';

@@ -1,3 +1,6 @@
+// Implements `meridian bench`: creates a temporary namespace, loads records, runs a YCSB workload,
+// prints the report and removes the namespace.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { countText, plural } from '@meridian/client/reports/figures';
@@ -139,7 +142,7 @@ async function runBenchmark(run: Run): Promise<BenchReport> {
   return reportOf(setup, regions, ownLoad, stop.aborted);
 }
 
-/** A strong namespace serves reads at level strong, unless they ask for `eventual`, or name no level and allow some staleness. */
+/** A strong namespace serves reads at the level `strong`, unless they request `eventual`, or specify no level and allow some staleness. */
 function levelOfReads(
   isStrong: boolean,
   asked: Setup['consistency'] | undefined,
@@ -150,7 +153,7 @@ function levelOfReads(
   return { consistency: asked ?? 'eventual', maxStalenessMs };
 }
 
-/** Finds out the node's region. If the token lacks the right to see the region, the node's address is used as the label instead. */
+/** Looks up the node's region. If the token lacks permission to see the region, the node's address is used as the label instead. */
 async function targetOf(client: MeridianClient): Promise<Target> {
   const { endpoint } = client;
   try {
@@ -161,7 +164,7 @@ async function targetOf(client: MeridianClient): Promise<Target> {
   }
 }
 
-/** Loads the records, and waits until each endpoint has them. A missing access right makes this fail, before anything is measured. */
+/** Loads the records, and waits until each endpoint has them. A missing permission fails here, before anything is measured. */
 async function preload({ flags, dependencies, clients, namespace }: Run, loading: LoadOptions): Promise<void> {
   const { stderr } = dependencies;
   const shown = { stderr, json: flags.json === true };

@@ -12,7 +12,7 @@ export interface BenchFailure {
   readonly detail: string;
 }
 
-/** A simulated user, who waits for each answer before sending the next request. */
+/** A simulated user, who waits for each response before sending the next request. */
 export interface User {
   session?: string | undefined;
 }
@@ -31,12 +31,12 @@ export interface ConnectionOptions extends Pick<ClientOptions, 'ca' | 'clientCer
 }
 
 export const UNREACHABLE = 'UNREACHABLE';
-/** How long to wait for an answer beyond the node's deadline, to allow for network delay. */
+/** How long to wait for a response beyond the node's deadline, to allow for network delay. */
 const NETWORK_MARGIN_MS = 2_000;
 
 /**
- * The connections to one node. They use `node:http`, because the TypeScript client would distort the measurement: it retries some failed
- * requests, which would hide errors, and its `fetch` takes several times as much processor time.
+ * The benchmark's connections to one node. They use `node:http`, because the TypeScript client would distort the measurement: it
+ * retries some failed requests, which would hide errors, and its `fetch` takes several times as much CPU time.
  */
 export class Connections {
   readonly #agent: http.Agent;
@@ -59,7 +59,8 @@ export class Connections {
   }
 
   /**
-   * Sends a request without retries, and waits for the whole answer. Resolves with the failure, or `undefined` on success. Never rejects.
+   * Sends a request without retries, and waits for the whole response. Resolves with the failure, or
+   * `undefined` on success. Never rejects.
    */
   send({ method, path, body }: BenchRequest, user: User): Promise<BenchFailure | undefined> {
     const headers = { ...this.#headers };

@@ -1,3 +1,5 @@
+// The benchmark's load generator: sends operations to one endpoint, at a fixed rate or as fast as possible.
+
 import { pause } from '@meridian/client/patience';
 import { UNREACHABLE, type User } from './connections.ts';
 import type { BenchOutcome } from './operations.ts';
@@ -8,9 +10,9 @@ export interface Load {
   readonly durationMs: number;
   /** The maximum number of operations in flight. */
   readonly connections: number;
-  /** Operations per second. Without a rate, each connection sends its next operation as soon as the previous one is answered. */
+  /** Operations per second. Without a rate, each connection sends its next operation as soon as the previous one completes. */
   readonly rate: number | undefined;
-  /** Applies only with a rate: for how long after the end of `durationMs` overdue operations are still sent. */
+  /** How long overdue operations are still sent after `durationMs` has elapsed. Applies only with a rate. */
   readonly overtimeMs: number;
 }
 
@@ -19,15 +21,15 @@ export interface Load {
  * Its latency is then measured from the moment at which it was sent.
  */
 const EARLY_MS_MAX = 2;
-/** The pause after a failed connection. Without it, requests to a node that is down would take processor time from the other requests. */
+/** The delay after a failed connection. Without it, requests to a node that is down would take CPU time from the other requests. */
 const UNREACHABLE_PAUSE_MS = 100;
 
 /**
- * Sends operations until the time is over or `stop` aborts, and resolves when none is in flight. Operations that finish after `stop` has
- * aborted are not counted.
- *
- * With a rate, operations follow a fixed schedule that does not depend on the answers, and each latency is measured from the scheduled
- * time. Otherwise a stalled node would also hold back the requests that would reveal the stall ("coordinated omission").
+ * Sends operations until the duration has elapsed or `stop` aborts, and resolves when none is in
+ * flight. Operations that finish after `stop` has aborted are not counted.
+ * With a rate, operations follow a fixed schedule that does not depend on the responses, and each latency is measured from the
+ * scheduled time. Otherwise a stalled node would also hold back the requests that would reveal the stall ("coordinated
+ * omission").
  */
 export async function drive(
   operate: (user: User) => Promise<BenchOutcome>,
@@ -56,7 +58,7 @@ export async function drive(
   const lastSentMs = await (load.rate === undefined ? sendUnthrottled(run) : sendWhenDue(run, load.rate));
   const sendingMs = stop.aborted ? performance.now() - startMs : Math.max(load.durationMs, lastSentMs - startMs);
   await users.allIdle();
-  // A node that is too slow for the load answers for longer than operations are sent.
+  // If a node is too slow for the load, its responses span a longer period than the sending did.
   tally.measuredMs = Math.max(tally.measuredMs, sendingMs, respondingMs);
 }
 

@@ -5,8 +5,8 @@ export interface Bin {
 }
 
 /**
- * Counts latencies, rounded up to three significant digits. So a run of any length needs little memory, and percentiles are at most 1% too
- * high.
+ * A histogram of latencies, rounded up to three significant digits. A run of any length thus needs
+ * little memory, and percentiles are at most 1% too high.
  */
 export class Latencies {
   readonly #countsByMicros = new Map<number, number>();

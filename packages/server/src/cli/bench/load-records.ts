@@ -1,3 +1,5 @@
+// Preloads the benchmark's records, and waits for them to replicate.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { problemOf } from '@meridian/client/errors';
 import { pause } from '@meridian/client/patience';
@@ -20,8 +22,8 @@ export interface LoadOptions {
 }
 
 /**
- * Writes the first `count` records in batches, and retries temporary failures. No request is in flight when this function ends.
- * @throws the first failure that is not retried, or that retries do not overcome
+ * Writes the first `count` records in batches, and retries transient failures. No request is in flight when this function returns.
+ * @throws the first failure that is not retryable, or that persists after retries
  */
 export async function loadRecords(
   client: MeridianClient,
@@ -64,7 +66,7 @@ async function writeBatch(client: MeridianClient, puts: readonly string[], signa
 
 /**
  * Waits until the client's node can read the records that were written last. Returns `false` if they do not arrive in time.
- * @throws if the node refuses the reads
+ * @throws if the node rejects the reads
  */
 export async function waitUntilReplicated(client: MeridianClient, loading: LoadOptions): Promise<boolean> {
   const { count, stop: signal } = loading;

@@ -31,8 +31,8 @@ interface Measurement {
 }
 
 /**
- * Warms up, and then measures at all endpoints at once. If `stop` aborts the measurement, returns the results so far. If `stop` aborts the
- * warm-up, throws.
+ * Warms up, and then measures at all endpoints concurrently. If `stop` aborts the measurement, returns
+ * the results so far. If `stop` aborts the warm-up, throws.
  */
 export async function measure(measureOptions: MeasureOptions): Promise<Measurement> {
   const { targets, connection, operation, load, warmUpMs, shown, stop } = measureOptions;

@@ -50,7 +50,7 @@ export class Operations {
     this.#readQuery = queryOf([...level, ...staleness]);
   }
 
-  /** Chooses an operation and does it. Never rejects. */
+  /** Chooses an operation and runs it. Never rejects. */
   async next(user: User): Promise<BenchOutcome> {
     const kind = kindFor(this.#options.workload, this.#random());
     return { kind, failure: await this.#do(kind, user) };

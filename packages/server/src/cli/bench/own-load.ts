@@ -2,7 +2,7 @@ import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 
 /** The load on the bench process itself, which shows whether that process was the bottleneck. */
 export interface OwnLoad {
-  /** The utilization of the event loop, from 0 to 1: the share of the time in which the process was not waiting for answers or timers. */
+  /** The event loop utilization, from 0 to 1: the fraction of time in which the process was not waiting for responses or timers. */
   readonly busyShare: number;
   /** The longest delay of the event loop, during which the process could neither send nor receive. */
   readonly stallMsMax: number;

@@ -2,7 +2,7 @@ import type { Output } from '../dependencies.ts';
 import { printNotice } from '../output/print.ts';
 import { newBar } from '../output/progress-bar.ts';
 
-/** Returns the progress of a phase, from 0 to 1, and a text with its figures so far. */
+/** Returns the progress of a phase, from 0 to 1, and a text with its stats so far. */
 type GetProgress = () => { readonly share: number; readonly text: string };
 
 const BAR_EVERY_MS = 200;

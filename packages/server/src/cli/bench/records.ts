@@ -11,7 +11,7 @@ export function keyOf(record: number): string {
   return `user${scattered(record)}`;
 }
 
-/** Makes the JSON texts of records, with random content. */
+/** Generates the JSON text of benchmark records, with random content. */
 export class Records {
   readonly #text = randomBytes((TEXT_BYTES * 3) / 4).toString('base64');
   readonly #fieldBytes: number;

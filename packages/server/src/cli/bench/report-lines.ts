@@ -24,7 +24,7 @@ export function reportLines(report: BenchReport, style: Style): readonly string[
   ];
 }
 
-/** Breaks a text between words, for a terminal of 80 columns. */
+/** Word-wraps a text for an 80-column terminal. */
 function wrapped(text: string): readonly string[] {
   return text.match(/\S.{0,78}(?= |$)|\S+/g) ?? [];
 }

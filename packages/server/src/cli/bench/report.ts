@@ -1,3 +1,5 @@
+// Builds the report of a benchmark run from its measurements.
+
 import { countText, durationText, plural } from '@meridian/client/reports/figures';
 import type { Level, NamespaceInfo } from '@meridian/client/types';
 import { type Bin, Latencies } from './latencies.ts';
@@ -43,7 +45,7 @@ export interface BenchReport extends Setup, BenchStats {
   readonly notSent: number;
   readonly regions: readonly RegionReport[];
   readonly benchProcess: OwnLoad;
-  /** Reasons why the figures may not reflect the cluster's real performance. */
+  /** Reasons why the results may not reflect the cluster's real performance. */
   readonly warnings: readonly string[];
 }
 
@@ -54,11 +56,14 @@ export interface MeasuredRegion {
   readonly tally: BenchTally;
 }
 
-/** If the bench process is busy for this share of the time or more, it delays answers so often that it limits the throughput. */
+/** If the bench process is busy for this fraction of the time or more, it delays responses so often that it limits the throughput. */
 const BUSY_SHARE_MAX = 0.85;
-/** A stall of the bench process gets a warning from this length on. Shorter stalls are normal, for example for garbage collection. */
+/**
+ * A stall of the bench process that is at least this long triggers a warning. Shorter stalls are
+ * normal, for example for garbage collection.
+ */
 const STALL_MS_MAX = 50;
-/** If more than this share of the operations waits for a connection, the waiting shows in the 99th percentile. */
+/** If more than this fraction of the operations waits for a connection, the wait affects the 99th percentile. */
 const QUEUED_SHARE_MAX = 0.01;
 
 export function reportOf(

@@ -10,16 +10,16 @@ export interface CountedError extends BenchFailure {
 
 /** The counts, latencies and errors that were measured at the endpoints of one region. */
 export class BenchTally {
-  /** Only successful operations are recorded, because quick refusals would make a cluster in trouble look fast. */
+  /** Only successful operations are recorded, because fast rejections would make a struggling cluster look fast. */
   readonly latencies = new Map<OperationKind, Latencies>();
   readonly #errors = new Map<string, CountedError>();
   succeeded = 0;
   failed = 0;
   /** Operations that were due while all connections were busy. */
   queued = 0;
-  /** Operations that were due, but still waited for a connection when the run had to end. */
+  /** Operations that were due, but were still waiting for a connection when the run ended. */
   notSent = 0;
-  /** For how long operations were sent, or answered if that took longer. */
+  /** The period during which operations were sent, or during which responses arrived if that was longer. */
   measuredMs = 0;
 
   /** The errors by operation and code, the most frequent first. Each entry has the detail of its first occurrence. */

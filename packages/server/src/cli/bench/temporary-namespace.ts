@@ -40,7 +40,7 @@ export class TemporaryNamespace {
     try {
       return await client.putNamespace(this.name, settings);
     } catch (error) {
-      // Only a 4xx answer proves that the namespace was not created. After any other failure, it may exist.
+      // Only a 4xx response proves that the namespace was not created. After any other failure, it may exist.
       if (error instanceof MeridianRequestError && error.status < 500) this.#mayExist = false;
       throw error;
     }
@@ -66,7 +66,9 @@ export class TemporaryNamespace {
     this.#mayExist = false;
   }
 
-  /** Turns a refusal in this namespace into an error that says which rights a run needs. Returns other errors as they are. */
+  /**
+   * Converts a `FORBIDDEN` error for this namespace into an error that names the permissions a run needs. Returns other errors unchanged.
+   */
   explainError(error: unknown): unknown {
     if (!(error instanceof MeridianRequestError) || error.code !== 'FORBIDDEN') return error;
     if (error.figures.namespace !== this.name) return error;
@@ -77,8 +79,8 @@ export class TemporaryNamespace {
 }
 
 /**
- * Copies the settings of `model` that affect performance, and lets `wanted` override them. Quotas and TTLs are not copied, because a
- * quota could refuse the benchmark's records, and a TTL could expire them.
+ * Copies the settings of `model` that affect performance, and lets `wanted` override them. Quotas and TTLs are not
+ * copied, because a quota could reject the benchmark's records, and a TTL could expire them.
  */
 export function settingsLike(model: NamespaceSettings, wanted: NamespaceSettings): NamespaceSettings {
   const { mode = model.mode, placement = model.placement } = wanted;

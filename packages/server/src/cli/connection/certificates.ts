@@ -8,7 +8,7 @@ import { SettingError } from '../../config/setting-error.ts';
 import type { Dependencies } from '../dependencies.ts';
 
 /**
- * What a client command trusts, and the certificate that it shows.
+ * Loads the CA certificates that a client command trusts, and the client certificate that it presents.
  * @throws SettingError if a file cannot be used
  */
 export function certificatesFor(

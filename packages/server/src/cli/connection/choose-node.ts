@@ -8,13 +8,13 @@ import { printNotice } from '../output/print.ts';
 import { type ClientFlags, clientAt, endpointOf, settingsFor } from './client.ts';
 import { localClusterFile } from './local-cluster-file.ts';
 
-/** A node that has just answered needs no longer to say whether it is ready. */
+/** The timeout of the readiness check. It can be short, because the node has just responded. */
 const READY_MS_MAX = 1_000;
 
 /**
- * Points a command to another node of the folder's cluster file, if the usual one does not answer. The choice is made once, before the
- * command sends anything. To fail over after a request has failed could apply a write twice.
- * @throws CommandFailure for `status` and `doctor`, if no node answers. Others go on, because some can do without a cluster.
+ * Redirects a command to another node from the working directory's cluster file, if the default node does not respond. The choice
+ * is made once, before the command sends anything, because failing over after a failed request could apply a write twice.
+ * @throws CommandFailure for `status` and `doctor`, if no node responds. Other commands continue, because some work without a cluster.
  */
 export async function chooseNode(command: Command, dependencies: Dependencies): Promise<void> {
   const flags = command.opts<ClientFlags>();
@@ -45,7 +45,7 @@ function nameOf(command: Command): string {
   return command.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
 }
 
-/** Whether the command asks the endpoint, and means the same at every node. */
+/** Whether the command uses the endpoint, and behaves the same at every node. */
 function takesAnyNode(command: Command): boolean {
   const { jobs, compare, cluster } = command.opts();
   if (command.parent?.name() === 'wan') return cluster === undefined;
@@ -58,26 +58,26 @@ function takesAnyNode(command: Command): boolean {
     case 'meridian backup drill':
       return compare === true;
     case 'meridian import':
-      // The copy of a server resumes only at the node where it began. At another, it would start over.
+      // An import from a server can resume only at the node where it started. At another node, it would start over.
       return !command.args[0]?.includes('://');
     default:
       return true;
   }
 }
 
-/** A script that tries one node with a read or a write must fail if that node is down. */
+/** A script that tests one specific node with a read or a write must fail if that node is down. */
 function hasSettingsOfOneNode(dependencies: Dependencies): boolean {
   return Boolean(dependencies.env.MERIDIAN_CONFIG) || settingsFor(['node'], {}, dependencies).node !== undefined;
 }
 
-/** The node at `endpoint`, then the others of its region, which get its writes first, and then the rest. */
+/** The node at `endpoint`, then the other nodes of its region, which receive its writes first, and then the rest. */
 function inOrder({ regions }: ClusterFile, endpoint: string): ClusterNode[] {
   const isUsual = ({ http }: ClusterNode): boolean => http === endpoint.split('/')[2];
   const near = regions.find(({ nodes }) => nodes.some(isUsual))?.nodes ?? [];
   return [...new Set([...near.filter(isUsual), ...near, ...regions.flatMap(({ nodes }) => nodes)])];
 }
 
-/** `silence` says why the node does not answer. A refusal is an answer. */
+/** Checks whether a node responds. If it does not, `unreachableReason` holds the reason. A rejection counts as a response. */
 async function probe({ name, http }: ClusterNode, flags: ClientFlags, dependencies: Dependencies) {
   const { protocol } = new URL(endpointOf(flags, dependencies));
   const client = clientAt(`${protocol}//${http}`, flags, dependencies);

@@ -1,3 +1,5 @@
+// Creates the HTTP clients of CLI commands from flags and settings.
+
 import { resolve } from 'node:path';
 import { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
@@ -26,7 +28,7 @@ export interface ClientFlags {
   readonly caFile?: string;
   readonly certificateFile?: string;
   readonly certificateKeyFile?: string;
-  /** The file that keeps the session's token between commands. */
+  /** The file that stores the session token between commands. */
   readonly session?: string;
   readonly receipt?: boolean;
   /** Prints the receipt as a timeline. */
@@ -45,8 +47,8 @@ export function settingsFor<Name extends SettingName>(
 type Parse = (text: string) => unknown;
 
 /**
- * Runs `work` with a client made from flags and settings, then saves the session's token if `--session` names a file.
- * `receipts` fills up with the receipts of the answers if flags ask for them.
+ * Runs `work` with a client built from the flags and settings, then saves the session token if `--session` names
+ * a file. `receipts` collects the receipts of the responses, if the flags request them.
  */
 export async function withClient<Result>(
   flags: ClientFlags,
@@ -62,7 +64,7 @@ export async function withClient<Result>(
   );
   const sessionToken = sessionFile === undefined ? undefined : readSessionToken(sessionFile);
   const receipts: Receipt[] = [];
-  // Without a level, the node uses the namespace's own, which may be stronger than any default here.
+  // If no consistency level is specified, the node uses the namespace's level, which may be stronger than any default here.
   const level = sessionFile !== undefined && flags.consistency === undefined ? 'session' : consistency;
   const warnings = {
     [ON_LEVEL_WARNING]: (warning: string) => void printNotice(dependencies.stderr, warning, flags, { warning }),
@@ -77,7 +79,7 @@ export async function withClient<Result>(
     session: sessionToken || true,
     ...(parse ? { parse } : {}),
   });
-  // After a failure too: a refused write may have shown that a key exists, which later reads must see.
+  // Save the token after a failure too: a rejected write may have revealed that a key exists, which later reads must see.
   return await work(client, receipts).finally(() => {
     if (sessionFile !== undefined && (client.session || sessionToken))
       writeSessionToken(sessionFile, client.session ?? '');
@@ -104,7 +106,7 @@ export function clientAt(
   return new MeridianClient({ ...place, token, session: false, timeoutMs, ...certificatesFor(flags, dependencies) });
 }
 
-/** A client of the node that flags and settings name, without a session. */
+/** A client of the node specified by the flags and settings, without a session. */
 export function clientOf(flags: ClientFlags, dependencies: Dependencies, namespace?: string): MeridianClient {
   return clientAt(endpointOf(flags, dependencies), flags, dependencies, namespace);
 }
@@ -123,7 +125,7 @@ export async function findNamespace(client: MeridianClient, name: string): Promi
   }
 }
 
-/** The commands that have warned. Some make several clients. */
+/** The commands that have already printed the token file's warnings. Some commands create several clients. */
 const warned = new WeakSet<Dependencies>();
 
 /** The token of a client command: from `--token-file`, else `MERIDIAN_TOKEN`, else the setting `token-file`. */

@@ -6,7 +6,9 @@ import type { Dependencies } from '../dependencies.ts';
 import { NAMES } from '../setup/new-files.ts';
 import { type ClientFlags, endpointOf } from './client.ts';
 
-/** The cluster file in the working folder, if commands go to one of its nodes. If it cannot be read, the reason. */
+/**
+ * Returns the cluster file in the working directory, if the endpoint is one of its nodes. If the file cannot be read, returns the reason.
+ */
 export function localClusterFile(flags: ClientFlags, dependencies: Dependencies): ClusterFile | string | undefined {
   const path = join(dependencies.folder, NAMES.cluster);
   if (!existsSync(path)) return undefined;

@@ -8,8 +8,9 @@ interface NodeClient {
 }
 
 /**
- * A client for each node, at its own address. `answering` is the node that has answered at the endpoint. The endpoint may be a load
- * balancer, so it stands for that node only if there is no other, or if the node's address does not lead to it, as behind a tunnel.
+ * Returns a client for each node, at the node's own address. `respondingNode` is the node that responded at
+ * the endpoint. The endpoint may be a load balancer, so it is used for that node only if there is no other
+ * node, or if the node is not reachable at its own address, as behind a tunnel.
  */
 export function clientsOfNodes(
   nodes: readonly { readonly name: string; readonly http: string }[],

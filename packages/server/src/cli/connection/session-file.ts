@@ -24,8 +24,8 @@ export function writeSessionToken(file: string, token: string): void {
 }
 
 /**
- * Writes the text to a new file and renames it, so that a crash leaves the old token or the new one. Returns false for a
- * device, for a file of another user and in a folder that accepts no new files: those are written in place.
+ * Writes the text to a new file and renames it, so that a crash leaves either the old token or the new one. Returns false for a
+ * device, for another user's file, and in a directory that accepts no new files: the caller writes those in place.
  */
 function replaceFile(file: string, text: string): boolean {
   const found = statSync(file, { throwIfNoEntry: false });
@@ -34,7 +34,7 @@ function replaceFile(file: string, text: string): boolean {
   const target = realpathSync(file);
   const partial = `${target}.${process.pid}.partial`;
   try {
-    // 'wx' fails if the path exists: in a shared folder, it could be another user's link.
+    // 'wx' fails if the path exists: in a shared directory, it could be another user's symlink.
     writeFileSync(partial, text, { mode: found.mode, flush: true, flag: 'wx' });
     renameSync(partial, target);
     return true;

@@ -14,7 +14,7 @@ interface Flags {
   readonly basePort?: string;
 }
 
-/** Has the running demo add a node, and says how to move keys to it. */
+/** Asks the running demo to add a node, and prints how to move keys to it. */
 export async function addNode(region: string | undefined, flags: Flags, dependencies: Dependencies): Promise<void> {
   const control = findDemo(flags, dependencies);
   const { out } = styles(dependencies);
@@ -63,7 +63,7 @@ function findDemo(flags: Flags, dependencies: Dependencies): Control {
   );
 }
 
-/** The control file alone proves nothing, because a killed demo leaves it behind. */
+/** The control file alone does not prove that a demo is running, because a killed demo leaves it behind. */
 function isLocked(path: string, { lockFile }: Dependencies): boolean {
   if (!existsSync(path)) return false;
   const lock = lockFile(path);

@@ -1,25 +1,27 @@
+// Adapts the demo's hints about flags to how it was started: directly, with `make run` or with `npm start`.
+
 import type { Dependencies } from '../dependencies.ts';
 import { freeBasePort } from './free-ports.ts';
 
 type Environment = Dependencies['env'];
 
-/** Whether `make run` has started the demo. `make` would take a flag of the demo for one of its own, and refuse it. */
+/** Whether the demo was started by `make run`. `make` would interpret a demo flag as its own, and reject it. */
 function isRunByMake(env: Environment): boolean {
   return env.MAKELEVEL !== undefined && env.npm_lifecycle_event === 'demo';
 }
 
-/** Whether `npm start` in a clone has started the demo. npm passes on only the flags after `--`. */
+/** Whether the demo was started by `npm start` in a clone of the repository. npm forwards only the flags after `--`. */
 function isRunByNpmStart(env: Environment): boolean {
   return env.npm_package_name === 'meridian' && env.npm_lifecycle_event === 'start';
 }
 
-/** The same `make run` with more flags. `make` passes the variables of its command line on in the environment. */
+/** The current `make run` command with additional flags. `make` exports its command-line variables to the environment. */
 function makeRun({ ENGINE, CACHE, FLAGS = '' }: Environment, flags: string): string {
   const all = `${FLAGS} ${flags}`.trim().replaceAll(/["$`\\]/g, '\\$&');
   return `make run ${ENGINE ? `ENGINE=${ENGINE} ` : ''}${CACHE ? `CACHE=${CACHE} ` : ''}FLAGS="${all}"`;
 }
 
-/** What to do if one of the demo's addresses is taken. */
+/** The advice to print if one of the demo's addresses is in use. */
 export async function adviceOnPorts(addresses: readonly string[], basePort: number, env: Environment): Promise<string> {
   const free = await freeBasePort(addresses, basePort);
   if (free === undefined) return 'Choose other ports with --base-port.';
@@ -28,7 +30,7 @@ export async function adviceOnPorts(addresses: readonly string[], basePort: numb
   return isRunByMake(env) ? `To use free ports, run: ${makeRun(env, flag)}` : `To use free ports, add ${flag}`;
 }
 
-/** Adds to a message that names a flag how `make run` or `npm start` takes flags. */
+/** If a message mentions a flag, appends how to pass flags through `make run` or `npm start`. */
 export function withAdviceOnFlags(message: string, env: Environment): string {
   if (!message.includes(' --') || /make run|npm start/.test(message)) return message;
   const sentence = message.replace(/\.$/, '');

@@ -1,3 +1,5 @@
+// Finds and configures the Redis or Valkey server that the demo uses as a cache.
+
 import { accessSync, constants, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
 import { orUndefined } from '@meridian/core/base/or-undefined';
@@ -13,7 +15,10 @@ const PROGRAMS = ['redis-server', 'valkey-server'];
 /** Above the ports of all databases, and below those of a demo whose base port is 100 higher. */
 const CACHE_PORT_OFFSET = 2_099;
 
-/** Becomes the server, which is stopped when its standard input closes. So it never outlives the demo, even a killed one. */
+/**
+ * A shell script that execs the server, and kills it when its standard input closes. The server thus
+ * never outlives the demo, even if the demo is killed.
+ */
 const GUARDED = 'exec 4<&0; (cat <&4; kill $$) > /dev/null 2>&1 3<&- & exec "$0" "$@" 4<&-';
 
 /** All stores of a demo share one cache server. */
@@ -21,7 +26,7 @@ export function cacheAddress(basePort: number): string {
   return `127.0.0.1:${basePort + CACHE_PORT_OFFSET}`;
 }
 
-/** @throws CommandFailure that says how to install a server, if the PATH has none */
+/** @throws CommandFailure with installation instructions, if no server is on the PATH */
 export function findCacheProgram({ PATH = '' }: Dependencies['env']): string {
   const directories = PATH.split(delimiter).filter((directory) => directory !== '');
   const found = PROGRAMS.flatMap((program) => directories.map((directory) => resolve(directory, program))).find(

@@ -2,21 +2,21 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newAuthority, newNodeCertificate } from '../setup/authority.ts';
 
-/** They are made anew at each start. */
+/** The certificates are regenerated at each start. */
 const VALID_DAYS = 7;
 
 export interface DemoCertificateFiles {
-  /** The certificate of the authority that signed all others. */
+  /** The certificate of the CA that signed all other certificates. */
   readonly ca: string;
   certificateOf(node: string): string;
   keyOf(node: string): string;
-  /** Makes the certificate of a further node. */
+  /** Issues a certificate for an additional node. */
   add(node: string): Promise<void>;
 }
 
 /**
- * Makes a certificate for each node, for connections on this machine. The key of the authority is only in memory, so
- * nobody else can sign more certificates with it.
+ * Issues a certificate for each node, valid for connections on this machine. The CA's key is kept only
+ * in memory, so nobody else can sign more certificates with it.
  */
 export async function makeCertificates(directory: string, nodes: readonly string[]): Promise<DemoCertificateFiles> {
   const authority = await newAuthority('Meridian demo', VALID_DAYS);

@@ -1,3 +1,5 @@
+// Generates the text of the demo's cluster file.
+
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type Document, isMap, isSeq, parseDocument } from 'yaml';
@@ -13,12 +15,12 @@ import type { DemoSettings } from './settings.ts';
 
 export const CLUSTER = 'demo';
 export const SECRET_FILE = 'cluster.secret';
-/** The demos of all releases have begun their cluster files with this. */
+/** The demo's cluster file starts with this text in every release. */
 export const HEADING_START = '# Written by `meridian demo`';
 const HEADING = `${HEADING_START}. Each start rewrites \`regions\`, and keeps the sections that you add. Keep this line.\n`;
-/** The peer port of a node is its HTTP port plus this. */
+/** A node's peer port is its HTTP port plus this offset. */
 export const PEER_PORT_OFFSET = 1_000;
-/** The port of a database is the HTTP port of its first node plus this. */
+/** A database's port is the HTTP port of its first node plus this offset. */
 const DATABASE_PORT_OFFSET = 2_000;
 const ZONES = ['a', 'b', 'c'];
 const LOOPBACK = '127.0.0.1';
@@ -29,7 +31,7 @@ const TOKENS = Object.entries(TOKEN_FILES).map(([role, file]) => ({
 }));
 
 /**
- * The cluster file for these nodes. It keeps what a user has added to the valid file `before`, with its comments.
+ * Generates the cluster file for these nodes. It preserves the user's additions and comments from `before`, the previous valid file.
  * @throws SettingError if the user's additions need `--secure`
  */
 export function clusterText(nodes: readonly PlannedNode[], settings: DemoSettings, before?: string): string {
@@ -53,7 +55,7 @@ export function clusterText(nodes: readonly PlannedNode[], settings: DemoSetting
   return HEADING + document.toString({ lineWidth: 0 });
 }
 
-/** With PostgreSQL, the first nodes of a region share a database, and each later one has its own. */
+/** With PostgreSQL, a region's initial nodes share a database, and each node added later has its own. */
 function nodeEntry(node: PlannedNode, ofRegion: readonly PlannedNode[], settings: DemoSettings) {
   const { basePort, dataDir, engine, hasCache, nodesPerRegion } = settings;
   const { name, offset, joined } = node;
@@ -72,7 +74,7 @@ function nodeEntry(node: PlannedNode, ofRegion: readonly PlannedNode[], settings
   };
 }
 
-/** In milliseconds: those that the file had, or else measured ones. */
+/** Round-trip times in milliseconds: the values from the previous file, or else measured values. */
 function roundTrips(places: readonly WanPlace[], written: ReadonlyMap<string, number>): Record<string, number> {
   return Object.fromEntries(
     places.flatMap(({ name: one }, at) =>
@@ -84,7 +86,7 @@ function roundTrips(places: readonly WanPlace[], written: ReadonlyMap<string, nu
   );
 }
 
-/** The demo's tokens come and go with `--secure`. The rest of `access` is the user's. */
+/** Adds or removes the demo's tokens, depending on `--secure`. The rest of `access` belongs to the user. */
 function setTokens(document: Document, access: ClusterDocument['access'], { isSecure, dataDir }: DemoSettings): void {
   const missing = TOKENS.filter((token) => !access?.tokens?.some(({ name }) => name === token.name));
   if (isSecure) {

@@ -1,4 +1,4 @@
-// How `demo add-node` reaches the running demo, which alone can start and supervise a node.
+// The control channel through which `demo add-node` reaches the running demo, the only process that can start and supervise a node.
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { orUndefined } from '@meridian/core/base/or-undefined';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
 import type { DemoSettings } from './settings.ts';
 
-/** Only the demo's user can read it, so no other user or web page can add nodes. */
+/** Only the demo's user can read this file, so no other user or web page can add nodes. */
 export const CONTROL_FILE = 'demo.control';
 
 export interface Control {
@@ -29,7 +29,7 @@ export interface AddedNode {
 type Reply =
   { readonly added: AddedNode } | { readonly exitCode: CommandFailure['exitCode']; readonly message: string };
 
-/** Serves requests to add a node, one at a time. `close` waits for the current one. */
+/** Serves requests to add a node, one at a time. `close` waits for the request in progress. */
 export async function serveControl(
   { dataDir, basePort }: Pick<DemoSettings, 'dataDir' | 'basePort'>,
   add: (region: string | undefined) => Promise<AddedNode>,
@@ -63,7 +63,7 @@ export function readControl(dataDir: string): Control | undefined {
   return orUndefined(() => JSON.parse(readFileSync(join(dataDir, CONTROL_FILE), 'utf8')) as Control);
 }
 
-/** @throws CommandFailure with the demo's reason */
+/** @throws CommandFailure with the reason that the demo reported */
 export async function requestNewNode({ port, token }: Control, region: string | undefined): Promise<AddedNode> {
   const query = new URLSearchParams(region === undefined ? {} : { region });
   const request = { method: 'POST', headers: { authorization: `Bearer ${token}` } };

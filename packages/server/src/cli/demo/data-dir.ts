@@ -6,7 +6,7 @@ import { engineIn } from './plan.ts';
 import type { Engine } from './settings.ts';
 
 const DEFAULT_DATA_DIR = SETTINGS.dataDir.fallback;
-/** LevelDB needs its own only if the usual directory has data of PostgreSQL. */
+/** Per-engine data directories. LevelDB uses its entry only if the default directory holds PostgreSQL data. */
 const DATA_DIR_BY_ENGINE = { postgres: '.meridian/postgres', leveldb: '.meridian/leveldb' };
 
 interface Flags {
@@ -14,7 +14,7 @@ interface Flags {
   readonly reset?: boolean;
 }
 
-/** The data directory and the engine of a start. `wanted` is the engine that the user named. */
+/** Chooses the demo's data directory and storage engine. `wanted` is the engine that the user specified. */
 export function chooseDataDir(
   wanted: Engine | undefined,
   flags: Flags,
@@ -29,7 +29,7 @@ export function chooseDataDir(
   return { dataDir: resolve(dependencies.folder, DATA_DIR_BY_ENGINE[engine]), engine, isGiven: false };
 }
 
-/** The directories in which a demo may run that was started with the same `--data-dir`, or none. */
+/** The directories in which a demo may be running if it was started with the same `--data-dir`, or likewise without that flag. */
 export function possibleDataDirs(flags: Flags, dependencies: Pick<Dependencies, 'env' | 'folder'>): readonly string[] {
   const given = givenDataDir(flags, dependencies);
   return given

@@ -1,3 +1,5 @@
+// Defines the `meridian demo` and `meridian demo add-node` commands.
+
 import type { Command } from 'commander';
 import { settingsOfScope } from '../../config/settings.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -39,7 +41,7 @@ export function addDemoCommand(root: Command, dependencies: Dependencies): void 
       ),
     )
     .action(async (flags) => {
-      // The default yields to the engine of an existing directory.
+      // The engine of an existing data directory takes precedence over the default.
       const engine = demo.getOptionValueSource('engine') === 'default' ? undefined : flags.engine;
       await (await import('./demo.ts')).demo({ ...flags, engine }, dependencies);
     });
@@ -55,7 +57,7 @@ export function addDemoCommand(root: Command, dependencies: Dependencies): void 
     .option('--base-port <PORT>', 'the base port of the demo, if several run with their default data directories')
     .addHelpText('after', examples('meridian demo add-node', 'meridian demo add-node eu-central --data-dir /tmp/two'))
     .action(async (region: string | undefined, _flags, command: Command) => {
-      // Commander gives the flags after `add-node` to `demo`, if `demo` has them too.
+      // Commander assigns flags that follow `add-node` to `demo`, if `demo` defines them too.
       const given = demo.options.filter((option) => demo.getOptionValueSource(option.attributeName()) === 'cli');
       const other = given.find(({ long }) => long !== '--data-dir' && long !== '--base-port');
       if (other) command.error(`unknown option '${other.long}'`);

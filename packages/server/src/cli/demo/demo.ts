@@ -1,3 +1,5 @@
+// Implements `meridian demo`: runs a multi-region cluster on this machine.
+
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterFile } from '../../config/cluster-file.ts';
@@ -37,7 +39,7 @@ interface DemoFlags {
   readonly reset?: boolean;
 }
 
-/** What the demo needs besides the settings that shape its cluster file. */
+/** The demo's options that do not affect its cluster file. */
 interface RunOptions extends NodeFlags {
   readonly redisListen: string | undefined;
   readonly cacheProgram: string | undefined;
@@ -45,10 +47,13 @@ interface RunOptions extends NodeFlags {
 }
 
 const PORTS_WAIT_MS = 3_000;
-/** The demo is usually open and runs beside a browser. No web site can have one of these names. */
+/**
+ * The default allowed hosts. The demo usually has no access control and runs on the same machine as a
+ * browser. No website can have one of these names.
+ */
 const LOOPBACK_HOSTS = ['localhost', '*.localhost', '127.0.0.1', '[::1]'];
 
-/** Runs the nodes of each region until a signal comes. */
+/** Runs the nodes of all regions until a stop signal arrives. */
 export async function demo(flags: DemoFlags, dependencies: Dependencies): Promise<void> {
   try {
     await runDemo(flags, dependencies);
@@ -116,7 +121,7 @@ async function checkAddresses(file: ClusterFile, settings: DemoSettings, { env }
   await checkOpenToFetch(nodesOf(file).map(({ http }) => http));
 }
 
-/** Deletes databases of an earlier demo whose folder was deleted. Their password was in that folder. */
+/** Deletes the databases of an earlier demo whose directory was deleted. Their password was in that directory. */
 async function deleteOrphanedDatabases(file: ClusterFile, directory: string): Promise<void> {
   const nodes = nodesOf(file).filter(({ name }) => !hasFiles(name, directory));
   await Promise.all(nodes.map(({ name }) => deleteOrphanedDatabase(name, directory)));
@@ -189,7 +194,7 @@ function welcome(
   );
   const offers = { hasWan: wan, hasConsole: console === 'on', redis: ofRegions, hasOwnDataDir };
   stdout.write(`${welcomeLines(file, protection, offers, dependencies, out).join('\n')}\n`);
-  // Many nodes would not fit on a line. Each has its process id in a file of the data folder.
+  // The process ids of many nodes would not fit on one line. Each id is also in a file in the data directory.
   const ids =
     nodes.length > file.regions.length
       ? 'are in the .pid files of the data directory'
@@ -217,7 +222,7 @@ function nodeCountOf(text = '1'): number {
 
 function engineOf(engine: string | undefined): Engine | undefined {
   if (engine === undefined || engine === 'leveldb' || engine === 'postgres') return engine;
-  // Earlier releases had another embedded engine, and scripts may still name it.
+  // Earlier releases had a different embedded engine, and scripts may still specify it.
   if (engine === 'lmdb') return 'leveldb';
   throw new SettingError('--engine', `expected leveldb or postgres, found '${engine}'`);
 }

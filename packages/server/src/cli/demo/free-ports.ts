@@ -3,15 +3,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 
 const TRY_EVERY_MS = 200;
-/** Another demo on the same base port has fewer nodes than this. */
+/** The distance between candidate base ports. Another demo on the same base port has fewer nodes than this. */
 const BASE_PORT_STEP = 100;
 const OTHER_BASE_PORTS_MAX = 20;
-/** The limit of the setting. */
+/** The maximum value of the base port setting. */
 const BASE_PORT_MAX = 63_000;
 
 /**
- * Fails unless all these ports are free. Waits up to `waitMs`, because the nodes of a killed demo need a moment to
- * notice it and to close their stores.
+ * Fails unless all these ports are free. Waits up to `waitMs`, because the nodes of a killed demo need
+ * a moment to detect that and close their stores.
  */
 export async function checkPorts(
   addresses: readonly string[],
@@ -30,7 +30,7 @@ export async function checkPorts(
   }
 }
 
-/** Another base port with which all these addresses, moved along with it, are free. */
+/** Finds another base port for which all these addresses, shifted by the same amount, are free. */
 export async function freeBasePort(addresses: readonly string[], basePort: number): Promise<number | undefined> {
   const step = basePort + OTHER_BASE_PORTS_MAX * BASE_PORT_STEP > BASE_PORT_MAX ? -BASE_PORT_STEP : BASE_PORT_STEP;
   for (let steps = 1; steps <= OTHER_BASE_PORTS_MAX; steps++) {
@@ -41,7 +41,7 @@ export async function freeBasePort(addresses: readonly string[], basePort: numbe
 }
 
 /**
- * Fails if `fetch` and browsers refuse to connect to one of these ports, because it belongs to another protocol. The
+ * Fails if `fetch` and browsers block one of these ports because it is reserved for another protocol. The
  * demo itself uses `fetch` to check its nodes. Call this only when the ports are free.
  */
 export async function checkOpenToFetch(addresses: readonly string[]): Promise<void> {
@@ -62,7 +62,7 @@ async function isFree(address: string): Promise<boolean> {
   return (await freePort(Number(address.slice(at + 1)), address.slice(0, at).replace(/^\[|\]$/g, ''))) !== undefined;
 }
 
-/** The port, if nobody listens on it. With 0, any such port. */
+/** Returns the port if it is free. For port 0, returns any free port. */
 export function freePort(port: number, host = '127.0.0.1'): Promise<number | undefined> {
   const server = createServer();
   return new Promise<number | undefined>((resolve) => {

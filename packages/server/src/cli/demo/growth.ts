@@ -1,3 +1,5 @@
+// Adds nodes to a running demo, through an online layout change.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import type { LayoutInfo, WantedLayout } from '@meridian/client/types';
@@ -28,16 +30,19 @@ export interface RunningDemo {
 }
 
 const REGION_NODES_MAX = 6;
-/** A further store of a region joins with 1% of its share, and leaves the rest to a rebalance. From less, one rebalance would not get there. */
+/**
+ * An additional store in a region joins with 1% of its share of the keys, and a rebalance moves the
+ * rest. Starting from less, one rebalance would not reach the full share.
+ */
 const JOINING_CORRECTION = 0.01;
-/** How long a rejected change is tried again. Stores report the end of the last change a moment after it. */
+/** How long a rejected layout change is retried. Stores report the completion of the previous change with a short delay. */
 const BEGIN_MS_MAX = { atStart: 60_000, whileRunning: 5_000 };
 const CHANGE_MS_MAX = 120_000;
 const POLL_MS = 250;
 
 /**
- * Adds a node with its own store to a region, by default the first. Resolves when it is in the layout and ready.
- * @throws CommandFailure. If the layout change could not begin, the demo stays as it was.
+ * Adds a node with its own store to a region, by default the first. Resolves when the node is in the layout and ready.
+ * @throws CommandFailure. If the layout change could not start, the demo is unchanged.
  */
 export async function growDemo(demo: RunningDemo, regionName: string | undefined): Promise<AddedNode> {
   const { settings, protection, processes, signal } = demo;
@@ -53,7 +58,8 @@ export async function growDemo(demo: RunningDemo, regionName: string | undefined
     if (settings.engine === 'postgres' && !hasFiles(node.name, dataDir))
       await deleteOrphanedDatabase(node.name, dataDir);
     await Promise.all([protection.add(node.name), processes.startDatabases([node])]);
-    // The file comes first. If the demo is killed now, its next start adds the node, whether or not the change has begun.
+    // Write the cluster file first. If the demo is killed at this point, its next start adds the node,
+    // whether or not the layout change has started.
     write();
     await startJoining(demo, file, BEGIN_MS_MAX.whileRunning);
   } catch (error) {
@@ -70,8 +76,8 @@ export async function growDemo(demo: RunningDemo, regionName: string | undefined
 }
 
 /**
- * At a start, waits for the nodes that were added after the first start. The cluster takes a new region from the cluster file only
- * until its layout has been changed online, so from then on the demo must apply the change.
+ * At startup, waits for the nodes that were added after the demo's first start. The cluster adopts a new region from the cluster
+ * file only until its layout has been changed online. After that, the demo must apply the change itself.
  */
 export async function joinLateNodes(demo: RunningDemo, say: (text: string) => void): Promise<void> {
   const late = nodesOf(demo.file).filter(({ joined }) => joined > 1);
@@ -103,14 +109,14 @@ function regionOf({ regions }: ClusterFile, name = regions[0]?.name ?? ''): Clus
   return region;
 }
 
-/** Begins the change that adds the nodes of `file` to the layout. Returns false if it lacks none. */
+/** Starts the layout change that adds the nodes of `file`. Returns false if the layout already has them all. */
 async function startJoining(demo: RunningDemo, file: ClusterFile, forMs: number): Promise<boolean> {
   const client = clientOf(demo);
   for (const deadlineMs = performance.now() + forMs; ; await pause(demo)) {
     try {
       const layout = await client.layout();
       if (nodesOf(file).every(({ name }) => hasNode(layout, name))) return false;
-      // While the nodes are about to agree on the layout of their file, they reject the change.
+      // The nodes reject the change while they are still agreeing on the layout from their cluster file.
       await client.changeLayout(grownLayout(layout, file), layout.version);
       pinPorts(demo.settings.dataDir);
       return true;
@@ -121,7 +127,7 @@ async function startJoining(demo: RunningDemo, file: ClusterFile, forMs: number)
   }
 }
 
-/** Only adds, because a user may have changed the layout in ways that the demo's file does not show. */
+/** Only adds to the layout, because a user may have changed it in ways that the demo's cluster file does not reflect. */
 function grownLayout(layout: LayoutInfo, file: ClusterFile): WantedLayout {
   const ofFile = layoutOf(file).regions;
   const names = new Set([...layout.regions, ...ofFile].map(({ name }) => name));

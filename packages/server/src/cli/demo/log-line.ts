@@ -2,7 +2,7 @@ import { escapeControls } from '@meridian/core/base/control-characters';
 import { parseObject } from '../input/json-object.ts';
 import type { Style } from '../output/style.ts';
 
-/** pino's levels. Nodes log their names. */
+/** pino's numeric log levels. Nodes log the level names. */
 const LEVEL_NUMBERS: Readonly<Record<string, number>> = {
   trace: 10,
   debug: 20,
@@ -21,8 +21,8 @@ const LEVELS: readonly (readonly [number, string, Parameters<Style>[0]])[] = [
 const HIDDEN = new Set(['level', 'time', 'msg', 'pid', 'hostname', 'node', 'region', 'name']);
 
 /**
- * Formats a JSON log line of a node for people, as `node │ level message fields`. `undefined` for lines below warnings,
- * unless `isVerbose`.
+ * Formats a node's JSON log line for humans, as `node │ level message fields`. Returns `undefined` for
+ * lines below the warning level, unless `isVerbose`.
  */
 export function formatLogLine(node: string, line: string, isVerbose: boolean, style: Style): string | undefined {
   const event = parseObject(line);

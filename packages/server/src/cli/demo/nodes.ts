@@ -7,15 +7,16 @@ type Regions = Pick<ClusterFile, 'regions'>;
 export interface PlannedNode {
   readonly region: string;
   readonly name: string;
-  /** How far its ports are above those of the first node. */
+  /** The offset of this node's ports from those of the first node. */
   readonly offset: number;
-  /** The revision of the cluster file that added it. */
+  /** The revision of the cluster file that added this node. */
   readonly joined: number;
 }
 
 /**
- * The nodes of the `old` regions, and those of the other `places`. Old nodes keep their order and ports, because a layout that
- * was changed online holds their addresses. Among the new ones, the first nodes of all regions get the first ports.
+ * Plans the nodes of the `old` regions and of the new regions in `places`. Existing nodes keep their order and ports, because a
+ * layout that was changed online stores their addresses. Among the new nodes, the first node of each region gets the lowest
+ * ports.
  */
 export function plannedNodes(
   old: readonly ClusterRegion[],
@@ -35,7 +36,7 @@ export function plannedNodes(
   return [...kept, ...nodes];
 }
 
-/** The nodes of a file, and last a further one in this region. */
+/** The nodes of a cluster file, followed by one additional node in the given region. */
 export function withAddedNode(file: Regions, { name: region, nodes }: ClusterRegion): readonly PlannedNode[] {
   const present = presentNodes(file);
   return [...present, { region, name: `${region}-${nodes.length + 1}`, ...nextAfter(present) }];
@@ -55,7 +56,7 @@ function nextAfter(nodes: readonly PlannedNode[]): Pick<PlannedNode, 'offset' | 
   };
 }
 
-/** The nodes with which a region began, without those of `demo add-node`. */
+/** A region's initial nodes, excluding those added by `demo add-node`. */
 export function firstNodesOf<Node extends { readonly joined: number }>({
   nodes,
 }: {
@@ -64,7 +65,7 @@ export function firstNodesOf<Node extends { readonly joined: number }>({
   return nodes.filter(({ joined }) => joined === nodes[0]?.joined);
 }
 
-/** All nodes, in the order of their ports. */
+/** All nodes, sorted by port. */
 export function nodesOf({ regions }: Regions): readonly ClusterNode[] {
   return regions.flatMap(({ nodes }) => nodes).sort((one, other) => portOf(one.http) - portOf(other.http));
 }

@@ -8,10 +8,13 @@ import type { Engine } from './settings.ts';
 export const LOCK_FILE = 'demo.lock';
 const LIST_FILE = 'demo.files';
 const HEADING = '# The names that `meridian demo` uses here. It overwrites and deletes no other files.';
-/** A name in the directory or in `tls`, so that an edited list cannot lead a reset elsewhere. A final `*` matches a number, or nothing. */
+/**
+ * Entries must be names directly in the data directory or in `tls`, so that an edited list cannot make
+ * a reset delete files elsewhere. A trailing `*` matches an optional number.
+ */
 const ENTRY = /^(tls\/)?[a-z0-9][a-z0-9.-]*\*?$/;
 
-/** The files that demos have created in a data directory, which may hold a user's files too. */
+/** Tracks the files that demos have created in a data directory, which may also hold the user's files. */
 export class OwnFiles {
   readonly #dataDir: string;
   readonly #listed: Set<string>;
@@ -19,7 +22,7 @@ export class OwnFiles {
 
   /**
    * Writes nothing. `inferred` are files that a demo of an earlier release created without listing them.
-   * @throws SettingError if another file has the name of the list
+   * @throws SettingError if an unrelated file has the name of the list file
    */
   constructor(dataDir: string, inferred: readonly string[] = []) {
     const path = join(dataDir, LIST_FILE);
@@ -35,8 +38,8 @@ export class OwnFiles {
   }
 
   /**
-   * Lists files before the demo creates them, and keeps them out of git.
-   * @throws SettingError, having written nothing, if one of them exists and is not the demo's
+   * Adds files to the list before the demo creates them, and keeps them out of git.
+   * @throws SettingError, before writing anything, if one of the files exists and does not belong to the demo
    */
   claim(names: readonly string[]): void {
     const [foreign] = names.filter((name) => !this.#known.has(name)).flatMap((name) => this.#pathsOf(name));
@@ -54,7 +57,7 @@ export class OwnFiles {
     );
   }
 
-  /** Deletes `last` and then the list after all others, so that an interrupted reset can be repeated. */
+  /** Deletes all the demo's files. `last` and then the list are deleted at the end, so that an interrupted reset can be repeated. */
   deleteAll(last: string): void {
     const names = [...this.#known].sort((one, other) => Number(one === last) - Number(other === last));
     for (const path of names.flatMap((name) => this.#pathsOf(name))) rmSync(path, { recursive: true, force: true });
@@ -63,7 +66,7 @@ export class OwnFiles {
     rmSync(join(this.#dataDir, LIST_FILE), { force: true });
   }
 
-  /** The existing files that an entry names, and links that lead nowhere. */
+  /** The existing files that match an entry, including dangling symlinks. */
   #pathsOf(name: string): readonly string[] {
     const slash = name.indexOf('/');
     const [directory, base] = [join(this.#dataDir, name.slice(0, slash + 1)), name.slice(slash + 1)];
@@ -83,7 +86,7 @@ export function foreignFile(path: string): SettingError {
   );
 }
 
-/** A node's log, its store, and what a repair or a first start leaves beside the store. */
+/** A node's log, its store, and the files that a repair or a first start leaves next to the store. */
 export function filesOfNode(node: string, engine: Engine): readonly string[] {
   const ofStore =
     engine === 'leveldb'

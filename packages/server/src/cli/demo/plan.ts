@@ -1,3 +1,5 @@
+// Prepares and resets the demo's data directory: its cluster file, secrets and file list.
+
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hint } from '@meridian/core/base/nearest';
@@ -18,13 +20,13 @@ import type { DemoSettings, Engine } from './settings.ts';
 
 const CLUSTER_FILE = 'cluster.yaml';
 const PARTIAL_FILE = `${CLUSTER_FILE}.partial`;
-/** Exists once the demo has changed its layout online. The nodes then take their peers' addresses from the agreed layout. */
+/** This file exists once the demo has changed its layout online. The nodes then take their peers' addresses from the agreed layout. */
 const FIXED_PORTS_FILE = 'demo.fixed-ports';
 
 /**
- * Writes the cluster file of the demo, and its secret at the first start. A later start may add regions and change
+ * Writes the demo's cluster file, and its secret at the first start. A later start may add regions and change
  * ports. It may not remove regions, because data that only they hold would be missing.
- * @throws SettingError, having written nothing, if the settings do not fit the data, or a user's file is in the way
+ * @throws SettingError, before writing anything, if the settings do not match the existing data, or a user's file would be overwritten
  */
 export function prepareDemo(settings: DemoSettings): ClusterFile {
   const { dataDir } = settings;
@@ -37,7 +39,9 @@ export function prepareDemo(settings: DemoSettings): ClusterFile {
   return file;
 }
 
-/** Checks a cluster file, and claims the files that its nodes need. `write` installs the file and its secrets. */
+/**
+ * Validates a cluster file, and registers the files that its nodes need as the demo's. `write` installs the cluster file and its secrets.
+ */
 export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure }: DemoSettings) {
   const path = join(dataDir, CLUSTER_FILE);
   const file = parseClusterFile(path, text);
@@ -49,7 +53,7 @@ export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure
   ];
   ownFilesIn(dataDir).claim([
     ...[CLUSTER_FILE, PARTIAL_FILE, CONTROL_FILE, FIXED_PORTS_FILE],
-    // A secret that the user has put there is only read, and stays the user's.
+    // A secret that the user has provided is only read, and remains the user's file.
     ...secrets.filter((name) => !existsSync(join(dataDir, name))),
     ...nodes.flatMap((node) => filesOfNode(node, engine)),
     ...(isSecure ? certificateFiles(nodes) : []),
@@ -66,7 +70,10 @@ export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure
   return { file, write };
 }
 
-/** Deletes the files of earlier demos in a folder, and no others. @throws SettingError if it has another cluster's file */
+/**
+ * Deletes the files of earlier demos from a directory, and no other files.
+ * @throws SettingError if the directory has another cluster's file
+ */
 export function resetDemo(dataDir: string): void {
   ownFilesIn(dataDir).deleteAll(CLUSTER_FILE);
 }
@@ -83,13 +90,13 @@ export function readDemoFile(dataDir: string): { text: string; file: ClusterFile
   return { text, file: parseClusterFile(join(dataDir, CLUSTER_FILE), withoutLimits(text)) };
 }
 
-/** A user's limits for tokens or roles become valid only when `--secure` has added the tokens. `claimCluster` checks them. */
+/** A user's limits for tokens or roles become valid only once `--secure` has added the tokens. `claimCluster` validates them. */
 function withoutLimits(text: string): string {
   const document = parseDocument(text);
   return document.errors.length === 0 && document.has('limits') && document.delete('limits') ? String(document) : text;
 }
 
-/** The name alone proves nothing, because `meridian init demo` gives it too. */
+/** Reads the demo's cluster file. The cluster name alone does not identify it, because `meridian init demo` produces the same name. */
 function demoTextIn(dataDir: string): string | undefined {
   const path = join(dataDir, CLUSTER_FILE);
   if (!existsSync(path)) return undefined;
@@ -99,7 +106,7 @@ function demoTextIn(dataDir: string): string | undefined {
   return text;
 }
 
-/** Demos up to release 0.9.0 listed nothing, so their files are inferred from the cluster file. */
+/** Demos up to release 0.9.0 kept no file list, so their files are inferred from the cluster file. */
 function ownFilesIn(dataDir: string): OwnFiles {
   checkIsForDemo(dataDir);
   // An invalid cluster file must not prevent a reset.
@@ -119,7 +126,7 @@ function ownFilesIn(dataDir: string): OwnFiles {
   ]);
 }
 
-/** The engine of the demo's data in a directory. `undefined` if it has none, or no valid cluster file of a demo. */
+/** The engine of the demo data in a directory. `undefined` if there is no data, or no valid demo cluster file. */
 export function engineIn(dataDir: string): Engine | undefined {
   const file = orUndefined(() => readDemoFile(dataDir))?.file;
   const regions = file ? regionsWithData(file, dataDir) : [];
@@ -130,12 +137,12 @@ function engineOfNodes(nodes: readonly ClusterNode[]): Engine {
   return nodes.some(({ store }) => store.includes('://')) ? 'postgres' : 'leveldb';
 }
 
-/** The file is written before the regions start, and their start may have failed. */
+/** The cluster file is written before the regions start, so it may list regions that failed to start. */
 function regionsWithData({ regions }: ClusterFile, dataDir: string): ClusterFile['regions'] {
   return regions.filter(({ nodes }) => nodes.some(({ name }) => hasFiles(name, dataDir)));
 }
 
-/** Call this before an online layout change. */
+/** Marks the demo's ports as unchangeable. Call this before an online layout change. */
 export function pinPorts(dataDir: string): void {
   writeFileSync(join(dataDir, FIXED_PORTS_FILE), '');
 }
@@ -184,7 +191,7 @@ function checkOldRegions(oldRegions: ClusterFile['regions'], settings: DemoSetti
   );
 }
 
-/** Whether the folder has files of this node: its store, its database or its log. */
+/** Whether the directory has files of this node: its store, its database or its log. */
 export function hasFiles(node: string, dataDir: string): boolean {
   return readdirSync(dataDir).some((entry) => belongsTo(node, entry));
 }
@@ -202,7 +209,7 @@ export function addressesOf(nodes: readonly ClusterNode[], { dataDir }: DemoSett
   return [...nodes.flatMap(({ http, peer }) => [http, peer]), ...databases.map(({ store }) => new URL(store).host)];
 }
 
-/** Whether this is the first node of a PostgreSQL store. The database's files have its name. */
+/** Whether this is the first node of a PostgreSQL store. The database's files are named after this node. */
 export function hasOwnDatabase({ name, store, storeName }: ClusterNode): boolean {
   return store.includes('://') && name === storeName;
 }

@@ -14,7 +14,7 @@ import { RESTART_MS, RegionProcess } from './region-process.ts';
 import type { DemoSettings } from './settings.ts';
 import { waitUntilReady } from './wait-for-regions.ts';
 
-/** What all nodes of a demo are started with. */
+/** The flags with which all nodes of a demo are started. */
 export interface NodeFlags {
   readonly wan: boolean;
   readonly verbose: boolean;
@@ -25,10 +25,10 @@ export interface NodeFlags {
 
 const CACHE_START_MS_MAX = 10_000;
 const CACHE_POLL_MS = 20;
-/** The flags of a node's process set these, so its environment must not. */
+/** These settings are passed to a node as flags, so they are removed from its environment. */
 const DECIDED_BY_FLAGS = ['cluster', 'node', 'wanLab'].map(variableOf);
 
-/** The nodes, databases and cache of a demo. Each is restarted if it ends before `stop`. */
+/** Supervises the nodes, databases and cache of a demo. Each process is restarted if it exits before `stop`. */
 export class DemoProcesses {
   readonly #settings: DemoSettings;
   readonly #protection: Protection;
@@ -90,7 +90,7 @@ export class DemoProcesses {
         throw new CommandFailure(EXIT.failed, `${program} did not start: ${cache.lastLine || 'it printed nothing'}`);
   }
 
-  /** `redis` is where the node takes Redis clients. */
+  /** `redis` is the address at which the node accepts Redis clients. */
   startNode({ name: node }: ClusterNode, file: ClusterFile, redis = 'off'): void {
     const { self, env, stderr } = this.#dependencies;
     const { wan, verbose, console, allowedHosts, corsOrigins } = this.#flags;
@@ -130,7 +130,7 @@ export class DemoProcesses {
     };
   }
 
-  /** @throws CommandFailure if one of these started nodes ends first, or takes too long */
+  /** @throws CommandFailure if one of these started nodes exits before it is ready, or takes too long */
   async waitUntilReady(nodes: readonly ClusterNode[], signal: AbortSignal): Promise<void> {
     await Promise.all(
       nodes.map(({ name, http }) =>

@@ -1,3 +1,5 @@
+// TLS and access control for `meridian demo --secure`.
+
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MeridianClient } from '@meridian/client/client';
@@ -5,7 +7,7 @@ import { writePrivateFile } from '../../config/private-file.ts';
 import { newToken, readTokenFile } from '../../config/token-file.ts';
 
 const TLS_DIRECTORY = 'tls';
-/** The tokens of a demo with access control: one for each of these roles, in files of the demo's folder. */
+/** The token files of a demo with access control: one per role, in the demo's directory. */
 export const TOKEN_FILES = { admin: 'admin.token', reader: 'reader.token' } as const;
 
 /** What clients need to use the nodes of a demo with TLS and access control. */
@@ -20,16 +22,16 @@ interface TokenInFile {
   readonly token: string;
 }
 
-/** How the nodes of a demo are protected. */
+/** The security setup of a demo's nodes. */
 export interface Protection {
   readonly credentials?: Credentials;
   /** The URL of a node, from the address in the cluster file. */
   readonly urlOf: (http: string) => string;
-  /** A client with all rights. */
+  /** A client with all permissions. */
   readonly clientOf: (http: string) => MeridianClient;
   /** Flags of `meridian serve`. */
   readonly flagsOf: (node: string) => readonly string[];
-  /** Makes what a further node needs. */
+  /** Prepares the credentials of an additional node. */
   readonly add: (node: string) => Promise<void>;
 }
 
@@ -40,9 +42,9 @@ export const UNPROTECTED: Protection = {
   add: async () => {},
 };
 
-/** Makes certificates for the nodes of a demo. Its tokens must exist. */
+/** Issues certificates for the nodes of a demo. The demo's tokens must already exist. */
 export async function protect(directory: string, nodes: readonly string[]): Promise<Protection> {
-  // Loaded here, because it is not needed without --secure.
+  // Imported lazily, because it is needed only with --secure.
   const { makeCertificates } = await import('./certificates.ts');
   const files = await makeCertificates(join(directory, TLS_DIRECTORY), nodes);
   const credentials: Credentials = {
@@ -65,7 +67,7 @@ export async function protect(directory: string, nodes: readonly string[]): Prom
   };
 }
 
-/** The files that `protect` writes, relative to the demo's folder. */
+/** The files that `protect` writes, relative to the demo's directory. */
 export function certificateFiles(nodes: readonly string[]): readonly string[] {
   return ['ca.pem', ...nodes.flatMap((node) => [`${node}.pem`, `${node}.key`])].map(
     (name) => `${TLS_DIRECTORY}/${name}`,
@@ -76,7 +78,7 @@ function readToken(file: string): TokenInFile {
   return { file, token: readTokenFile(file).token };
 }
 
-/** Makes the tokens of a demo, unless an earlier start made them. */
+/** Creates the demo's tokens, unless an earlier start created them. */
 export function makeTokens(directory: string): void {
   for (const file of Object.values(TOKEN_FILES))
     if (!existsSync(join(directory, file))) writePrivateFile(join(directory, file), newToken());

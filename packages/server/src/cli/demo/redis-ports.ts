@@ -1,13 +1,14 @@
 import { SettingError } from '../../config/setting-error.ts';
 import { checkPorts, freePort } from './free-ports.ts';
 
-/** By default, the port of a node for Redis clients is its HTTP port plus this. */
+/** By default, a node's port for Redis clients is its HTTP port plus this offset. */
 const REDIS_PORT_OFFSET = 3_000;
 const PORT_MAX = 65_535;
 
 /**
- * Where the regions take clients of Redis, in their order. `given` is the setting: the address of the first one, or `off`. Without it, a port
- * that is taken is replaced by a free one, because the user may have no need for it. `from` nodes have their addresses already.
+ * The addresses at which the regions accept Redis clients, in order. `given` is the setting: the first address,
+ * or `off`. If it is unset, a port that is in use is replaced by a free port, because the user may not need
+ * Redis at all. `from` is the number of nodes that already have an address.
  */
 export async function redisAddresses(
   given: string | undefined,

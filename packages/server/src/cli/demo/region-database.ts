@@ -8,14 +8,14 @@ export const PASSWORD_FILE = 'postgres.password';
 
 export interface RegionDatabaseOptions {
   readonly node: string;
-  /** The folder of the demo, for the database's data and log. */
+  /** The demo's directory, which holds the database's data and log. */
   readonly folder: string;
   readonly port: number;
   readonly onDeath: (how: string) => void;
   readonly onRestart: (pid: number | undefined) => void;
 }
 
-/** The PostgreSQL server of one region. It is restarted if it ends before `stop`. */
+/** The PostgreSQL server of one region. It is restarted if it exits before `stop`. */
 export class RegionDatabase {
   readonly #options: RegionDatabaseOptions;
   readonly #server: PostgresServer;
@@ -64,21 +64,17 @@ function dataDirectoryOf(node: string, directory: string): string {
   return join(directory, `${node}.postgres`);
 }
 
-/** False before the first start with PostgreSQL: the databases of a demo need the password in this file. */
+/** Whether the password file exists, which the demo's databases need. False before the first start with PostgreSQL. */
 export function hasPassword(directory: string): boolean {
   return existsSync(join(directory, PASSWORD_FILE));
 }
 
-/**
- * Deletes the database of an earlier demo in the same folder, if it was stored elsewhere and the folder was deleted.
- */
+/** Deletes the database of an earlier demo in the same directory, if the database was stored elsewhere and the directory was deleted. */
 export function deleteOrphanedDatabase(node: string, directory: string): Promise<void> {
   return deleteSubstitute(dataDirectoryOf(node, directory));
 }
 
-/**
- * The file with the password of all databases of a demo, which only its user can read. Created if it does not exist.
- */
+/** The path of the password file for all databases of a demo, readable only by its owner. Creates the file if it does not exist. */
 export function passwordFileIn(directory: string): string {
   const path = join(directory, PASSWORD_FILE);
   if (!existsSync(path)) writeFileSync(path, `${randomBytes(18).toString('base64url')}\n`, { mode: 0o600 });

@@ -5,13 +5,13 @@ import { createInterface } from 'node:readline';
 
 export interface RegionProcessOptions {
   readonly node: string;
-  /** The folder for its log and its pid file. */
+  /** The directory for the process's log and pid file. */
   readonly folder: string;
   /** The executable and its arguments. */
   readonly command: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly onLine: (line: string) => void;
-  /** The process ended before `stop`. It is restarted after `RESTART_MS`. */
+  /** Called if the process exits before `stop`. It is restarted after `RESTART_MS`. */
   readonly onDeath: (how: string) => void;
   readonly onRestart: (pid: number | undefined) => void;
 }
@@ -19,13 +19,13 @@ export interface RegionProcessOptions {
 export const RESTART_MS = 3_000;
 /** How long a node may take to stop before it is killed. */
 const STOP_MS = 10_000;
-/** Part of the line that a node logs when it serves requests. */
+/** Part of the line that a node logs once it is serving requests. */
 const READY = '"msg":"ready"';
 
 /**
- * Runs one node in its own process, and restarts it if it ends before `stop`. The node stops when the IPC channel to
- * this process closes, so it never outlives the demo, even a killed one. It has its own process group, so that Ctrl-C
- * reaches only the demo, which then stops the nodes.
+ * Runs one node in its own process, and restarts it if it exits before `stop`. The node stops when the IPC
+ * channel to this process closes, so it never outlives the demo, even if the demo is killed. It has its own
+ * process group, so that Ctrl-C reaches only the demo, which then stops the nodes.
  */
 export class RegionProcess {
   readonly #options: RegionProcessOptions;
@@ -36,7 +36,7 @@ export class RegionProcess {
   #isStopping = false;
   #wake: () => void = () => {};
   deaths = 0;
-  /** The last line of its output, which explains a failed start. */
+  /** The last line of the process's output, which explains a failed start. */
   lastLine = '';
 
   constructor(options: RegionProcessOptions) {
@@ -55,7 +55,7 @@ export class RegionProcess {
     return this.#child?.pid;
   }
 
-  /** Resolves when the node logs that it is ready, when it ends, or after `waitMs`: some log levels hide that line. */
+  /** Resolves when the node logs that it is ready, when it exits, or after `waitMs`, because some log levels hide that line. */
   readyOrEnded(waitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, waitMs);
@@ -69,7 +69,7 @@ export class RegionProcess {
   start(): void {
     const [executable = '', ...args] = this.#options.command;
     const child = spawn(executable, args, {
-      // The cache server knows no IPC channel, and stops when its standard input closes.
+      // The cache server does not use the IPC channel. It stops when its standard input closes.
       stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
       env: { ...this.#options.env },
       detached: true,
@@ -79,7 +79,7 @@ export class RegionProcess {
     for (const stream of [child.stdout, child.stderr]) {
       if (stream) createInterface({ input: stream }).on('line', (line) => this.#handleLine(line));
     }
-    // `close` comes when all output is read, `error` if the process could not start.
+    // `close` fires once all output has been read, and `error` if the process could not start.
     let hasEnded = false;
     const onEnd = (how: string) => {
       if (hasEnded) return;
@@ -110,7 +110,7 @@ export class RegionProcess {
     }, RESTART_MS);
   }
 
-  /** Asks the process to stop, and kills it after `STOP_MS`. Resolves when it has ended. */
+  /** Asks the process to stop, and kills it after `STOP_MS`. Resolves when it has exited. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     clearTimeout(this.#restart);

@@ -1,16 +1,16 @@
 import type { WanPlace } from '../../config/wan-places.ts';
 
-/** What shapes the cluster file of a demo. */
+/** The settings that determine a demo's cluster file. */
 export interface DemoSettings {
   readonly places: readonly WanPlace[];
   readonly basePort: number;
-  /** Without the nodes of `demo add-node`. With PostgreSQL, they share the region's database. */
+  /** Excludes nodes added by `demo add-node`. With PostgreSQL, these initial nodes share the region's database. */
   readonly nodesPerRegion: number;
-  /** An absolute path to an existing folder. */
+  /** An absolute path to an existing directory. */
   readonly dataDir: string;
   readonly engine: Engine;
   readonly hasCache?: boolean;
-  /** Whether its nodes use TLS and access control. */
+  /** Whether the nodes use TLS and access control. */
   readonly isSecure: boolean;
 }
 

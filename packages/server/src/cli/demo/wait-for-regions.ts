@@ -1,3 +1,5 @@
+// Waits for the demo's nodes to become ready and healthy.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -5,7 +7,7 @@ import type { RegionProcess } from './region-process.ts';
 
 const READY_MS_MAX = 60_000;
 const HEALTHY_MS_MAX = 10_000;
-/** Each attempt takes processor time from the nodes that start. */
+/** Each poll takes CPU time from the starting nodes. */
 const READY_POLL_MS = 250;
 const HEALTHY_POLL_MS = 50;
 

@@ -14,7 +14,7 @@ import { PASSWORD_FILE } from './region-database.ts';
 interface DemoFeatures {
   readonly hasWan: boolean;
   readonly hasConsole: boolean;
-  /** Where each region takes clients of Redis. */
+  /** The address at which each region accepts Redis clients. */
   readonly redis: readonly string[];
   /** Whether `add-node` needs `--data-dir` to find this demo. */
   readonly hasOwnDataDir?: boolean;
@@ -58,7 +58,7 @@ export function welcomeLines(
   ];
 }
 
-/** The command that started this process shows whether Meridian is installed as a package. */
+/** The CLI command to show in suggestions. The command that started this process reveals whether Meridian is installed as a package. */
 export function commandOf(self: readonly string[]): string {
   return self.some((part) => part.includes('node_modules/meridian/')) ? 'npx meridian' : 'bin/meridian';
 }
@@ -67,7 +67,7 @@ export function suggestionLines(steps: readonly Suggestion[], style: Style): str
   return steps.flatMap(([what, line]) => [...(what === '' ? [] : [style('dim', `To ${what}:`)]), line]);
 }
 
-/** The shorter of the relative and the absolute path, as a word for the shell. */
+/** The shorter of the relative and the absolute path, quoted for the shell. */
 function pathFrom(directory: string, path: string): string {
   const near = relative(directory, path) || '.';
   return shellWord(near.length < path.length ? near : path);
@@ -123,7 +123,7 @@ function regionLines(file: ClusterFile, { urlOf }: Protection, hasWan: boolean, 
   return table(columns, rows, style);
 }
 
-/** What a command does, and the command. Without a text, it belongs to the step before. */
+/** A description and its command. A command with an empty description belongs to the previous step. */
 export type Suggestion = readonly [what: string, command: string];
 
 function openSteps(file: ClusterFile, hasWan: boolean, command: string): readonly Suggestion[] {
@@ -135,7 +135,7 @@ function openSteps(file: ClusterFile, hasWan: boolean, command: string): readonl
   const steps: Suggestion[] = [
     [
       `write in ${first?.name}, read in ${last?.name}`,
-      // Without `--json`, which curl 7.81 of Ubuntu 22.04 does not have.
+      // Avoids `--json`, which curl 7.81 on Ubuntu 22.04 lacks.
       `curl -X PUT -H 'Content-Type: application/json' -d '{"value":"world"}' ${firstUrl}/kv/hello`,
     ],
     ['', `curl ${lastUrl}/kv/hello`],
@@ -154,7 +154,7 @@ function openSteps(file: ClusterFile, hasWan: boolean, command: string): readonl
   return steps;
 }
 
-/** Paths are relative to the working folder, so that the commands are short. */
+/** Paths are relative to the working directory, so that the commands are short. */
 function secureSteps(
   file: ClusterFile,
   { urlOf }: Protection,

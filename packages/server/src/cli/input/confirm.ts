@@ -11,21 +11,25 @@ export interface ConfirmFlags {
 
 interface ConfirmDetails {
   /**
-   * Set if the command line itself says what goes: `named` for one whole thing, or the keys that a source lacks, `of` those that it could
-   * have had. Without it, only the question tells.
+   * Set if the command line itself specifies what is deleted: `named` for one whole object, or the number of `keys` that a
+   * source lacks, out `of` those it could have had. If unset, only the prompt describes the loss.
    */
   readonly loss?: 'named' | { readonly keys: number; readonly of: number };
-  /** With `--json`, the question is an object, which gets these too. */
+  /** Additional fields for the prompt, which is printed as an object with `--json`. */
   readonly fields?: object;
 }
 
-/** The right source can lack most keys, such as sessions that have ended since a trial. The wrong one shares hardly any. */
+/**
+ * The largest fraction of keys that a script may delete without `--yes`. The correct source can lack most keys, such
+ * as sessions that have ended since a trial run. A wrong source has almost no keys in common.
+ */
 const EXPECTED_SHARE_MAX = 0.9;
 
 /**
- * The one rule for what cannot be undone (docs/reference/command-line.md, "Commands that delete"). `--yes` agrees to anything, and a person
- * is always asked. A script has agreed only to what its command line says.
- * @throws CommandFailure unless the user agrees
+ * The single confirmation policy for irreversible actions (docs/reference/command-line.md, "Commands
+ * that delete"). `--yes` confirms anything. Otherwise an interactive user is always prompted, and a
+ * script has confirmed only what its command line specifies.
+ * @throws CommandFailure unless the user confirms
  */
 export async function confirm(
   question: string,
@@ -36,7 +40,7 @@ export async function confirm(
   if (yes) return;
   if (loss && !(stdin.isTTY && stderr.isTTY)) {
     if (loss === 'named' || loss.keys <= EXPECTED_SHARE_MAX * loss.of) return;
-    // Such a script expects no question, so its stdin may stay silent for ever.
+    // Such a script expects no prompt, so reading its stdin could block forever.
     throw new CommandFailure(
       EXIT.failed,
       `Nothing was changed, because this would delete ${countText(loss.keys)} of ${plural(loss.of, 'key')}. Check the source and the namespace. If they are right, add --yes.`,

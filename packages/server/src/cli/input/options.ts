@@ -1,11 +1,10 @@
+// Command-line options that several commands share.
+
 import { type Command, Option } from 'commander';
 import type { Setting } from '../../config/settings.ts';
 import { dashed, SETTINGS, type SettingName, variableOf } from '../../config/settings.ts';
 
-/**
- * The flag of a setting. It gets no default value from commander, because the environment and meridian.yaml are read
- * next.
- */
+/** Creates the flag for a setting. It has no Commander default, because the environment and meridian.yaml are consulted next. */
 export function settingOption(setting: SettingName): Option {
   const { description, fallback, placeholder }: Setting<unknown> = SETTINGS[setting];
   const isFlag = placeholder === 'BOOLEAN';
@@ -18,7 +17,7 @@ export function settingOption(setting: SettingName): Option {
   return option;
 }
 
-/** Descriptions of settings are sentences. Help texts of options begin with a small letter. */
+/** Converts a setting's description, which is a sentence, into option help text, which starts with a lowercase letter. */
 function helpText(description: string): string {
   const [first = '', ...rest] = description.split('. ');
   const isAcronym = /^[A-Z]{2}/.test(first);
@@ -34,7 +33,7 @@ export function addSettings(command: Command, settings: readonly SettingName[]):
 export const REQUEST_OPTIONS = 'Request options:';
 export const CONNECTION_OPTIONS = 'Connection options:';
 
-/** Which node a command connects to, how it logs in, and how long it waits. */
+/** The settings for which node a command connects to, how it authenticates, and its timeout. */
 const CONNECTION = ['endpoint', 'tokenFile', 'caFile', 'certificateFile', 'certificateKeyFile', 'timeoutMs'] as const;
 
 function addSharedSettings(command: Command, ofRequest: readonly SettingName[] = []): Command {
@@ -51,12 +50,12 @@ export function addClientOptions(command: Command): Command {
   return addSharedSettings(command).option('--json', 'print data as JSON');
 }
 
-/** For commands about keys. */
+/** For commands that operate on keys. */
 export function addKeyOptions(command: Command): Command {
   return addSessionOption(addSharedSettings(command, ['namespace', 'consistency']));
 }
 
-/** A transaction has no choice of consistency. */
+/** A transaction has no consistency option. */
 export function addTransactionOptions(command: Command): Command {
   return addSessionOption(addSharedSettings(command, ['namespace']));
 }
@@ -74,7 +73,7 @@ export function addWatchOptions(command: Command): Command {
   return addSharedSettings(command, ['namespace']);
 }
 
-/** For commands whose answers have receipts. Answers to batches have none. */
+/** For commands whose responses have receipts. Batch responses have none. */
 export function addReceiptOption(command: Command): Command {
   return command.addOption(
     requestOption(
@@ -84,7 +83,7 @@ export function addReceiptOption(command: Command): Command {
   );
 }
 
-/** For commands about one key at a time. */
+/** For commands that operate on one key at a time. */
 export function addExplainOption(command: Command): Command {
   return addReceiptOption(command).addOption(
     requestOption('--explain', 'print to stderr a timeline of the nodes that the request waited for'),

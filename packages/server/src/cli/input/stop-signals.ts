@@ -1,15 +1,15 @@
 import { constants } from 'node:os';
 import type { SignalSource } from '../dependencies.ts';
 
-/** make and npm pass on a Ctrl-C that the process received already, so signals within this time count as one. */
+/** make and npm forward a Ctrl-C that the process has already received, so signals within this interval count as one. */
 const REPEAT_MS = 1_000;
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 type StopSignal = (typeof SIGNALS)[number];
 
 /**
- * Calls `stop` at the first signal, and `force` at each later one, unless it follows the last within `REPEAT_MS`.
- * Returns a function that removes the listeners.
+ * Calls `stop` on the first signal, and `force` on each later signal, unless that arrives within
+ * `REPEAT_MS` of the previous one. Returns a function that removes the listeners.
  */
 export function onStopSignals(
   signals: SignalSource,
@@ -33,7 +33,7 @@ export function onStopSignals(
   };
 }
 
-/** Calls `stop` when the parent process is gone. Works only if the parent opened an IPC channel, which then closes. */
+/** Calls `stop` when the parent process exits. Works only if the parent opened an IPC channel, which then closes. */
 export function onParentGone(signals: SignalSource, stop: () => void): void {
   if (!signals.connected) return;
   signals.on('disconnect', stop);
@@ -41,12 +41,12 @@ export function onParentGone(signals: SignalSource, stop: () => void): void {
   signals.channel?.unref();
 }
 
-/** The calls of `beforeSignalEnds` that have neither run nor been released. */
+/** The `beforeSignalExit` registrations that have neither run nor been released. */
 const pendingOf = new WeakMap<SignalSource, Set<() => void>>();
 
 /**
- * Runs `work` at the first signal. Once the work of all callers is done, the signal ends the process. Returns a function that removes the
- * listeners.
+ * Runs the cleanup `work` on the first signal. Once the work of all callers is done, the signal
+ * terminates the process. Returns a function that removes the listeners.
  */
 export function beforeSignalExit(signals: SignalSource, work: () => void): () => void {
   const pending = pendingOf.get(signals) ?? new Set();
@@ -57,7 +57,7 @@ export function beforeSignalExit(signals: SignalSource, work: () => void): () =>
   };
   const end = (signal: StopSignal) => {
     try {
-      // The listeners stay meanwhile, so that a repeated Ctrl-C does not cut the work short.
+      // The listeners stay installed meanwhile, so that a repeated Ctrl-C does not interrupt the work.
       work();
     } finally {
       release();
@@ -69,11 +69,11 @@ export function beforeSignalExit(signals: SignalSource, work: () => void): () =>
   return release;
 }
 
-/** The command must not go on, because its files may be gone. */
+/** The command must not continue, because its files may have been removed. */
 function endProcess(signals: SignalSource, signal: StopSignal): void {
-  // Another listener would catch the signal, such as that of a drill's node while it starts.
+  // Otherwise another listener would catch the signal, such as that of a drill's node during startup.
   signals.removeAllListeners(signal);
   process.kill(process.pid, signal);
-  // The first process of a container gets no signal that it does not handle. A shell would report this exit code.
+  // PID 1 in a container does not receive signals that it does not handle. Exit with the code that a shell would report.
   if (process.pid === 1) process.exit(128 + constants.signals[signal]);
 }

@@ -6,14 +6,17 @@ const SECONDS_OF: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d:
 /** Describes what `secondsOf` accepts, for messages. */
 export const TTL_FORMS = 'seconds, a time such as 5m, 12h or 7d, or null for never';
 
-/** Returns seconds, `null` for a value that never expires, or `undefined` if the text is no TTL. */
+/** Returns seconds, `null` for a value that never expires, or `undefined` if the text is not a valid TTL. */
 export function secondsOf(text: string): number | null | undefined {
   if (text === 'null') return null;
   const [, count, unit = 's'] = /^([1-9]\d{0,9})([smhd]?)$/.exec(text) ?? [];
   return count === undefined ? undefined : Number(count) * (SECONDS_OF[unit] ?? 1);
 }
 
-/** The option of a write for the flag `--ttl`. @throws SettingError */
+/**
+ * Converts the `--ttl` flag into a write option.
+ * @throws SettingError
+ */
 export function ttlOf({ ttl }: { readonly ttl?: string }): { ttlSeconds?: number | null } {
   if (ttl === undefined) return {};
   const ttlSeconds = secondsOf(ttl);
@@ -21,7 +24,7 @@ export function ttlOf({ ttl }: { readonly ttl?: string }): { ttlSeconds?: number
   return { ttlSeconds };
 }
 
-/** Parses the value of a flag that cannot be `null`. */
+/** Parses the value of a duration flag that cannot be `null`. */
 export function seconds(text: string): number {
   const count = secondsOf(text);
   if (typeof count !== 'number') throw new InvalidArgumentError('Expected seconds, or a time such as 5m, 12h or 7d.');

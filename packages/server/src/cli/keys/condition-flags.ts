@@ -7,9 +7,9 @@ export interface ConditionFlags {
 }
 
 /**
- * Checks the flags before a request is sent. An empty flag usually comes from an unset shell variable, and its condition
- * could never hold. `fetch` could not send a context with characters that no context contains.
- * @throws SettingError if a flag is empty, or the context is not one
+ * Validates the flags before a request is sent. An empty flag usually comes from an unset shell variable, and its
+ * condition could never hold. A context with invalid characters could not be sent by `fetch`.
+ * @throws SettingError if a flag is empty, or the context is malformed
  */
 export function conditionsOf({ context, ifMatch, idempotencyKey }: ConditionFlags): ConditionFlags {
   if (ifMatch?.trim() === '') throw new SettingError('--if-match', 'expected an entity tag, found an empty text');

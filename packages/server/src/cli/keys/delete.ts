@@ -1,3 +1,5 @@
+// Implements `meridian delete`, for individual keys or a prefix.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { countText } from '@meridian/client/reports/figures';
 import { type ClientFlags, withClient } from '../connection/client.ts';

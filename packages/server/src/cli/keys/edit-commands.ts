@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { addWriteOptions, examples } from '../input/options.ts';
 
-/** Commands that change a value in place. */
+/** Defines the commands for partial updates: `increment`, `touch` and `merge`. */
 export function addEditCommands(root: Command, dependencies: Dependencies): void {
   addWriteOptions(
     root

@@ -1,3 +1,5 @@
+// Implements `meridian get`.
+
 import { parseExact } from '@meridian/client/exact-json';
 import { fieldsText } from '@meridian/client/reports/figures';
 import { overruledSentences } from '@meridian/client/reports/overruled';
@@ -27,7 +29,7 @@ export async function get(key: string, flags: ClientFlags, dependencies: Depende
   await printReceipt(receipt, flags, dependencies);
 }
 
-/** Prints the exact bytes of the winner, and says if there are others. The API's raw answer would not tell. */
+/** Prints the exact bytes of the winning value, and reports on stderr if it has siblings. The API's raw response would not reveal them. */
 async function getBytes(key: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const { entry, receipt } = await read(key, flags, dependencies, parseValueTexts);
   await print(dependencies.stdout, bytesOf(entry));
@@ -51,7 +53,10 @@ function bytesOf({ value: json, ...type }: ReadEntry): string | Uint8Array {
     : (textOf({ ...type, value }) ?? String(json));
 }
 
-/** Prints the receipt if the key is not found, too: it shows which replicas were asked. @throws CommandFailure */
+/**
+ * Prints the receipt even if the key is not found, because it shows which replicas were queried.
+ * @throws CommandFailure
+ */
 async function read(
   key: string,
   flags: ClientFlags,

@@ -1,3 +1,5 @@
+// Implements `meridian increment`.
+
 import { parseExact } from '@meridian/client/exact-json';
 import { jsonText } from '@meridian/client/json-text';
 import { SettingError } from '../../config/setting-error.ts';
@@ -31,7 +33,7 @@ export async function increment(
   const { value, receipt } = await withClient(
     flags,
     dependencies,
-    // The client also takes the numbers of `parseExact` and objects of them, which its types cannot say.
+    // The client also accepts the exact numbers from `parseExact`, and objects containing them, which its types cannot express.
     async (client, receipts) => ({ value: await client.increment(key, step as number, options), receipt: receipts[0] }),
     parseExact,
   );
@@ -39,7 +41,7 @@ export async function increment(
   await printReceipt(receipt, flags, dependencies);
 }
 
-/** A number, or an object with numbers for fields. They keep their digits. */
+/** Parses the increment: a number, or an object with a number per field. Precision is preserved. */
 function parseStep(text: string): unknown {
   const [, sign, whole, fraction = ''] = /^([+-]?)(?=\.?\d)(\d*)(\.\d+)?$/.exec(text) ?? [];
   const step =

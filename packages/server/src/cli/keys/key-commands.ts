@@ -1,3 +1,5 @@
+// Defines the `get`, `put`, `delete`, `list` and `watch` commands.
+
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import {

@@ -1,3 +1,5 @@
+// Implements `meridian list`.
+
 import { parseExact } from '@meridian/client/exact-json';
 import type { ListedKey, Receipt } from '@meridian/client/types';
 import { textOf } from '@meridian/client/values';
@@ -50,7 +52,7 @@ export async function list(given: string | undefined, flags: ListFlags, dependen
         if (++listed === limit) return;
       }
       if (listed === 0 && prefix?.endsWith('*')) await printNotice(dependencies.stderr, patternHint(prefix), flags);
-      // The receipt of a page without keys.
+      // Print the receipts of any pages that had no keys.
       for (; receiptsPrinted < receipts.length; receiptsPrinted++)
         await printPageReceipt(receipts[receiptsPrinted], flags, dependencies);
     },
@@ -58,7 +60,7 @@ export async function list(given: string | undefined, flags: ListFlags, dependen
   );
 }
 
-/** Redis has patterns such as `user:*`. */
+/** A hint for users of Redis, which supports patterns such as `user:*`. */
 function patternHint(prefix: string): string {
   return `No key begins with ${JSON.stringify(prefix)}. A prefix needs no "*": meridian list ${shellWord(prefix.replace(/\*+$/, ''))}`;
 }
@@ -90,8 +92,8 @@ export function lineFor(
 }
 
 /**
- * The value on one line. Text with line ends or control characters is printed as a JSON string. `undefined` for other
- * bytes.
+ * Formats the value on one line. Text with line breaks or control characters is printed as a JSON
+ * string. Returns `undefined` for binary values.
  */
 function valueLine(item: ListedKey): string | undefined {
   const text = textOf(item);

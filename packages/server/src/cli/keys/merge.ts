@@ -1,3 +1,5 @@
+// Implements `meridian merge`: updates fields of a JSON value.
+
 import { MeridianRequestError } from '@meridian/client/errors';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';

@@ -5,7 +5,7 @@ import { printLine } from '../output/print.ts';
 import { bareTag } from './entity-tag.ts';
 import { printReceipt } from './receipt.ts';
 
-/** Prints the result of a change in place: `outcome` on a terminal, nothing in a pipe, or JSON. */
+/** Prints the result of a partial update: `outcome` on a terminal, nothing in a pipe, or JSON. */
 export async function printWritten(
   key: string,
   { head, expiresAt }: Written,

@@ -1,3 +1,5 @@
+// Implements `meridian put`.
+
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
@@ -126,7 +128,7 @@ function jsonProblem(text: string): string {
   }
 }
 
-/** `fetch` fails on a header with other characters, which would look as if the node did not answer. */
+/** `fetch` fails on a header with non-printable or non-ASCII characters, which would be misreported as an unresponsive node. */
 function checkType({ type }: PutFlags): void {
   if (type !== undefined && !/^[\x20-\x7e]+$/.test(type))
     throw new SettingError('--type', `expected a media type such as image/png, found ${JSON.stringify(type)}`);

@@ -5,7 +5,7 @@ import type { Style } from '../output/style.ts';
 import { pad, widthOf } from '../output/table.ts';
 
 const GAP = '  ';
-/** A bar needs this many columns to show differences, so names are cut first. The lines then fit into 40 columns. */
+/** A bar needs this many columns to show differences, so names are truncated first. The lines then fit into 40 columns. */
 const BAR_COLUMNS_MIN = 8;
 const BAR_COLUMNS_MAX = 60;
 const NAME_COLUMNS_MIN = 5;
@@ -20,8 +20,8 @@ interface Widths {
 }
 
 /**
- * Draws a receipt as a timeline: one line for each answer of another node, with a bar from the request to the answer.
- * All bars have the same scale. Lines are sorted by round.
+ * Draws a receipt as a timeline: one line per response from another node, with a bar from the request
+ * to the response. All bars have the same scale. Lines are sorted by round.
  */
 export function timelineLines(receipt: Receipt, columns: number, style: Style): string[] {
   const { level, node, region, tookMs } = receipt;

@@ -5,12 +5,12 @@ import type { Dependencies } from '../dependencies.ts';
 import { printLine, styles } from '../output/print.ts';
 import { timelineLines } from './receipt-timeline.ts';
 
-/** The width to use if stderr is no terminal, or does not report its width. */
+/** The width to use if stderr is not a terminal, or does not report its width. */
 const DEFAULT_COLUMNS = 80;
 
 /**
- * Prints the receipt of an answer to stderr, if there is one: in one line, or as a timeline with `--explain`. With
- * `--json`, the receipt is part of the data instead.
+ * Prints a response's receipt to stderr, if there is one: on one line, or as a timeline with
+ * `--explain`. With `--json`, the receipt is part of the data instead.
  */
 export async function printReceipt(
   receipt: Receipt | undefined,

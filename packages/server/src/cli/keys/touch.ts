@@ -1,3 +1,5 @@
+// Implements `meridian touch`: changes a key's TTL.
+
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

@@ -6,7 +6,7 @@ import { jsonTextsOf } from '../transfer/formats/json-texts.ts';
 import { decoded, encodingOf, UNREADABLE } from '../transfer/formats/text-encoding.ts';
 import { type ImportSource, sourceOf } from '../transfer/source.ts';
 
-/** Keeps a file that was named by mistake from filling the memory. The limit is far above what a node accepts. */
+/** Prevents a file that was specified by mistake from exhausting memory. The limit is far above what a node accepts. */
 const INPUT_BYTES_MAX = 32 * 1024 * 1024;
 /** How many bytes at the start of the input are used to detect its encoding. */
 const HEAD_BYTES = 1_024;
@@ -17,7 +17,7 @@ export interface GivenOperation {
   readonly text: string;
   readonly op: string;
   readonly key: string;
-  /** The line of the input on which the operation begins, counted from 1. */
+  /** The input line on which the operation starts, counted from 1. */
   readonly line: number;
 }
 

@@ -1,3 +1,5 @@
+// Implements `meridian transaction`.
+
 import { randomUUID } from 'node:crypto';
 import type { FailedOperation } from '@meridian/client/errors';
 import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';

@@ -1,3 +1,5 @@
+// Implements `meridian watch`.
+
 import { parseExact } from '@meridian/client/exact-json';
 import type { KeyEvent, WatchEvent } from '@meridian/client/watch/types';
 import { type ClientFlags, withClient } from '../connection/client.ts';
@@ -14,7 +16,7 @@ interface WatchFlags extends ClientFlags {
   readonly values: boolean;
 }
 
-/** Progress keeps a stored cursor fresh, and lets the command notice that nobody reads its output any more. */
+/** The interval between progress events. They keep a stored cursor fresh, and let the command detect that its output has been closed. */
 const PROGRESS_MS = 5_000;
 
 export async function watch(prefix: string | undefined, flags: WatchFlags, dependencies: Dependencies): Promise<void> {

@@ -24,12 +24,12 @@ type LayoutRegion = ReturnType<typeof layoutOf>['regions'][number];
 type ApplyFlags = ClientFlags & ConfirmFlags;
 
 const POLL_MS = 500;
-/** The node may restart meanwhile. */
+/** How long the node may be unresponsive, because it may restart during the change. */
 const SILENCE_MS_MAX = 60_000;
 
 /**
- * Changes the running cluster to the layout of a changed cluster file. Without one, evens out the stores of each region. Returns when every
- * store has the new layout.
+ * Applies the layout of an edited cluster file to the running cluster. Without a file, rebalances the
+ * stores of each region. Returns when every store has the new layout.
  */
 export async function apply(file: string | undefined, flags: ApplyFlags, dependencies: Dependencies): Promise<void> {
   const regions = file === undefined ? undefined : regionsIn(file, dependencies);
@@ -57,7 +57,7 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
   await printOutcome(`The cluster has the new layout, version ${layout.version}.`, layout, flags, dependencies);
 }
 
-/** Prints nothing with `--json`. */
+/** Fetches and prints the plan. Prints nothing with `--json`. */
 export async function showPlan(
   client: MeridianClient,
   regions: readonly LayoutRegion[] | undefined,
@@ -80,7 +80,7 @@ export async function showPlan(
   return plan;
 }
 
-/** Shows the progress until no change is under way. Returns the last one. */
+/** Shows progress until the layout change has ended. Returns its last status. */
 async function follow(
   client: MeridianClient,
   started: LayoutChange,
@@ -125,7 +125,7 @@ export function regionsIn(file: string, { folder: directory }: Dependencies): re
   return layoutOf(readClusterFile(resolve(directory, file))).regions;
 }
 
-/** The stores of a layout with their history, as plans need them. */
+/** The stores of a layout with their history, in the form that planning requires. */
 function storesOf(regions: readonly LayoutRegion[]): WantedLayout {
   const historyOf = ({ name, capacity, joined = 1 }: LayoutRegion['stores'][number]) => ({ name, capacity, joined });
   return {
@@ -153,7 +153,10 @@ function nodesOf(nodes: NonNullable<LayoutInfo['regions'][number]['nodes']>) {
   return nodes.map(({ name, store, http, peer }) => ({ name, store, http, peer }));
 }
 
-/** Whether the cluster has these regions, stores and nodes, in whichever order. It completes their history itself. */
+/**
+ * Whether the cluster has these regions, stores and nodes, in any order. Their history is not
+ * compared, because the cluster fills it in itself.
+ */
 export function isSameLayout(regions: readonly LayoutRegion[], layout: LayoutInfo): boolean {
   const sorted = (values: readonly unknown[]): readonly string[] => values.map((value) => JSON.stringify(value)).sort();
   const textOf = (all: WantedLayout['regions']): string =>

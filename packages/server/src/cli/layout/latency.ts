@@ -1,3 +1,5 @@
+// Estimates the latency of strong namespaces with replicas in more than three regions, and suggests a faster three-region placement.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { countText, namesText } from '@meridian/client/reports/figures';
 import type { NamespaceInfo } from '@meridian/client/types';
@@ -18,7 +20,7 @@ import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 import { fetchRoundTrips } from './round-trips.ts';
 
-/** What the strong namespaces with one placement cost, as `--json` prints it. */
+/** The estimated latency of the strong namespaces that share one placement, as `--json` prints it. */
 export interface Latency extends PlacementCost {
   readonly namespaces: readonly string[];
   readonly quickest: PlacementCost | null;
@@ -35,7 +37,10 @@ const COLUMNS_OF_THREE: readonly Column[] = [
   { title: 'FIRST WRITE WITH THREE', align: 'right' },
 ];
 
-/** The strong namespaces that fewer regions could make quicker. One with local reads needs its replicas wherever it is read. */
+/**
+ * The strong namespaces that would be faster with fewer regions. Namespaces with local reads are
+ * excluded, because they need replicas wherever they are read.
+ */
 function widelyPlacedNamespaces(
   regions: readonly Region[],
   namespaces: readonly NamespaceInfo[],
@@ -46,7 +51,7 @@ function widelyPlacedNamespaces(
   );
 }
 
-/** One entry for each placement of the namespaces that `wideOf` finds. */
+/** Returns one entry per placement among the namespaces that `widelyPlacedNamespaces` selects. */
 export function latencyOf(
   regions: readonly Region[],
   namespaces: readonly NamespaceInfo[],
@@ -65,7 +70,7 @@ export function latencyOf(
   });
 }
 
-/** Like `latencyOf`, and asks the nodes for their round trips only if there is something to say. */
+/** Like `latencyOf`, but fetches the round-trip times from the nodes, and only if there is something to report. */
 export async function fetchLatency(
   regions: readonly Region[],
   namespaces: readonly NamespaceInfo[],
@@ -77,7 +82,7 @@ export async function fetchLatency(
   return latencyOf(regions, namespaces, await fetchRoundTrips(client, flags, dependencies));
 }
 
-/** The figures as a table, and the advice below it. */
+/** The estimates as a table, followed by the advice. */
 export function latencyLines(latency: Latency, style: Style): readonly string[] {
   const { namespaces, costs, quickest } = latency;
   const cells = (cost: RegionCost | undefined) =>
@@ -92,7 +97,7 @@ export function latencyLines(latency: Latency, style: Style): readonly string[] 
   ];
 }
 
-/** The figures in one sentence. */
+/** The estimates in one sentence. */
 export function latencyText({ namespaces, costs, quickest }: Latency): string {
   const present = costs.map((cost) => `${waitText(cost, 'firstWriteMs')} in ${cost.region}`);
   const ofThree = quickest?.costs.map((cost) => waitText(cost, 'firstWriteMs'));
@@ -100,7 +105,7 @@ export function latencyText({ namespaces, costs, quickest }: Latency): string {
   return `${namesText(namespaces, NAMES_MAX)}: the first write of a key takes ${present.join(', ')}${instead}`;
 }
 
-/** Sentences, and at their end a command to copy if three regions are quicker. */
+/** The advice as sentences, ending with a command to copy if three regions would be faster. */
 export function adviceOn({ namespaces, lossesSurvived, costs, quickest }: Latency): readonly string[] {
   const isComplete = [...costs, ...(quickest?.costs ?? [])].every(({ wait }) => wait);
   const unknown = isComplete

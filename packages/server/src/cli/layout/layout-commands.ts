@@ -1,3 +1,5 @@
+// Defines the `meridian layout` commands.
+
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { addClientOptions, examples } from '../input/options.ts';

@@ -4,11 +4,11 @@ import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 import type { Survival } from './survival.ts';
 
-/** Longer lists are cut, so that the plan fits on one screen. `--json` has everything. */
+/** Longer lists are truncated, so that the plan fits on one screen. `--json` prints everything. */
 const LINES_MAX = 8;
 const NAMES_MAX = 3;
 
-/** A change without data takes about so long: in each phase, all stores wait for each other. */
+/** The approximate duration of a layout change that moves no data: in each phase, all stores wait for each other. */
 const PHASES_SECONDS = 20;
 
 const MOVES: readonly Column[] = [
@@ -25,7 +25,7 @@ const REGIONS: readonly Column[] = [
   { title: 'ABOVE ITS SHARE' },
 ];
 
-/** The lines of a plan for people. `survival` is that of the new layout. */
+/** Formats a layout plan as human-readable lines. `survival` is the fault tolerance of the new layout. */
 export function planLines(plan: LayoutPlan, survival: readonly Survival[], style: Style): readonly string[] {
   const { version, measuredAt, uncounted } = plan;
   return [
@@ -45,7 +45,7 @@ export function planLines(plan: LayoutPlan, survival: readonly Survival[], style
   ];
 }
 
-/** By store if that fits, else by region. */
+/** Lists the moves per store if they fit, and otherwise per region. */
 function moveLines({ moves }: LayoutPlan, style: Style): readonly string[] {
   if (moves.length === 0) return ['No data has to move.'];
   if (moves.length <= LINES_MAX) {

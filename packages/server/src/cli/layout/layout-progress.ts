@@ -9,10 +9,10 @@ export interface LayoutProgressDisplay {
   stop(): void;
 }
 
-/** Every phase waits for all stores for a moment. */
+/** Waits shorter than this are not shown, because every phase briefly waits for all stores. */
 const STALLED_MS = 3_000;
 
-/** Shows how far a change of the layout is: a bar on a terminal, else a line whenever something changes. */
+/** Shows the progress of a layout change: a bar on a terminal, and otherwise one line per status change. */
 export function startLayoutProgress(
   { stderr, signals }: Pick<Dependencies, 'stderr' | 'signals'>,
   now: () => number = () => performance.now(),

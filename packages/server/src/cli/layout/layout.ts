@@ -1,3 +1,5 @@
+// Implements the `meridian layout` commands, except `apply`.
+
 import { momentText } from '@meridian/client/reports/figures';
 import { healthChangeText } from '@meridian/client/reports/layout-change';
 import type { LayoutInfo } from '@meridian/client/types';
@@ -55,7 +57,7 @@ function storeRows({ regions, retired }: LayoutInfo): string[][] {
   );
 }
 
-/** The new layout is the one of a changed cluster file. Without one, it evens out the stores of each region. */
+/** Plans the change to the layout of an edited cluster file. Without a file, plans a rebalance of each region's stores. */
 export async function plan(file: string | undefined, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const regions = file === undefined ? undefined : regionsIn(file, dependencies);
   const result = await showPlan(clientOf(flags, dependencies), regions, flags, dependencies);
@@ -87,7 +89,7 @@ export async function retire(store: string, flags: ConfirmedFlags, dependencies:
 export async function refill(store: string, flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
   const question = `Refill the store ${store}? Until it has finished, quorum and strong requests fail for its keys that have fewer than three replicas.`;
   const client = clientOf(flags, dependencies);
-  // With `--yes`, the node checks the name, which needs no permission to read the layout.
+  // With `--yes`, the node validates the name, so the command needs no permission to read the layout.
   if (!flags.yes) ensureStoreIn(await client.layout(), store);
   await confirm(question, flags, dependencies);
   const started = await client.refillStore(store);

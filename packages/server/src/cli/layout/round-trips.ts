@@ -5,12 +5,12 @@ import { linkName } from '../../config/wan-places.ts';
 import { type ClientFlags, clientAt } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 
-/** A node that the command cannot reach must not hold it up for long. */
+/** An unreachable node must not delay the command for long. */
 const SHORT_TIMEOUT: ClientFlags = { timeoutMs: '1000' };
 
 /**
- * The shortest round trip that any of these nodes reports between two regions, because a busy node measures too much. The figure of a
- * link that is down or takes a detour says nothing of its length.
+ * For each region pair, the shortest round-trip time that any of these nodes reports, because a busy node overestimates it.
+ * Links that are down or relayed are ignored, because their times do not reflect the direct link.
  */
 export function roundTripsIn(healths: readonly (Health | undefined)[]): RoundTrips {
   const shortest = new Map<string, number>();
@@ -23,7 +23,9 @@ export function roundTripsIn(healths: readonly (Health | undefined)[]): RoundTri
   return (one, other) => shortest.get(linkName(one, other));
 }
 
-/** Asks the client's node, and one node of each other region. What they do not answer stays unknown. */
+/**
+ * Fetches round-trip times from the client's node, and from one node in each other region. Times that none of them reports stay unknown.
+ */
 export async function fetchRoundTrips(
   client: MeridianClient,
   flags: ClientFlags,

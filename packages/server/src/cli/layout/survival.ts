@@ -1,3 +1,5 @@
+// Fault tolerance analysis: which losses of a store, zone or region each namespace survives.
+
 import { createHash } from 'node:crypto';
 import { namesText } from '@meridian/client/reports/figures';
 import { quorumOf, type Replica } from '@meridian/core/cluster/placement/by-distance';
@@ -18,22 +20,22 @@ interface PlacedNamespace {
 
 export interface Survival {
   readonly line: string;
-  /** Whether it names a loss that the cluster has the stores to survive. Losing the only region is no such loss. */
+  /** Whether the line names a loss that the cluster has enough stores to survive. Losing the only region does not count. */
   readonly isAvoidable: boolean;
 }
 
-/** Something that can fail as a whole. */
+/** A failure domain. */
 interface FailureDomain {
   readonly kind: 'store' | 'zone' | 'region';
   readonly name: string;
   readonly stores: readonly string[];
 }
 
-/** What a loss does, from nothing to the worst. */
+/** The effects of a loss, from none to the worst. */
 const HARMS = ['', 'stops it', 'stops it, and may lose its last writes', 'loses data'] as const;
 const NAMES_MAX = 5;
 
-/** Says which stores, zones and regions the namespaces cannot do without. Namespaces that fare alike share a line. */
+/** Reports which stores, zones and regions each namespace cannot afford to lose. Namespaces with the same result share a line. */
 export function survivalOf(regions: readonly Region[], namespaces: readonly PlacedNamespace[]): readonly Survival[] {
   const [table, domains] = [tableOf(regions), domainsOf(regions)];
   const alike = Map.groupBy(namespaces, ({ mode, placement }) => JSON.stringify([mode === 'strong', placement]));
@@ -52,7 +54,10 @@ export function survivalOf(regions: readonly Region[], namespaces: readonly Plac
   });
 }
 
-/** Warns of stores without a zone among stores with zones. Nothing then keeps their replicas apart from the others. */
+/**
+ * Warns about stores without a zone in a region whose other stores have zones. Nothing then keeps
+ * their replicas apart from the other replicas.
+ */
 export function missingZoneWarnings(regions: readonly Region[]): readonly string[] {
   return regions.flatMap(({ name, stores }) => {
     const without = stores.filter(({ zone }) => zone === undefined).map((store) => store.name);
@@ -61,7 +66,10 @@ export function missingZoneWarnings(regions: readonly Region[]): readonly string
   });
 }
 
-/** The hash and the history of a ring change which keys a store has, but not whether some of them have all their replicas in one domain. */
+/**
+ * Builds a simplified placement table. A ring's hash and history affect which keys a store has, but
+ * not whether some keys have all their replicas in one failure domain.
+ */
 function tableOf(regions: readonly Region[]): PlacementTable {
   const plain = regions.map(({ name: region, stores }) => ({
     name: region,
@@ -73,7 +81,7 @@ function tableOf(regions: readonly Region[]): PlacementTable {
   );
 }
 
-/** The smaller ones come first. */
+/** All failure domains, from small to large: stores, zones, regions. */
 function domainsOf(regions: readonly Region[]): readonly FailureDomain[] {
   const namesOf = (stores: Region['stores']): string[] => stores.map(({ name }) => name);
   const zones = regions.flatMap((region) =>
@@ -90,7 +98,7 @@ function domainsOf(regions: readonly Region[]): readonly FailureDomain[] {
   ];
 }
 
-/** An index into `HARMS`. Eventual writes need a majority of one region, or any replica in another. */
+/** Returns an index into `HARMS`. Eventual writes need a majority in one region, or any replica in another region. */
 function harmTo(replicas: readonly Replica[], domain: FailureDomain, isStrong: boolean): number {
   const lost = replicas.filter(({ store }) => domain.stores.includes(store));
   const left = replicas.length - lost.length;
@@ -101,7 +109,7 @@ function harmTo(replicas: readonly Replica[], domain: FailureDomain, isStrong: b
   return lost.length >= quorumOf(replicas.length) ? 2 : 1;
 }
 
-/** Leaves out a zone or region if one of its parts does the same harm. */
+/** The failure domains whose loss does harm. Omits a zone or region if a domain within it does the same harm. */
 function criticalDomains(
   domains: readonly FailureDomain[],
   harmOf: (domain: FailureDomain) => number,

@@ -1,3 +1,5 @@
+// Implements `meridian namespace create`, `list`, `show`, `drop` and `restore`.
+
 import { isDeepStrictEqual } from 'node:util';
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
@@ -42,7 +44,7 @@ export async function create(
   const after = await (flags.update ? client.putNamespace(name, settings) : createNew(client, name, settings));
   const isMoving = before && !isDeepStrictEqual(before.placement, after.placement);
   const moving = isMoving ? ' Its data moves while requests are served: see "meridian status".' : '';
-  // The right to create a namespace does not include that to see the layout.
+  // The permission to create a namespace does not include the permission to read the layout.
   const layout = flags.json && after.mode !== 'strong' ? undefined : await client.layout().catch(() => undefined);
   const placed = before && !isMoving ? [] : [after];
   const latency = await fetchLatency(layout?.regions ?? [], placed, client, flags, dependencies);
@@ -62,7 +64,7 @@ async function createNew(client: MeridianClient, name: string, settings: Namespa
   } catch (error) {
     if (!(error instanceof MeridianRequestError) || error.code !== 'CONDITION_FAILED') throw error;
     const found = await findNamespace(client, name);
-    // Whoever got no answer to the first command learns from this that it was done.
+    // This lets a user who got no response to an earlier attempt see that it succeeded.
     const isDone = isDeepStrictEqual({ ...found, ...settings }, found);
     const more = isDone ? ' already, with these settings.' : '. Add --update to change its settings.';
     const detail = `The namespace ${JSON.stringify(name)} exists${more}`;

@@ -10,13 +10,13 @@ const SIZE = bytes(1, Number.MAX_SAFE_INTEGER);
 
 interface SettingFlag<Value> {
   readonly option: Option;
-  /** The option that turns a switch off. */
+  /** The option that turns a boolean setting off. */
   readonly opposite?: Option;
-  /** Needed if the option's parser does not return the setting's value in the API. */
+  /** Converts the parsed option into the setting's API value, if the two differ. */
   readonly toSetting?: (parsed: never, client: MeridianClient) => Value | Promise<Value>;
 }
 
-/** The flag of each setting of a namespace, in the order of the help. A setting that the client's type lacks fails to compile here. */
+/** The flag for each namespace setting, in help order. A setting that is missing from the client's type causes a compile error here. */
 const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> } = {
   mode: {
     option: new Option('--mode <MODE>', 'eventual, or strong: consensus on each key').choices(['eventual', 'strong']),
@@ -83,7 +83,7 @@ export const SETTING_OPTIONS = Object.values(FLAGS).flatMap(({ option, opposite 
   opposite ? [option, opposite] : [option],
 );
 
-/** The settings that the parsed flags of a command name. */
+/** The namespace settings specified by a command's parsed flags. */
 export async function settingsIn(flags: object, client: MeridianClient): Promise<NamespaceSettings> {
   const settings: Record<string, unknown> = {};
   for (const [name, { option, toSetting }] of Object.entries(FLAGS)) {
@@ -93,7 +93,7 @@ export async function settingsIn(flags: object, client: MeridianClient): Promise
   return settings;
 }
 
-/** In a cluster with a region of that name, `home` means this region, as it did in release 0.7.0. */
+/** If the cluster has a region named `home`, the text means that region, as it did in release 0.7.0. */
 async function localReadsIn(text: string, client: MeridianClient): Promise<ReturnType<typeof localReadsOf>> {
   const layout = text === 'home' ? await client.layout().catch(() => undefined) : undefined;
   return layout?.regions.some(({ name }) => name === text) ? [text] : localReadsOf(text);

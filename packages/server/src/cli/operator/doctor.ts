@@ -28,7 +28,10 @@ interface DoctorFlags extends ClientFlags {
 const VERDICT_STYLES = { ok: ['green', '●'], advice: ['yellow', '◐'], wrong: ['red', '○'] } as const;
 const CHECK_WIDTH = 14;
 
-/** Asks every node, and says what is wrong or missing. Only what is wrong makes it fail. */
+/**
+ * Implements `meridian doctor`: queries every node, and reports problems and suggestions. Only
+ * problems (verdict `wrong`) make the command fail.
+ */
 export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Promise<void> {
   const { stdout, stderr, folder: directory, version } = dependencies;
   const file = localClusterFile(flags, dependencies);
@@ -70,14 +73,14 @@ async function examine(
   const [regions, health, agreed] = await Promise.all([
     client.regions(),
     client.health(),
-    // Without a majority this fails, and the other findings say why.
+    // This fails without a majority, and the other findings then explain why.
     Promise.all([client.layout(), client.namespaces()]).then(
       ([layout, namespaces]) => ({ layout, namespaces }),
       errorLine,
     ),
   ]);
   const { protocol } = new URL(client.endpoint);
-  // The file has the newer address of a node that has moved.
+  // If a node has moved, the cluster file has its newer address.
   const all = regions.flatMap(({ nodes }) => nodes).map((node) => (file && findNode(file, node.name)?.node) ?? node);
   const clients = await clientsOfNodes(all, health.node, flags, dependencies);
   const nodes = await Promise.all(clients.map((node) => examineNode(node.name, node.client)));

@@ -1,8 +1,9 @@
 import type { ErasureStatus } from '@meridian/client/types';
 
 /**
- * Statistics have samples of keys and values. `ANALYZE` leaves those of an empty table as they are, but setting the type of a column
- * drops them. A recycled file of the log keeps its old content until it is used again, so the log is moved through all its files.
+ * The SQL that removes erased data from PostgreSQL's files. Planner statistics hold samples of keys and values. `ANALYZE`
+ * leaves the statistics of an empty table unchanged, but setting a column's type drops them. A recycled WAL segment keeps
+ * its old content until it is reused, so the WAL is advanced through all its segments.
  */
 const POSTGRES_STATEMENTS = [
   'SET search_path = meridian;',
@@ -20,7 +21,10 @@ const POSTGRES_STATEMENTS = [
   'SELECT pg_reload_conf();',
 ];
 
-/** Says where values can still be after an erasure, and what to do about it. `dropped` are the namespaces that can be restored. */
+/**
+ * Yields notices about where values can remain after an erasure, and what to do about it. `dropped`
+ * lists the dropped namespaces that can still be restored.
+ */
 export function* noticesAfterErasure(ends: readonly ErasureStatus[], dropped: readonly string[]): Generator<string> {
   const unerased = ends.flatMap((end) => end.unerased ?? []);
   if (unerased.some(({ keyCount }) => keyCount > 0)) {

@@ -22,12 +22,12 @@ type Notify = (line: string) => Promise<void>;
 
 const POLL_MS = 500;
 const PROGRESS_MS = 10_000;
-/** A node that rewrites its files may be slow to answer. */
+/** A node that is rewriting its files may be slow to respond. */
 const SILENCE_MS_MAX = 30_000;
 const QUESTION =
   'Erase all deleted and expired keys, with their ledger entries? Each node rewrites its store, and disconnected watchers have to start over.';
 
-/** Has every node drop the bytes of deleted and expired keys. Fails unless all have done so. */
+/** Implements `meridian erase`: makes every node physically remove deleted and expired keys. Fails unless all nodes have done so. */
 export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dependencies): Promise<void> {
   const notify: Notify = (line) => printNotice(dependencies.stderr, line, flags);
   const client = clientOf(flags, dependencies);
@@ -43,7 +43,7 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
   const ends = await everywhere('erase');
   const reports = ends.map((end, at): Report => {
     const node = nodes[at]?.name ?? '';
-    // A node that was missing at first may bring deletes or ledger entries that the others have not had.
+    // A node that was unavailable in the first step may bring deletes or ledger entries that the other nodes had not received.
     const first = removed[at];
     const failure = failureIn(end) ?? (typeof first === 'string' ? first : first?.problem);
     return { node, isErased: !failure, outcome: failure ? `not erased: ${failure}` : outcomeOf(end as ErasureStatus) };
@@ -57,7 +57,7 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
     throw new CommandFailure(EXIT.failed, 'Not everything is erased. Run it again when the causes above are gone.');
 }
 
-/** The status at the end of a step, or why the node has none. */
+/** Runs one step on one node. Returns the final status, or the reason why there is none. */
 async function run(client: MeridianClient, step: 'remove' | 'erase', notify: Notify): Promise<ErasureStatus | string> {
   try {
     let status = await client.beginErasure(step);

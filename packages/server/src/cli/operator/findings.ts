@@ -1,3 +1,5 @@
+// The checks of `meridian doctor`. Each check derives findings from the data collected from the nodes.
+
 import { type ClusterStatus, concernsOf, warningLines } from '@meridian/client/reports/attention';
 import { bytesText, countText, durationText, namesText, plural } from '@meridian/client/reports/figures';
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
@@ -8,22 +10,22 @@ import { roundTripsIn } from '../layout/round-trips.ts';
 import { missingZoneWarnings, survivalOf } from '../layout/survival.ts';
 import { adviceOnIdleCores } from './idle-cores.ts';
 
-/** What one node has answered, or why it has not. */
+/** One node's responses, or the reason why it did not respond. */
 export interface ExaminedNode {
   readonly name: string;
   readonly failure?: string;
   readonly health?: Health;
-  /** Nodes of 0.4.0 do not have it. */
+  /** Absent for nodes of release 0.4.0. */
   readonly machine?: MachineFigures;
-  /** The least and the most by which its clock can be ahead of this machine's. */
+  /** The lower and upper bound on how far the node's clock is ahead of this machine's. */
   readonly aheadMs?: readonly [min: number, max: number];
 }
 
 export interface Examination extends ClusterStatus {
   readonly nodes: readonly ExaminedNode[];
-  /** What the nodes have agreed on, or why it cannot be read. */
+  /** The agreed layout and namespaces, or the reason why they cannot be read. */
   readonly agreed: { readonly layout: LayoutInfo; readonly namespaces: readonly NamespaceInfo[] } | string;
-  /** The digests of the files in the working folder, if it is that of the cluster. */
+  /** The digests of the files in the working directory, if it is the cluster's directory. */
   readonly folder: (FileDigests & { readonly secret: string | undefined; readonly isApplied: boolean }) | undefined;
   /** Whether clients reach the nodes without TLS from other machines. */
   readonly isClientTrafficPlain: boolean;
@@ -36,16 +38,16 @@ export interface Finding {
   readonly verdict: 'ok' | 'advice' | 'wrong';
   readonly text: string;
   readonly remedy?: string;
-  /** The figures behind a finding of the check `latency`. */
+  /** The estimates behind a finding of the `latency` check. */
   readonly latency?: Latency;
 }
 
 type CheckResult = Omit<Finding, 'check'>;
 
 const DAY_MS = 86_400_000;
-/** Nodes go by their own clock as long as it is within a second of the cluster's. */
+/** Nodes use their own clock as long as it is within one second of the cluster clock. */
 const CLOCKS_APART_MS = { advice: 250, wrong: 1_000 };
-/** Every write waits for a sync. */
+/** Every write waits for a disk sync. */
 const SYNC_MS_MAX = 10;
 const OPEN_FILES_MIN = 32_768;
 const OPEN_FILES_SHARE_MAX = 0.8;
@@ -64,7 +66,7 @@ const namesOf = (all: readonly { readonly name: string }[]): string =>
     NAMES_MAX,
   );
 
-/** The nodes that have this figure. */
+/** Reads one metric from each node, and skips the nodes that lack it. */
 function metricByNode(nodes: readonly ExaminedNode[], read: (node: ExaminedNode) => unknown) {
   return nodes.flatMap((node) => {
     const value = read(node);
@@ -335,7 +337,10 @@ function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
   );
 }
 
-/** A placement that survives more losses than three regions do may be worth its price, so it only gets its figures. */
+/**
+ * A placement that survives more region losses than three regions do may be worth its latency, so its
+ * estimates are reported with the verdict `ok`.
+ */
 function latencyFindings({ nodes, health, agreed }: Examination): readonly CheckResult[] {
   if (typeof agreed === 'string') return [];
   const rttMs = roundTripsIn([health, ...nodes.map((node) => node.health)]);
@@ -361,7 +366,7 @@ function atomicityFindings({ nodes, agreed }: Examination): readonly CheckResult
   });
 }
 
-/** Earlier releases reject the setting, so it is recommended only once no node can go back. */
+/** Earlier releases reject the setting, so it is recommended only once no node can be rolled back. */
 function emptyNodeFindings({ nodes, health, agreed }: Examination): readonly CheckResult[] {
   const unguarded = nodes.filter(({ machine }) => machine?.emptyNodesWait === false);
   const isOneStore = typeof agreed !== 'string' && agreed.layout.regions.flatMap(({ stores }) => stores).length === 1;

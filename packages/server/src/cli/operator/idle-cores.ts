@@ -3,7 +3,7 @@ import type { LayoutInfo, MachineFigures } from '@meridian/client/types';
 import { shellWord } from '../output/printable.ts';
 import { splitAddress } from '../setup/hosts.ts';
 
-/** Requests queue up at a node whose event loop works for this share of the time. */
+/** Requests queue up at a node whose event loop utilization reaches this fraction. */
 const SATURATED_SHARE = 0.85;
 /** The other cores are for disk I/O, garbage collection and the kernel. */
 const NODES_PER_CORE = 2 / 3;
@@ -14,7 +14,7 @@ interface MeasuredNode {
   readonly machine?: Pick<MachineFigures, 'cpu'>;
 }
 
-/** One suggestion for each machine on which a node is saturated while there are idle cores for a further one. */
+/** Returns one suggestion per machine that has a saturated node and enough idle cores for another node. */
 export function adviceOnIdleCores(
   regions: LayoutInfo['regions'],
   measured: readonly MeasuredNode[],

@@ -1,3 +1,5 @@
+// Implements `meridian inspect`: shows a key's state at each replica.
+
 import { bytesText, plural } from '@meridian/client/reports/figures';
 import {
   absenceText,
@@ -74,7 +76,7 @@ function charactersOf({ preview, encoding }: Value): readonly string[] {
   return Array.from(encoding === 'base64' ? `base64:${preview}` : shownKey(preview));
 }
 
-/** Of a long value, shows the part where it first differs from another one. */
+/** For a long value, shows the part where it first differs from another value. */
 function excerptOf(value: Value, all: readonly (readonly string[])[], style: Style): string {
   const text = charactersOf(value);
   const differsAt = text.findIndex((character, at) => all.some((other) => other[at] !== character));

@@ -1,3 +1,5 @@
+// Defines the `status`, `inspect`, `doctor`, `erase`, `upgrade` and `wan` commands.
+
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { addClientOptions, addSettings, examples } from '../input/options.ts';
@@ -154,7 +156,7 @@ function number(min: number, max: number): (text: string) => number {
 const MBIT_OF = { k: 0.001, m: 1, g: 1_000 };
 const MBIT = { min: 0.1, max: 1_000_000 };
 
-/** In Mbit/s. 0 stands for no limit. A unit is required, because bits and bytes are easy to confuse. */
+/** Parses a bandwidth into Mbit/s. 0 means no limit. A unit is required, because bits and bytes are easy to confuse. */
 function bandwidth(text: string): number {
   if (text === 'none') return 0;
   const [, count, prefix] = /^(\d+(?:\.\d+)?) ?([kmg])(?:bit(?:\/s)?|bps)$/.exec(text.toLowerCase()) ?? [];

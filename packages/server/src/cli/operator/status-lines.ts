@@ -25,7 +25,7 @@ const REGION_COLUMNS: readonly Column[] = [
   { title: 'BYTES', align: 'right' },
 ];
 
-/** The cluster as a table. It fits into 80 columns unless names are very long. */
+/** Formats the output of `meridian status`. The table fits into 80 columns unless names are very long. */
 export function statusLines(
   { health, regions, backups }: ClusterStatus,
   endpoint: string,
@@ -65,10 +65,10 @@ const LINK_COLUMNS: readonly Column[] = [
 ];
 const KINDS_SHOWN = 2;
 
-/** What the node sends to each of its peers, with the largest kinds of traffic. */
+/** The node's outbound traffic per peer, with the largest traffic categories. */
 function linkLines({ peers, node }: Health, style: Style): string[] {
   const rows = peers.flatMap(({ node: peer, reachable, link }) => {
-    // A node of 0.4.0 does not report its links.
+    // Nodes of release 0.4.0 do not report their links.
     if (!link) return [];
     const kinds = Object.entries(link.sentBytes).filter(([, bytes]) => bytes > 0);
     const largest = kinds.sort(([, one], [, other]) => other - one).slice(0, KINDS_SHOWN);
@@ -94,7 +94,7 @@ function leaseLines({ localReads }: Health, style: Style): string[] {
   );
 }
 
-/** A backup is as old as its oldest store. Copies that fail are among the problems. */
+/** A backup's age is that of its oldest store. Failing backups are listed among the problems. */
 function worstBackupLines({ stores, missing, targets: ofAll }: BackupStatus, nowMs: number, style: Style): string[] {
   const targets = new Set(stores.flatMap(({ target }) => target ?? []));
   const names = [...new Set(stores.map(({ store }) => store))];
@@ -103,7 +103,7 @@ function worstBackupLines({ stores, missing, targets: ofAll }: BackupStatus, now
       (name) => stores.find((one) => one.store === name && one.target === target)?.completeAtMs ?? 0,
     );
     const unknown = [...missing, ...names.filter((_name, at) => times[at] === 0)];
-    // Nodes of 0.7.0 do not say whether the stores that have answered have all keys.
+    // Nodes of release 0.7.0 do not report whether the stores that responded cover all keys.
     const { restorableAtMs, lacking = [] } = ofAll?.find((one) => one.target === target) ?? {};
     const atMs = restorableAtMs ?? (unknown.length > 0 ? 0 : Math.min(...times));
     const affected = lacking.length > 0 ? ` (this affects ${lacking.join(', ')})` : '';
@@ -113,7 +113,7 @@ function worstBackupLines({ stores, missing, targets: ofAll }: BackupStatus, now
   });
 }
 
-/** What the node knows of its own store. */
+/** The backup age of the node's own store. */
 function backupLines({ backups, node }: Health, style: Style): string[] {
   return (backups ?? []).flatMap(({ target, ageSeconds }) =>
     ageSeconds === null
@@ -130,7 +130,7 @@ function regionsText(regions: readonly RegionStatus[], style: Style): string {
 
 const NAMESPACES_SHOWN = 3;
 
-/** What the largest namespaces take in the store of the node, if there are several. */
+/** The size of the largest namespaces in the node's store, if there are several. */
 function namespaceLines({ namespaces, node }: Health, style: Style): string[] {
   const used = namespaces.filter(({ keys }) => keys !== null && keys > 0);
   if (used.length < 2) return [];
@@ -167,7 +167,7 @@ function statCells(standing: Standing, isHere: boolean, style: Style): string[] 
   return [rtt, lagText(knownLagMs(standing), isHere, style), keys, away(bytesText(standing.bytes))];
 }
 
-/** A longer lag cannot be explained by the distance between regions. */
+/** Lag from this value up is highlighted, because the distance between regions cannot explain it. */
 const HIGHLIGHTED_LAG_MS_MIN = 1_000;
 
 function lagText(lagMs: number | null, isHere: boolean, style: Style): string {
@@ -179,7 +179,7 @@ function lagText(lagMs: number | null, isHere: boolean, style: Style): string {
 /** The replicas of a key, nearest first. */
 export function ringLines(ring: RingAnswer, style: Style): string[] {
   const rows = ring.preferenceList.flatMap((replica, at) => {
-    // The whole reason is wider than many terminals.
+    // Split the reason across lines, because it is wider than many terminals.
     const [first = '', ...more] = replica.why.split(/[;,] /);
     const mark = replica.reachable ? style('green', '●') : style('red', '○');
     return [

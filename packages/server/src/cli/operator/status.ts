@@ -1,3 +1,5 @@
+// Implements `meridian status`.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { type ClusterStatus, concernsOf, isWell } from '@meridian/client/reports/attention';
@@ -39,7 +41,7 @@ export function isClusterHealthy(clusterStatus: ClusterStatus): boolean {
 
 async function readStatus(client: MeridianClient): Promise<ClusterStatus> {
   const [health, regions] = await Promise.all([client.health(), client.regions()]);
-  // Only administrators may ask how far the other stores are backed up.
+  // Only administrators may read the backup status of the other stores.
   const backups = health.backups?.length ? await client.backups().catch(() => undefined) : undefined;
   return { health, regions, ...(backups && { backups }) };
 }
@@ -57,7 +59,7 @@ async function showRing(
 
 const CLEAR = '\u001b[H\u001b[J';
 
-/** Prints the status repeatedly until a signal. If a request fails, it prints the error and tries again. */
+/** Prints the status repeatedly until a stop signal arrives. If a request fails, prints the error and retries. */
 async function watch(client: MeridianClient, flags: StatusFlags, dependencies: Dependencies): Promise<void> {
   const { stdout, signals } = dependencies;
   const { out } = styles(dependencies);

@@ -1,7 +1,7 @@
 import { hitRateText, plural } from '@meridian/client/reports/figures';
 import type { NodeStatus } from '@meridian/client/types';
 
-/** More stores are only counted if all have the same engine. */
+/** If there are more stores than this and all have the same engine, they are counted instead of named. */
 const STORES_NAMED_MAX = 3;
 
 type Storage = Pick<NodeStatus, 'store' | 'engine' | 'cache'>;

@@ -1,3 +1,5 @@
+// Implements `meridian upgrade finish`.
+
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';

@@ -23,7 +23,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'STATE' },
 ];
 
-/** Prints each emulated link in one line. If the nodes at its two ends report different values, the line shows both. */
+/** Formats each emulated link as one line. If the nodes at its two ends report different values, the line shows both. */
 export function wanLines(reports: readonly NodeLinks[], nodeCount: number, style: Style): string[] {
   const links = linksOf(reports);
   const rows = links.map((link) => linkRow(link, style));
@@ -66,7 +66,7 @@ function cutAt({ one, other, ends }: Link, way: 'there' | 'back'): readonly stri
     .map(({ node }) => node);
 }
 
-/** Whether the direct link is cut, although traffic may go around it. */
+/** Whether the direct link is cut. Traffic may still be relayed around it. */
 function isDown({ one, other, ends }: Link): boolean {
   return ends.some(({ links }) => links.cut?.some((pair) => pair.includes(one) && pair.includes(other)));
 }
@@ -98,7 +98,7 @@ function linkRow(link: Link, style: Style): string[] {
   ];
 }
 
-/** Names the nodes that have cut the link, unless all have. They differ if a change did not reach one of them. */
+/** Names the nodes that have cut the link, unless all have. Nodes disagree if a change did not reach one of them. */
 function cutByText({ ends }: Link, cutters: ReadonlySet<string>, style: Style): string {
   if (cutters.size === 0 || cutters.size === ends.length) return '';
   return style('dim', ` at ${[...cutters].join(', ')} only`);
@@ -108,7 +108,7 @@ function rttMs({ rtt }: WanStatus, { one, other }: Link): number {
   return rtt[`${one}|${other}`] ?? rtt[`${other}|${one}`] ?? 0;
 }
 
-/** One value if the ends agree, else each of them. */
+/** The distinct values that the link's ends report: a single value if they agree. */
 function values({ ends }: Link, of: (links: WanStatus) => number): readonly number[] {
   return [...new Set(ends.map(({ links }) => of(links)))];
 }

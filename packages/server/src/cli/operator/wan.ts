@@ -1,3 +1,5 @@
+// Implements the `meridian wan` commands, which change the emulated links at every node.
+
 import { resolve } from 'node:path';
 import { MeridianRequestError } from '@meridian/client/errors';
 import type { WanChange, WanStatus } from '@meridian/client/types';
@@ -51,7 +53,7 @@ export async function cut(one: string, other: string, flags: WanFlags, dependenc
   await changeAll(nodes, { cut: [[one, other]] }, `no direct link between ${one} and ${other}`, flags, dependencies);
 }
 
-/** `mbit` is 0 to end the limit. */
+/** An `mbit` of 0 removes the limit. */
 export async function limit(
   one: string,
   other: string,
@@ -164,7 +166,7 @@ function failIfAny(replies: readonly NodeReply[], what = 'apply the change'): vo
   throw new CommandFailure(code, `${failed.length} of ${replies.length} nodes did not ${what}${reasonOf(failed)}`);
 }
 
-/** Why all of them failed, if it is the same for all. */
+/** The reason for the failures, if it is the same for all nodes. */
 function reasonOf(failed: readonly NodeReply[]): string {
   const isWithoutLab = ({ error }: NodeReply) => error instanceof MeridianRequestError && error.code === 'NO_SUCH_PATH';
   if (failed.every(isWithoutLab))

@@ -8,8 +8,8 @@ export function styles({ stdout, stderr, env }: Dependencies): { out: Style; err
 }
 
 /**
- * Writes the text, and waits while the output's buffer is full, so that a slow reader does not fill the memory. Files and pipes get
- * the exact bytes. A terminal gets no control characters but colours, because any text may come from a key, a value or a file.
+ * Writes the text with backpressure, so that a slow reader does not exhaust memory. Files and pipes get the exact bytes. On a
+ * terminal, all control characters except colours are escaped, because any text may come from a key, a value or a file.
  */
 export async function print(output: Output, text: string | Uint8Array): Promise<void> {
   const shown = output.isTTY ? withOnlyColours(Buffer.from(text).toString()) : text;
@@ -27,7 +27,7 @@ export function printLine(output: Output, line = ''): Promise<void> {
   return print(output, `${line}\n`);
 }
 
-/** Prints a line about the work to stderr. With `--json` it is an object, as all output then. */
+/** Prints an informational line to stderr. With `--json` it is printed as an object, like all other output. */
 export function printNotice(
   stderr: Output,
   text: string,

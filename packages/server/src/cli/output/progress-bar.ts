@@ -2,7 +2,7 @@ import { Presets, SingleBar } from 'cli-progress';
 import type { Output, SignalSource } from '../dependencies.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
 
-/** A bar on a terminal. Call `release` when it is no longer needed. */
+/** Creates a progress bar on a terminal. Call `release` when it is no longer needed. */
 export function progressBar(
   output: Output,
   signals: SignalSource,
@@ -24,7 +24,7 @@ export function newBar(output: Output, format: string): SingleBar {
       barsize: 24,
       fps: 10,
       linewrap: false,
-      // Otherwise the bar would catch the signal, and the command would go on.
+      // Otherwise the bar would catch the signal, and the command would keep running.
       gracefulExit: false,
     },
     Presets.shades_classic,

@@ -4,7 +4,7 @@ import { textOf } from '@meridian/client/values';
 import { valueForm } from '@meridian/core/base/media-types';
 import { printable } from './printable.ts';
 
-/** A value for a terminal. JSON is indented, text is printed without control characters, and other bytes are described. */
+/** Formats a value for a terminal. JSON is indented, text is printed without control characters, and binary data is summarized. */
 export function readableValue(value: ValueSeen): string {
   const text = textOf(value);
   if (text !== undefined) return readableText(text);
@@ -12,7 +12,7 @@ export function readableValue(value: ValueSeen): string {
   return description(Buffer.byteLength(String(value.value), 'base64'), value.contentType);
 }
 
-/** Like `readableValue`, for a value as it is stored. JSON keeps its own layout. */
+/** Like `readableValue`, for a value's stored bytes. JSON keeps its original formatting. */
 export function readableBytes(bytes: Uint8Array, contentType: string): string {
   return valueForm(contentType) === 'base64'
     ? description(bytes.length, contentType)

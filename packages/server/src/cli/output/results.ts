@@ -6,7 +6,7 @@ interface OutputFlags {
   readonly json?: boolean;
 }
 
-/** Prints a table, or with `--json` one object for each item. */
+/** Prints a table, or with `--json` one object per item. */
 export async function printAll(
   items: readonly object[],
   columns: readonly Column[],
@@ -19,7 +19,7 @@ export async function printAll(
   for (const line of lines) await printLine(dependencies.stdout, line);
 }
 
-/** Prints what was done, or with `--json` its outcome. */
+/** Prints a line that describes what was done, or with `--json` the outcome object. */
 export function printOutcome(
   line: string,
   outcome: object,

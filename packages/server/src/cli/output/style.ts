@@ -4,7 +4,7 @@ import type { Output } from '../dependencies.ts';
 
 type TextFormat = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan';
 
-/** The escape sequences that begin and end those looks. */
+/** The ANSI escape sequences that turn these text formats on and off. */
 const FORMAT_SEQUENCES = new RegExp(`(${String.fromCharCode(0x1b)}\\[(?:1|2|22|3[12369])m)`);
 
 /** Colours text for a stream: if it is a terminal and NO_COLOR is not set, or always if FORCE_COLOR is set. */
@@ -16,7 +16,7 @@ export function styleFor(output: Output, env: Readonly<Record<string, string | u
   return (format, text) => (isOn ? styleText(format, text, { validateStream: false }) : text);
 }
 
-/** Escapes all control characters of a text, except those with which a `Style` has coloured it. */
+/** Escapes all control characters in a text, except the colour sequences that a `Style` has added. */
 export function withOnlyColours(text: string): string {
   return text
     .split(FORMAT_SEQUENCES)

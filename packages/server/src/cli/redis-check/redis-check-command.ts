@@ -1,3 +1,5 @@
+// Defines the `meridian redis-check` command.
+
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { examples } from '../input/options.ts';

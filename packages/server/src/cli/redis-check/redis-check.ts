@@ -9,7 +9,7 @@ import { RedisSource } from '../transfer/servers/redis-source.ts';
 import { surveyOf } from '../transfer/servers/survey.ts';
 import { type CommandUsage, commandUsageIn, isApplicationCommand } from './redis-verdicts.ts';
 
-/** A few seconds' worth. `import --dry-run` looks at all. */
+/** The number of keys to check, which takes a few seconds. `import --dry-run` checks all keys. */
 const KEYS_MAX = 100_000;
 
 interface DataCheck {
@@ -17,7 +17,10 @@ interface DataCheck {
   readonly obstacle: string | undefined;
 }
 
-/** Says which of the commands that a Redis server has counted would work on Meridian, and which of its keys. Fails if some would not, or if it cannot tell. */
+/**
+ * Implements `meridian redis-check`: reports which commands in a Redis server's statistics, and which of its
+ * keys, would work on Meridian. Fails if some would not, or if the result is inconclusive.
+ */
 export async function redisCheck(
   server: string,
   flags: { readonly json?: boolean },
@@ -47,7 +50,7 @@ export async function redisCheck(
   if (obstacle ?? data.obstacle) throw new CommandFailure(EXIT.failed);
 }
 
-/** Why the check does not pass, if it does not. */
+/** The reason why the check fails, or `undefined` if it passes. */
 function obstacleIn(uses: readonly CommandUsage[]): string | undefined {
   const count = (wanted: CommandUsage['verdict']): number => uses.filter(({ verdict }) => verdict === wanted).length;
   if (count('refused') > 0) return `Meridian would reject ${count('refused')} of these commands.`;

@@ -1,13 +1,13 @@
 import { COMMANDS, GROUPS } from '../../redis/commands/table.ts';
 import { whyUnsupported } from '../../redis/commands/unsupported.ts';
 
-/** A command that a Redis server has counted, and what Meridian would do with it. */
+/** A command from a Redis server's statistics, and how Meridian would handle it. */
 export interface CommandUsage {
   readonly command: string;
   readonly calls: number;
   /**
-   * `unknown` means that the statistics are not detailed enough to tell. `depends` means that the command works within the limits in
-   * `note`. `ignored` marks a command that comes from operators and tools, and not from applications.
+   * `unknown` means that the statistics are not detailed enough to decide. `depends` means that the command works within the
+   * limits in `note`. `ignored` marks a command that is sent by operators and tools rather than applications.
    */
   readonly verdict: 'refused' | 'unknown' | 'depends' | 'works' | 'ignored';
   readonly note: string;
@@ -47,8 +47,8 @@ export function commandUsageIn(statistics: string): readonly CommandUsage[] {
 const SENT_BY_THE_CHECK = ['scan', 'type', 'strlen', 'hlen', 'scard', 'memory'];
 
 /**
- * Whether a command is a sign that an application uses the server. Connection and server commands are not, because health checks and
- * monitoring send them to an idle server too.
+ * Whether a command indicates that an application uses the server. Connection and server commands do
+ * not, because health checks and monitoring send them to an idle server too.
  */
 export function isApplicationCommand({ command, verdict }: CommandUsage): boolean {
   const [name = ''] = command.toLowerCase().split('|');

@@ -1,3 +1,5 @@
+// Defines the `meridian serve` command.
+
 import type { Command } from 'commander';
 import { settingsOfScope } from '../../config/settings.ts';
 import type { Dependencies } from '../dependencies.ts';

@@ -12,17 +12,17 @@ import type { Dependencies, RunningNode, ServeOptions } from '../dependencies.ts
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { StopRequest } from './stop-request.ts';
 
-/** Runs one node until a signal comes, or until the parent process is gone. */
+/** Implements `meridian serve`: runs one node until a stop signal arrives or the parent process exits. */
 export async function serve(flags: object, dependencies: Dependencies): Promise<void> {
   const startedMs = performance.now();
   const { options, warnings } = serveOptions(flags, dependencies);
   const clusterText = textOf(options.clusterFile);
   let reload = (): void => {};
-  // In a terminal, SIGHUP says that the terminal has closed. Anywhere else it comes from a hook for certificates or logs.
+  // In a terminal, SIGHUP means that the terminal has closed. Elsewhere it comes from a certificate or log hook, and triggers a reload.
   const request = new StopRequest(dependencies.signals, dependencies.stdout.isTTY ? undefined : () => reload());
   const node = await startNode(options, dependencies);
   reload = () => reloadFiles(node, options.clusterFile, clusterText);
-  // If the signal came during the start, no load balancer knows the node yet, so there is nothing to wait for.
+  // If the signal arrived during startup, no load balancer uses the node yet, so the stop delay is unnecessary.
   if (request.isRequested) request.skipDelay();
   for (const warning of warnings) node.log.warn({ event: 'config.secret_file_readable' }, warning);
   const place = findNode(options.clusterFile, options.nodeName);

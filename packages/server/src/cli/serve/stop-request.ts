@@ -2,18 +2,18 @@ import type { SignalSource } from '../dependencies.ts';
 import { onParentGone, onStopSignals } from '../input/stop-signals.ts';
 
 /**
- * Resolves when a node has to stop: at a signal, or when its parent process is gone. Supervisors send SIGTERM, after
- * which the node keeps serving for a while, so that load balancers can leave it. Other signals come from a terminal,
- * where the user waits, so they skip this delay. So does a second signal. The next one ends the process at once, which
- * is safe: acknowledged writes are on disk.
+ * Detects that a node has to stop: on a signal, or when its parent process exits. After SIGTERM, which supervisors
+ * send, the node keeps serving for a while, so that load balancers can drain it. Other signals come from a terminal,
+ * where the user is waiting, so they skip this delay, as does a second signal. Any further signal terminates the
+ * process immediately, which is safe because acknowledged writes are on disk.
  */
 export class StopRequest {
   readonly #delay = new AbortController();
-  /** Resolves with the reason. */
+  /** Resolves with the reason when a stop is requested. */
   readonly requested: Promise<string>;
   isRequested = false;
 
-  /** With `onHangUp`, SIGHUP calls that instead of stopping the node. */
+  /** If `onHangUp` is given, SIGHUP calls it instead of stopping the node. */
   constructor(signals: SignalSource, onHangUp?: () => void) {
     if (onHangUp) signals.on('SIGHUP', onHangUp);
     this.requested = new Promise((resolve) => {
@@ -34,12 +34,12 @@ export class StopRequest {
     });
   }
 
-  /** Aborts when the delay is over or skipped. */
+  /** Aborts when the stop delay has elapsed or is skipped. */
   get hurry(): AbortSignal {
     return this.#delay.signal;
   }
 
-  /** Call this when the delay is over, too: after it, another signal ends the process. */
+  /** Also call this once the delay has elapsed: afterwards, another signal terminates the process. */
   skipDelay(): void {
     this.#delay.abort();
   }

@@ -13,7 +13,10 @@ import { NAMES, type NewFile, nodeDirectoriesIn, readerOf, replaceFiles } from '
 import { readRequired, render } from './render.ts';
 import { editionOf } from './store-editions.ts';
 
-/** Adds nodes to the folder that `init` has written. The running cluster takes them in with `layout apply`. */
+/**
+ * Implements `meridian add-node`: adds nodes to the cluster directory that `init` generated. `layout
+ * apply` then adds them to the running cluster.
+ */
 export async function addNode(
   hosts: readonly string[],
   flags: HostFlags & { readonly folder: string; readonly json?: boolean },

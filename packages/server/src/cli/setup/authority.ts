@@ -1,4 +1,4 @@
-// @peculiar/x509 needs this first.
+// @peculiar/x509 requires this to be loaded first.
 import 'reflect-metadata';
 import { createPrivateKey, createPublicKey, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -18,16 +18,16 @@ import {
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const DAY_MS = 86_400_000;
-/** Clocks of browsers and containers may be behind. */
+/** How far certificates are backdated, because the clocks of browsers and containers may be behind. */
 const BACKDATE_MS = 3_600_000;
 
-/** Both in the PEM format. */
+/** A certificate and its private key, both in PEM format. */
 export interface CertificateWithKey {
   readonly certificate: string;
   readonly key: string;
 }
 
-/** Makes a root that can sign the certificates of nodes. */
+/** Creates a root CA that can sign node certificates. */
 export async function newAuthority(name: string, days: number): Promise<CertificateWithKey> {
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.createSelfSigned({
@@ -44,8 +44,8 @@ export async function newAuthority(name: string, days: number): Promise<Certific
 }
 
 /**
- * Makes the certificate of a node, which it shows to clients and to other nodes. `hosts` are the names and addresses that they use.
- * Without `key`, the node gets a new one.
+ * Issues the certificate that a node presents to clients and to other nodes. `hosts` are the names and
+ * addresses that they connect to. If `key` is omitted, a new key is generated.
  */
 export async function newNodeCertificate(
   authority: CertificateWithKey,

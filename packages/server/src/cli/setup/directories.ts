@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { SettingError } from '../../config/setting-error.ts';
 
-/** Creates a folder and those above it, unless they exist. `where` names the flag or argument in the error. */
+/** Creates a directory and its parents, unless they exist. `where` names the flag or argument in the error message. */
 export function makeDirectory(directory: string, where: string): void {
   try {
     makeDirectories(directory);
@@ -14,7 +14,7 @@ export function makeDirectory(directory: string, where: string): void {
   }
 }
 
-/** `mkdirSync` with `recursive` never returns where the system allows no folders, such as under `/proc`. */
+/** `mkdirSync` with `recursive` never returns where the system does not allow creating directories, such as under `/proc`. */
 function makeDirectories(directory: string): void {
   if (isDirectory(directory)) return;
   if (!existsSync(dirname(directory))) makeDirectories(dirname(directory));

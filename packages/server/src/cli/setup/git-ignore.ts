@@ -1,22 +1,29 @@
+// Keeps a cluster's secrets and data out of git.
+
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { SettingError } from '../../config/setting-error.ts';
 import { NAMES } from './new-files.ts';
 
 const HEADING = '# The secrets and the data of a Meridian cluster.';
-/** They also cover the tokens, keys and secrets that the manual has an operator make later, and the keys that an import names. */
+/**
+ * These patterns also cover the tokens, keys and secrets that an operator creates later by following
+ * the manual, and the files in which an import lists keys.
+ */
 const SECRETS = ['/*.key', '/*.token', '/*.secret', '/*.credentials', '/meridian-import-*'];
 
-/** What git must not take from the folder of a cluster on this machine. */
+/** The patterns that git must ignore in the directory of a cluster that runs on this machine. */
 export const PRIVATE_ON_THIS_MACHINE = [...SECRETS, '/data/'];
 
-/** The same for a cluster on other machines. The URL of a webhook is a secret, so a cluster file that has one is left out too. */
+/**
+ * The patterns for a cluster that runs on other machines. A webhook URL is a secret, so a cluster file that contains one is ignored too.
+ */
 export function privateOnHosts(hasWebhook: boolean): readonly string[] {
   return [...SECRETS, `/${NAMES.nodes}/`, ...(hasWebhook ? [`/${NAMES.cluster}`, '/cluster-*.yaml'] : [])];
 }
 
 /**
- * Adds those of the patterns to the folder's `.gitignore` that it lacks. The folder need not be in a repository yet.
+ * Appends any missing patterns to the directory's `.gitignore`. The directory need not be in a repository yet.
  * @throws SettingError
  */
 export function keepOutOfGit(directory: string, patterns: readonly string[]): void {

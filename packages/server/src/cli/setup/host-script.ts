@@ -1,3 +1,5 @@
+// Generates the scripts and commands that install all nodes of one machine.
+
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { shellWord } from '../output/printable.ts';
@@ -6,14 +8,14 @@ import { NAMES, type NewFile, nodesDirectoryEntries, readerOf } from './new-file
 
 export interface HostedNode {
   readonly name: string;
-  /** Without brackets. */
+  /** An IPv6 address has no brackets here. */
   readonly host: string;
 }
 
 const HEADING =
   '#!/bin/sh\n# Written by `meridian render`. Installs the nodes of one machine. Run it there as root, beside their directories.\n';
 
-/** `scp` would take a name with a colon for a remote file. */
+/** `scp` would treat a name with a colon as a remote file. */
 const scriptName = (host: string): string => `install-${host.replace(/[^\w.-]/g, '_')}.sh`;
 
 function namesByHost(nodes: readonly HostedNode[]): ReadonlyMap<string, readonly string[]> {
@@ -21,14 +23,20 @@ function namesByHost(nodes: readonly HostedNode[]): ReadonlyMap<string, readonly
   return new Map([...groups].map(([host, own]) => [host, own.map(({ name }) => name)]));
 }
 
-/** A script for each machine with several nodes. It lies beside their directories, so no file of a node exists twice. */
+/**
+ * Generates a script for each machine with several nodes. The script is placed next to the node
+ * directories, so that no node's file is duplicated.
+ */
 export function hostScripts(nodes: readonly HostedNode[]): readonly NewFile[] {
   return [...namesByHost(nodes)]
     .filter(([, names]) => names.length > 1)
     .map(([host, names]) => ({ path: `${NAMES.nodes}/${scriptName(host)}`, text: scriptText(names), mode: 'program' }));
 }
 
-/** Deletes the scripts of machines that no longer have several nodes, which would install nodes that have moved. Returns their paths. */
+/**
+ * Deletes the scripts of machines that no longer have several nodes, because they would install nodes
+ * that have moved. Returns their paths.
+ */
 export function removeOutdatedScripts(directory: string, nodes: readonly HostedNode[]): readonly string[] {
   const [read, wanted] = [readerOf(directory), new Set(hostScripts(nodes).map(({ path }) => path))];
   const outdated = nodesDirectoryEntries(directory)
@@ -77,8 +85,8 @@ echo "Installed $installed."
 }
 
 /**
- * One command for each machine of `wanted`, which copies these nodes there and installs them. `all` are the nodes of the cluster, and
- * `folder` is its directory as the user would write it.
+ * Returns one command per machine in `wanted`, which copies these nodes there and installs them. `all` is all
+ * nodes of the cluster, and `directory` is the cluster directory as the user would type it.
  */
 export function installCommands(
   wanted: readonly HostedNode[],

@@ -1,3 +1,5 @@
+// Parses `--host` flags, and assigns names and ports to new nodes.
+
 import { isIP } from 'node:net';
 import { NAME_PATTERN } from '@meridian/core/base/ids';
 import { isLoopback } from '../../config/loopback.ts';
@@ -19,9 +21,9 @@ export interface NewNode {
   readonly name: string;
   readonly region: string;
   readonly zone: string | undefined;
-  /** Without brackets. */
+  /** An IPv6 address has no brackets here. */
   readonly host: string;
-  /** For HTTP. */
+  /** The HTTP port. */
   readonly port: number;
 }
 
@@ -29,7 +31,7 @@ export interface ExistingNodes {
   readonly names: readonly string[];
   /** As `host:port`. */
   readonly addresses: readonly string[];
-  /** The zone that a machine of a region has already. */
+  /** The zone already assigned to a machine of a region. */
   readonly zoneOf?: (region: string, host: string) => string | undefined;
 }
 
@@ -42,7 +44,10 @@ export function splitAddress(address: string): Pick<NewNode, 'host' | 'port'> {
   return { host, port: Number(port) };
 }
 
-/** Gives the nodes of each `--host REGION[/ZONE]=HOST` the next free names and ports. @throws SettingError */
+/**
+ * Assigns the next free names and ports to the nodes of each `--host REGION[/ZONE]=HOST`.
+ * @throws SettingError
+ */
 export function nodesOn(
   { host: given = [], nodesPerHost = '1', basePort = String(BASE_PORT) }: HostFlags,
   taken: ExistingNodes,

@@ -22,7 +22,10 @@ const HTTP = '127.0.0.1:8001';
 
 type InitFlags = ClusterFlags & { readonly json?: boolean };
 
-/** Writes the files of a new cluster with access control. Without hosts, it has one node on this machine. */
+/**
+ * Implements `meridian init`: writes the files of a new cluster with access control. Without `--host`,
+ * the cluster has one node on this machine.
+ */
 export async function init(given: string, flags: InitFlags, dependencies: Dependencies): Promise<void> {
   const { json, ...ofHosts } = flags;
   if (flags.host && given.includes('='))
@@ -63,7 +66,7 @@ The token of the administrator. Whoever has it may do everything:`,
 }
 
 async function initOnHosts(given: string, flags: InitFlags, dependencies: Dependencies): Promise<void> {
-  // Loaded here, because the libraries for certificates take a while.
+  // Imported lazily, because the certificate libraries are slow to load.
   const { newCluster, startLines } = await import('./new-cluster.ts');
   const directory = resolve(dependencies.folder, given);
   const { files, nodes, endpoint, token, notes } = await newCluster(nameFor(directory), flags, dependencies.folder);
@@ -105,7 +108,7 @@ async function initOnHosts(given: string, flags: InitFlags, dependencies: Depend
   await printLine(dependencies.stderr, lines.join('\n'));
 }
 
-/** The name of the folder, if a cluster can have it. */
+/** The cluster name: the directory's name, if that is a valid cluster name. */
 function nameFor(directory: string): string {
   const name = basename(directory).toLowerCase();
   return new RegExp(NAME_PATTERN).test(name) ? name : 'meridian';

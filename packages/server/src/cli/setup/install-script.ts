@@ -1,3 +1,5 @@
+// Generates a node's systemd unit and its `install.sh`.
+
 import { isAbsolute, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { orUndefined } from '@meridian/core/base/or-undefined';
@@ -6,29 +8,35 @@ import { shellWord } from '../output/printable.ts';
 export interface NodeInstallation {
   readonly cluster: string;
   readonly node: string;
-  /** Where the node answers on its own machine. */
+  /** The node's URL as seen from its own machine. */
   readonly endpoint: string;
   readonly files: readonly string[];
-  /** Those of the files that say who the node is, or let it in somewhere. */
+  /** The subset of `files` that establishes the node's identity or grants it access somewhere. */
   readonly secrets: readonly string[];
   /** The URLs of the cluster's backups. */
   readonly backups: readonly string[];
-  /** The directory of an embedded store, as the cluster file has it. */
+  /** The directory of an embedded store, as written in the cluster file. */
   readonly directory?: string | undefined;
 }
 
-/** A node checks a large store before it answers. */
+/** The startup timeout. It is long because a node checks a large store before it responds. */
 const START_SECONDS_MAX = 300;
-/** `ProtectHome` and `PrivateTmp` hide these folders from the node, and `ProtectSystem` lets it only read the others. */
+/**
+ * Directories that the node cannot write to: `ProtectHome` and `PrivateTmp` hide some of them, and
+ * `ProtectSystem` makes the rest read-only.
+ */
 const OUT_OF_REACH = /^(?:file:\/\/)?\/(home|root|run\/user|tmp|var\/tmp|usr|boot|efi|etc)(?:\/|$)/i;
 
-/** Why a node that the unit starts cannot write a backup there, if it cannot. */
+/** If a node started by the systemd unit cannot write a backup to this URL, returns the reason. */
 export function unreachableByUnit(url: string): string | undefined {
   const directory = OUT_OF_REACH.exec(url)?.[1];
   return directory && `the systemd unit keeps a node from writing below /${directory}; use a folder below /mnt or /srv`;
 }
 
-/** The node's user may not create a folder in /srv or /mnt. One that exists keeps its owner and mode. */
+/**
+ * Generates the commands that create the backup directories, because the node's user cannot create a
+ * directory in /srv or /mnt. An existing directory keeps its owner and mode.
+ */
 function backupDirectoriesText(urls: readonly string[]): string {
   const directories = urls
     .filter((url) => !unreachableByUnit(url))
@@ -49,7 +57,7 @@ export function unitName({ cluster, node }: Pick<NodeInstallation, 'cluster' | '
 
 const homeOf = ({ cluster, node }: NodeInstallation): string => `/var/lib/meridian/${cluster}/${node}`;
 
-/** systemd waits for the volume of the working directory by itself, but the store may have its own. */
+/** systemd automatically waits for the working directory's volume, but the store may be on a separate volume. */
 function mountsText(installation: NodeInstallation): string {
   if (installation.directory === undefined) return '';
   const path = posix.resolve(homeOf(installation), installation.directory);

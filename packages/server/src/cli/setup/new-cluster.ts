@@ -33,11 +33,14 @@ export interface NewCluster {
   readonly notes: readonly string[];
 }
 
-/** Makes all files of a cluster with TLS and access control, and checks them. It writes none. @throws SettingError */
+/**
+ * Generates and validates all files of a cluster with TLS and access control, without writing them.
+ * @throws SettingError
+ */
 export async function newCluster(cluster: string, flags: ClusterFlags, workingDirectory: string): Promise<NewCluster> {
   const nodes = nodesOn(flags, { names: [], addresses: [] });
   const problem = unreachableByUnit(flags.backup ?? '');
-  // Nodes on this machine are mostly started by hand, to try things.
+  // Nodes on this machine are usually started by hand for experiments, without systemd.
   if (problem && !nodes.every(({ host }) => isLoopback(host))) throw new SettingError('--backup', problem);
   const [token, identity] = [newToken(), await generateX25519Identity()];
   const document = new Document({
@@ -106,7 +109,10 @@ function backupOf(
   return { targets: [{ name: 'main', url, endpoint, ...credentials, publicKey }] };
 }
 
-/** How to start the nodes `added` of a cluster that has `all`. `folder` is that of the cluster, as the user would write it. */
+/**
+ * Instructions for starting the nodes `added`, in a cluster whose nodes are `all`. `directory` is the
+ * cluster directory as the user would type it.
+ */
 export function startLines(
   added: readonly HostedNode[],
   all: readonly HostedNode[],

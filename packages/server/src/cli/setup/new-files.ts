@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { readNamedFile } from '../../config/read-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 
-/** What the folder of a cluster has. */
+/** The names of the files in a cluster directory. */
 export const NAMES = {
   cluster: 'cluster.yaml',
   secret: 'cluster.secret',
@@ -19,13 +19,13 @@ export const NAMES = {
 const MODES = { plain: 0o644, secret: 0o600, program: 0o755 };
 
 export interface NewFile {
-  /** Within the folder of the cluster. */
+  /** Relative to the cluster directory. */
   readonly path: string;
   readonly text: string;
   readonly mode?: keyof typeof MODES;
 }
 
-/** @throws SettingError, before it writes any file, if one of them exists */
+/** @throws SettingError, before writing anything, if one of the files exists */
 export function writeNewFiles(directory: string, files: readonly NewFile[]): void {
   const existing = files
     .map(({ path }) => join(directory, path))
@@ -34,7 +34,7 @@ export function writeNewFiles(directory: string, files: readonly NewFile[]): voi
   replaceFiles(directory, files);
 }
 
-/** A node may run in its folder, so each file changes in one step. */
+/** Replaces each file atomically, because a node may be running in its directory. */
 export function replaceFiles(directory: string, files: readonly NewFile[]): void {
   for (const { path, text, mode = 'plain' } of files) {
     const [file, partial] = [join(directory, path), join(directory, `${path}.partial`)];
@@ -45,7 +45,7 @@ export function replaceFiles(directory: string, files: readonly NewFile[]): void
   }
 }
 
-/** Reads a file within the folder of the cluster. `undefined` if there is none. */
+/** Reads a file in the cluster directory. Returns `undefined` if it does not exist. */
 export type ReadInDirectory = (path: string) => string | undefined;
 
 export function readerOf(directory: string): ReadInDirectory {
@@ -61,7 +61,7 @@ export function nodeDirectoriesIn(directory: string): readonly string[] {
     .map(({ name }) => name);
 }
 
-/** What the directory of the nodes has at its top. */
+/** The top-level entries of the `nodes` directory. */
 export function nodesDirectoryEntries(directory: string): readonly Dirent[] {
   const nodes = join(directory, NAMES.nodes);
   return existsSync(nodes) ? readdirSync(nodes, { withFileTypes: true }) : [];

@@ -5,20 +5,21 @@ import { SettingError } from '../../config/setting-error.ts';
 import { type CertificateWithKey, newNodeCertificate } from './authority.ts';
 import { NAMES } from './new-files.ts';
 
-/** Apple's systems refuse a certificate that lasts longer. */
+/** Apple's systems reject a certificate with a longer validity period. */
 const CERTIFICATE_DAYS = 824;
 const RENEW_DAYS = 90;
 const DAY_MS = 86_400_000;
 
-/** `roots` may have several certificates. The key is needed only to sign. */
+/** The CA. `roots` may contain several certificates. The key is needed only for signing. */
 export interface Signer {
   readonly roots: string;
   readonly key: string | undefined;
 }
 
 /**
- * The node's certificate: the one that it has, unless that ends soon, or does not fit the host, the key or the root. A renewed one keeps
- * the node's key. @throws SettingError
+ * Returns the node's existing certificate, or renews it if it expires soon or does not match the host,
+ * the key or the CA. A renewed certificate keeps the node's key.
+ * @throws SettingError
  */
 export async function certificateFor(
   node: string,

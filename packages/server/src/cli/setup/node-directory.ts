@@ -20,11 +20,14 @@ export interface Sources {
   /** The files that are the same at all nodes. */
   readonly shared: readonly NewFile[];
   readonly read: ReadInDirectory;
-  /** Each node's `store` as it is written. A relative path is resolved on the node's machine. */
+  /** Each node's `store` as written in the cluster file. A relative path is resolved on the node's machine. */
   readonly stores: ReadonlyMap<string, string>;
 }
 
-/** The files that a node needs on its machine. `before` is the node as the cluster file had it when its folder was last written. */
+/**
+ * Generates the files that a node needs on its machine. `before` is the node's cluster file entry from
+ * when its directory was last written.
+ */
 export async function nodeFiles(
   node: ClusterNode,
   before: ClusterNode | undefined,
@@ -68,7 +71,7 @@ export function secretsOfNode(shared: readonly NewFile[]): readonly string[] {
   return [...shared.map(({ path }) => path).filter((path) => path !== NAMES.cluster), NAMES.root, KEY];
 }
 
-/** An operator's other settings stay. */
+/** Sets the node's name and listen addresses. The operator's other settings are preserved. */
 function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNode): void {
   const listening = (address: string, offset = 0): string => {
     const { host, port } = splitAddress(address);

@@ -1,6 +1,6 @@
 import { type Coordinates, wanPlace } from '../../config/wan-places.ts';
 
-/** Usual names of regions, and the measured place that stands for each. */
+/** Maps common region names to the measured location that represents each. */
 const ALIASES: readonly (readonly [name: RegExp, place: string])[] = [
   [/^(?:us-?west|westus)/, 'us-west'],
   [/^(?:us-?(?:south|central)|centralus)/, 'us-south'],
@@ -22,7 +22,7 @@ const UNMEASURED: Readonly<Record<string, Coordinates>> = {
   mumbai: { latitude: 19.08, longitude: 72.88 },
 };
 
-/** About where a region of this name lies. Latitude 0 says that nobody knows. */
+/** The approximate coordinates of a region with this name. Latitude 0 means unknown. */
 export function placeOfRegion(name: string): Coordinates {
   const [, known = ''] = ALIASES.find(([pattern]) => pattern.test(name)) ?? [];
   const { latitude = 0, longitude = 0 } = wanPlace(name) ?? wanPlace(known) ?? UNMEASURED[known] ?? {};

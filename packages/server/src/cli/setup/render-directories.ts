@@ -7,7 +7,7 @@ import { type RenderResult, render } from './render.ts';
 
 const UP_TO_DATE = 'The directories of all nodes are up to date.';
 
-/** Brings the folders of all nodes up to date with the files at the top of the cluster's folder. */
+/** Implements `meridian render`: updates all node directories from the top-level files of the cluster directory. */
 export async function renderDirectories(
   flags: { readonly folder: string; readonly json?: boolean },
   dependencies: Dependencies,
@@ -35,7 +35,7 @@ export async function renderDirectories(
   await printLine(dependencies.stderr, [...lines, ...notes, ...nextSteps(rendered, flags.folder)].join('\n'));
 }
 
-/** Where a machine has several nodes, the command that installs them is too long to type, so it is printed even without a change. */
+/** If a machine has several nodes, the command that installs them is too long to type, so it is printed even if nothing changed. */
 function nextSteps({ files, installFlags, nodes }: RenderResult, directory: string): readonly string[] {
   const isUpToDate = files.length === 0;
   if (isUpToDate && hostScripts(nodes).length === 0) return [UP_TO_DATE];

@@ -11,10 +11,10 @@ import { nodeFiles, secretsOfNode } from './node-directory.ts';
 import { editionOf, recordChanges } from './store-editions.ts';
 
 export interface RenderResult {
-  /** Those that are missing or differ. */
+  /** The files that are missing or differ. */
   readonly files: readonly NewFile[];
   readonly notes: readonly string[];
-  /** What `install.sh` needs on a machine that runs with the previous files. */
+  /** The flags that `install.sh` needs on a machine that is running with the previous files. */
   readonly installFlags: readonly string[];
   /** All nodes of the cluster. */
   readonly nodes: readonly HostedNode[];
@@ -31,8 +31,9 @@ export function readRequired(read: ReadInDirectory, path: string): string {
 }
 
 /**
- * Makes the folders of all nodes from the files at the top of a cluster's folder. It writes nothing. `folders` are the names of those that
- * there are. @throws SettingError
+ * Generates the files of all node directories from the top-level files of a cluster directory, without
+ * writing anything. `directories` are the names of the existing node directories.
+ * @throws SettingError
  */
 export async function render(read: ReadInDirectory, directories: readonly string[]): Promise<RenderResult> {
   const copies = new Map(directories.flatMap((name) => copyIn(read, name)));
@@ -96,7 +97,7 @@ export async function render(read: ReadInDirectory, directories: readonly string
 
 const nodesOf = ({ regions }: ClusterFile) => regions.flatMap(({ nodes }) => nodes);
 
-/** The cluster file that a node was last given. A damaged one counts as none. */
+/** The copy of the cluster file that a node was last given. A corrupt copy is treated as missing. */
 function copyIn(read: ReadInDirectory, node: string): readonly [node: string, ClusterFile][] {
   try {
     return [[node, parseClusterFile(NAMES.cluster, readRequired(read, `${NAMES.nodes}/${node}/${NAMES.cluster}`))]];
@@ -106,7 +107,10 @@ function copyIn(read: ReadInDirectory, node: string): readonly [node: string, Cl
   }
 }
 
-/** The files beside the cluster file that it names, such as `secretFile`. Those elsewhere are the business of each machine. */
+/**
+ * The files in the cluster directory that the cluster file refers to, such as `secretFile`. Each
+ * machine is responsible for files elsewhere.
+ */
 function filesNamedIn(document: Document): readonly string[] {
   const paths = new Set<string>();
   visit(document, {
@@ -118,7 +122,7 @@ function filesNamedIn(document: Document): readonly string[] {
   return [...paths].filter((path) => !isAbsolute(path) && !path.startsWith('../'));
 }
 
-/** Commands in the folder go to another node, once theirs has moved or left. */
+/** Points the cluster directory's endpoint setting at another node, if its node has moved or left. */
 function ownSettings(read: ReadInDirectory, now: ClusterFile, earlier: readonly ClusterFile[]): readonly NewFile[] {
   const settings = parseDocument(read(NAMES.settings) ?? '');
   const hasEndpoint = (file: ClusterFile): boolean =>

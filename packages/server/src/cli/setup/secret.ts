@@ -1,3 +1,5 @@
+// Implements `meridian secret`: creates a cluster secret or an admin token.
+
 import { resolve } from 'node:path';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { makeSecret } from '../../config/secret-file.ts';
@@ -11,7 +13,7 @@ export async function secret(
   dependencies: Dependencies,
 ): Promise<void> {
   const { stdout, folder: directory } = dependencies;
-  // A token in the file of the secret would be a mistake, even if somebody asks for it.
+  // Writing a token to the cluster secret's file would be a mistake, even if that name is given explicitly.
   const path = resolve(directory, flags.token && file === 'cluster.secret' ? 'admin.token' : file);
   if (!flags.token) {
     makeSecret(path);

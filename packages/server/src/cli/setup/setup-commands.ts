@@ -1,3 +1,5 @@
+// Defines the `init`, `add-node`, `render` and `secret` commands.
+
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { examples } from '../input/options.ts';

@@ -2,21 +2,21 @@ import { type Document, isMap, type YAMLSeq } from 'yaml';
 import type { ClusterFile, ClusterNode } from '../../config/cluster-file.ts';
 import { layoutOf } from '../../config/cluster-layout.ts';
 
-/** The first cluster file is edition 1, and each one with other stores adds one. */
+/** The edition (revision number) of a cluster file. The first file is edition 1, and each change to its stores adds one. */
 export function editionOf(file: ClusterFile): number {
   return layoutOf(file).version;
 }
 
 /**
- * Writes `joined` and `formerStores` into the document of `now`, for the stores that have come, gone or changed their capacity since
- * `before`. What the operator has written stays. Returns whether it has written anything.
+ * Writes `joined` and `formerStores` into the document of `now`, for the stores that were added, removed or changed capacity
+ * since `before`. Values written by the operator are preserved. Returns whether anything was written.
  */
 export function recordChanges(document: Document, now: ClusterFile, before: ClusterFile): boolean {
   const edition = editionOf(before);
   const textBefore = document.toString();
   for (const [at, { name, nodes, formerStores }] of now.regions.entries()) {
     const [stores, earlier] = [storesOf(nodes), storesOf(before.regions.find((one) => one.name === name)?.nodes ?? [])];
-    // The operator has taken back the last change of these stores, by deleting its entry.
+    // The stores whose last change the operator has reverted, by deleting its entry.
     const reverted = (before.regions.find((one) => one.name === name)?.formerStores ?? [])
       .filter(
         (former) =>
@@ -26,7 +26,7 @@ export function recordChanges(document: Document, now: ClusterFile, before: Clus
     for (const [store, { capacity, joined }] of earlier) {
       if (reverted.includes(store)) continue;
       const isRecorded = formerStores.some((former) => former.name === store && former.joined === joined);
-      // The cluster may never have had a store that came with the last edition, so that one leaves no trace.
+      // A store that was added in the latest edition may never have joined the cluster, so its removal is not recorded.
       const isUndone = !stores.has(store) && joined === edition && edition > 1;
       if (stores.get(store)?.capacity === capacity || isRecorded || isUndone) continue;
       const path = ['regions', at, 'formerStores'];

@@ -13,8 +13,8 @@ export const CHUNK_ROWS_MAX = 500;
 export const CHUNK_BYTES_MAX = 1024 * 1024;
 
 /**
- * Groups rows into batches, limited in rows and bytes. No batch has a key twice, because the operations of a batch are
- * applied in no particular order.
+ * Groups rows into batches, limited by row count and bytes. No batch contains a key twice, because the
+ * operations of a batch are applied in no particular order.
  */
 export async function* chunksOf(
   read: AsyncIterable<ReadRow>,

@@ -1,7 +1,7 @@
 import { namesText } from '@meridian/client/reports/figures';
 import { shellWord } from '../output/printable.ts';
 
-/** Which columns of a table, or fields of JSON objects, hold the parts of a row. */
+/** Which table columns, or JSON object fields, hold a row's key, value and expiry. */
 export interface Columns {
   readonly key: string;
   /** `undefined` if the value is an object of all other columns. */
@@ -26,14 +26,14 @@ export function columnsOf(names: readonly string[], flags: ColumnFlags): Columns
   const key = find(names, flags.key ?? 'key');
   if (key === undefined) {
     const missing = `There is no column ${quoted([flags.key ?? 'key'])}. The columns are ${quoted(names)}.`;
-    // Numbers may be data instead of names. Then this advice would lose a row.
+    // If the names are numbers, the first line may be data instead of a header. Following the example would then lose a row.
     const example = names.some((name) => /^-?\d+([.,]\d+)?$/.test(name)) ? undefined : names[0];
     return { problem: `${missing} Name the one with the keys, for example --key ${shellWord(example ?? 'NAME')}` };
   }
   const others = names.filter((name) => name !== key);
   const value = find(others, flags.value ?? 'value');
   const ttl = find(others, 'ttl');
-  // Beside other columns, such a time may be about anything.
+  // Without a `value` column, `expiresAt` may be ordinary data rather than the key's expiry.
   const expiresAt = value?.toLowerCase() === 'value' ? find(others, 'expiresAt') : undefined;
   if (flags.value !== undefined) {
     if (value !== undefined) return { key, value, ttl: ttl === value ? undefined : ttl, expiresAt };

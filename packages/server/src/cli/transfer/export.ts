@@ -1,3 +1,5 @@
+// Implements `meridian export`: writes the keys of a namespace as JSON lines.
+
 import { realpathSync, renameSync, rmSync, statSync, type WriteStream } from 'node:fs';
 import { open, unlink } from 'node:fs/promises';
 import { resolve } from 'node:path';
@@ -27,7 +29,7 @@ interface Exported {
 }
 
 const PAGE_SIZE = 500;
-/** A node that reaches all other replicas reports up to about three seconds. */
+/** Staleness above this triggers a warning. A node that can reach all other replicas reports up to about three seconds. */
 const STALENESS_MS_MAX = 5_000;
 const BEHIND =
   'The node is cut off from other regions or stores, or lags behind them, so the export may lack their writes and conflicts. Export again when "meridian status --check" passes.';
@@ -72,8 +74,7 @@ export async function exportRows(
 }
 
 /**
- * The file gets its name only when it is complete and on disk, so that an interrupted export is never taken for a
- * complete one.
+ * The file gets its final name only when it is complete and on disk, so that an interrupted export is never mistaken for a complete one.
  */
 async function toFile(
   client: MeridianClient,
@@ -89,7 +90,7 @@ async function toFile(
   // Follow a symbolic link, so that the rename replaces the file and not the link.
   const target = found ? realpathSync(path) : path;
   const partial = `${target}.partial`;
-  // In a shared folder, what has this name could be another user's link. If it cannot be removed, opening it fails.
+  // In a shared directory, an existing entry with this name could be another user's symlink. If it cannot be removed, opening it fails.
   await unlink(partial).catch(() => undefined);
   const stream = await openForWriting(partial, givenPath, 'wx');
   const release = beforeSignalExit(dependencies.signals, () => rmSync(partial, { force: true }));
@@ -137,7 +138,8 @@ async function writeRows(
   try {
     do {
       const fetchPage = () => client.listPage(range, cursor);
-      // A long export goes on after a node has restarted. At the beginning, the user learns at once that it does not answer.
+      // Later pages are retried, so that a long export survives a node restart. The first page is not, so
+      // that an unresponsive node is reported immediately.
       const page: ListPage = await (cursor === undefined ? fetchPage() : withRetries(fetchPage, sleep));
       const rows = page.items.map(rowText);
       exported.rows += rows.length;
@@ -153,12 +155,12 @@ async function writeRows(
 }
 
 /**
- * A row that `import` reads, with the exact JSON text of the value. A value without an end says so, because it would otherwise get the
- * default TTL of the namespace into which it is imported.
+ * Formats a row for `import`, with the exact JSON text of the value. A value that never expires gets an explicit null
+ * TTL, because it would otherwise get the default TTL of the namespace into which it is imported.
  */
 function rowText({ key, value, encoding, contentType, expiresAt }: ListedKey): string {
   const rest = JSON.stringify({ encoding, contentType, ...(expiresAt ? { expiresAt } : { ttl: null }) });
-  // JSON text can have line ends between its tokens. Here they would end the row.
+  // JSON text can contain line breaks between its tokens, which would end the row.
   const text = (value as string).trim().replace(/[\r\n]/g, ' ');
   return `{"key":${JSON.stringify(key)},"value":${text},${rest.slice(1)}`;
 }

@@ -5,16 +5,19 @@ import type { Dependencies } from '../dependencies.ts';
 import { openForWriting } from './open-for-writing.ts';
 import type { ImportSource } from './source.ts';
 
-/** A file for rows that could not be written. `import` reads it. */
+/** A file for rows that could not be written. `import` accepts it as input. */
 export interface FailedFile {
   readonly name: string;
   readonly stream: WriteStream;
 }
 
-/** So many are kept from earlier imports. */
+/** The maximum number of such files kept from earlier imports. */
 const FILES_MAX = 100;
 
-/** The file of `--errors`. @throws SettingError if it is the imported file, which opening it for writing would empty */
+/**
+ * Opens the file specified by `--errors`.
+ * @throws SettingError if it is the file being imported, which opening for writing would truncate
+ */
 export async function namedFile(
   name: string,
   { file }: ImportSource,
@@ -27,7 +30,7 @@ export async function namedFile(
   return { name, stream: await openForWriting(path, name) };
 }
 
-/** A new file in the working folder, named after the source. `undefined` if the folder takes none. */
+/** Creates a file in the working directory, named after the source. Returns `undefined` if no file can be created there. */
 export async function newFile(
   source: ImportSource,
   { folder: directory }: Dependencies,

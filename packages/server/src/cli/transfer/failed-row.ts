@@ -1,6 +1,6 @@
 import type { ColumnFlags } from './columns.ts';
 
-/** A line of a file with failed rows, as an earlier import wrote it. */
+/** One line of the failed-rows file that an earlier import wrote. */
 interface FailedRow {
   readonly line: number;
   readonly item?: number;
@@ -9,7 +9,7 @@ interface FailedRow {
   readonly row: string;
 }
 
-/** The code of rows that could not be read. Their text is as it was in the first file. */
+/** The error code of rows that could not be parsed. Their text is kept as it was in the original file. */
 export const INVALID_ROW = 'INVALID_ROW';
 const FIELDS = new Set(['line', 'item', 'code', 'detail', 'row']);
 

@@ -6,10 +6,10 @@ import type { InputPosition } from './row.ts';
 /** Only the first failures are printed. The file has all of them. */
 const FAILURES_SHOWN_MAX = 5;
 
-/** Prints a line for people, or with `--json` the fields. */
+/** Prints a human-readable line, or with `--json` the fields. */
 export type Say = (line: string, fields?: object) => Promise<void>;
 
-/** Rows that could not be written. */
+/** Counts, reports and saves the rows that an import could not write. */
 export class Failures {
   readonly #say: Say;
   readonly #newFile: () => Promise<FailedFile | undefined>;
@@ -17,14 +17,14 @@ export class Failures {
   #shown = 0;
   count = 0;
 
-  /** Without a `file`, `newFile` makes one as soon as it is needed. */
+  /** If `file` is undefined, `newFile` creates one when it is first needed. */
   constructor(file: FailedFile | undefined, newFile: () => Promise<FailedFile | undefined>, say: Say) {
     this.#file = file && Promise.resolve(file);
     this.#newFile = newFile;
     this.#say = say;
   }
 
-  /** The file for rows that could be written later. `undefined` if none can be made. */
+  /** Returns the file for rows that could be retried later, creating it if necessary. `undefined` if it cannot be created. */
   ensureFile(): Promise<FailedFile | undefined> {
     this.#file ??= this.#newFile();
     return this.#file;

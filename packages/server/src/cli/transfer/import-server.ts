@@ -37,7 +37,7 @@ const FLAGS_OF_FILES = {
   errors: '--errors',
 };
 
-/** Copies a running server of Redis or etcd in three passes: it looks at all keys, copies them, and compares both sides. */
+/** Imports from a running Redis or etcd server in three passes: surveys all keys, copies them, and compares both sides. */
 export async function importServer(
   url: string,
   inFlightMax: number,
@@ -49,14 +49,14 @@ export async function importServer(
   const { valueBytesMax, namespace } = settingsFor(['valueBytesMax', 'namespace'], flags, dependencies);
   const rules = { prefix: flags.prefix ?? '', valueBytesMax };
   await withClient({ consistency: 'session', ...flags }, dependencies, async (client) => {
-    // A wrong namespace or token should not show only after a long look at the source.
+    // Fail on a wrong namespace or token before the long survey of the source.
     const target = flags.dryRun ? undefined : await client.namespace(namespace);
     const source = await open(url, rules, dependencies);
     try {
       const survey = await surveyAndReport(source, flags, dependencies);
       const sending = { written: 0, replaced: 0, expired: 0, inFlightMax, pause: sleep, onLimit: () => {} };
       const bookmark = new Bookmark(dependencies.folder, [source.identity, client.endpoint, namespace, rules.prefix]);
-      // Every region reads a strong namespace as this one does.
+      // All regions read the same data from a strong namespace, so only eventual namespaces are compared per region.
       const regions = target?.mode === 'eventual' ? await otherRegions(client, target, flags, dependencies) : [];
       const copying = { source, client, regions: regions ?? [], prefix: rules.prefix, sending };
       const { keys: extra, of: present } = flags.prune ? await keysInMeridian(copying, false) : { keys: [], of: 0 };
@@ -85,7 +85,7 @@ async function open(url: string, rules: ImportRules, dependencies: Dependencies)
   return RedisSource.open(await connectToRedis(url, dependencies), rules);
 }
 
-/** `undefined` if the client may not see the regions. */
+/** Returns `undefined` if the client lacks permission to list the regions. */
 async function otherRegions(
   client: MeridianClient,
   { name: namespace, placement = 'all' }: NamespaceInfo,
@@ -102,14 +102,14 @@ async function otherRegions(
     });
 }
 
-/** Names a few of the keys, and a file that has all. */
+/** A message that names a few of the keys, and a file that lists all of them. */
 function keyListText(keys: readonly string[], what: string, bookmark: Bookmark): string {
   const examples = KeyExamples.of(keys);
   const file = keys.length > examples.names.length ? bookmark.writeKeyList(keys) : undefined;
   return `${examples.line(what)}.${file ? ` All are in ${file}.` : ''}`;
 }
 
-/** @throws CommandFailure if some keys cannot move, and the user has not accepted that */
+/** @throws CommandFailure if some keys cannot be migrated, and the user has not accepted that */
 async function surveyAndReport(
   source: ServerSource,
   flags: ServerImportFlags,
@@ -125,7 +125,7 @@ async function surveyAndReport(
   return survey;
 }
 
-/** After a cut-over, Meridian has the newer values. */
+/** Fails if Meridian already has any of the source's keys, because after a cutover Meridian has the newer values. */
 async function ensureNoExistingKeys(copying: CopyContext): Promise<void> {
   const shared = KeyExamples.of((await keysInMeridian(copying, true)).keys);
   if (shared.count === 0) return;
@@ -136,7 +136,7 @@ async function ensureNoExistingKeys(copying: CopyContext): Promise<void> {
 
 interface Plan {
   readonly survey: SourceSurvey;
-  /** The keys that `--prune` deletes, of so many that are `present`. */
+  /** The keys that `--prune` deletes, out of the `present` keys in Meridian. */
   readonly extra: readonly string[];
   readonly present: number;
   readonly bookmark: Bookmark;

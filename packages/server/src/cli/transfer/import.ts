@@ -1,3 +1,5 @@
+// Implements `meridian import` for files and stdin. Imports from a server are in `import-server.ts`.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import type { MeridianRequestError } from '@meridian/client/errors';
@@ -41,7 +43,7 @@ export async function importRows(
   const inFlightMax = inFlightOf(flags);
   if (file !== undefined && /^(?:rediss?(?:\+cluster)?|etcds?):/.test(file))
     return (await import('./import-server.ts')).importServer(file, inFlightMax, flags, dependencies);
-  // The message that a file is missing would repeat a password.
+  // Reject anything that looks like a server address, because a "no such file" message would echo its password.
   if (file !== undefined && /^(?:[a-z+]+:\/\/|[\w.-]+:\d+$|[\w.-]*:.*@)/i.test(file))
     throw new CommandFailure(EXIT.usage, 'Name a file, or a server as redis://HOST:PORT or etcd://HOST:PORT.');
   const misplaced =
@@ -82,7 +84,7 @@ export async function importRows(
   }
 }
 
-/** The starting state of an import, which tells the user once if a rate limit slows it down. */
+/** The initial state of an import, with a handler that notifies the user once if a rate limit slows the import down. */
 function initialState(say: Say): Pick<SendState, 'written' | 'replaced' | 'expired' | 'pause' | 'onLimit'> {
   let isKnown = false;
   const onLimit = ({ figures: { perSecond } }: MeridianRequestError): void => {
@@ -129,7 +131,7 @@ async function send(
   if (failures.count > 0) throw new CommandFailure(EXIT.failed);
 }
 
-/** Chunks with a common key are written in the order of the input, so that the last row of the key wins. */
+/** Chunks that share a key are written in input order, so that the key's last row wins. */
 function sharesKey(chunk: ImportChunk, others: readonly ImportChunk[]): boolean {
   const keys = new Set(others.flatMap(({ rows }) => rows.map(({ key }) => key)));
   return chunk.rows.some(({ key }) => keys.has(key));
@@ -173,7 +175,7 @@ async function printSummary(
   const notes = [
     `imported ${plural(written, 'row')} in ${durationText(Math.round(tookMs))}`,
     `${countText(perSecond)}/s`,
-    // This figure lets the user notice rows that have the same key by mistake.
+    // This count lets the user notice accidental duplicate keys.
     ...(replaced > 0 ? [`${countText(replaced)} replaced a value`] : []),
     ...(expired > 0 ? [`${countText(expired)} left out as expired`] : []),
     ...(failed > 0 ? [`${countText(failed)} failed${failedFile === undefined ? '' : ` (see ${failedFile})`}`] : []),

@@ -44,7 +44,7 @@ export function lineEndsIn(text: string): number {
   return text.match(/\r\n?|\n/g)?.length ?? 0;
 }
 
-/** The index where line `number` begins. */
+/** The index where line `number` starts. */
 export function startOfLine(text: string, number: number): number {
   const ends = /\r\n?|\n/g;
   for (let line = 1; line < number; line++) if (!ends.test(text)) return text.length;

@@ -3,8 +3,8 @@ import { isatty } from 'node:tty';
 import { SettingError } from '../../config/setting-error.ts';
 
 /**
- * Opens a file for rows. Only this user can read a new one, because no token protects the rows there.
- * @throws SettingError if the file cannot be written. The message calls it `givenPath`.
+ * Opens a file for writing rows. A new file is readable only by its owner, because no token protects the rows there.
+ * @throws SettingError if the file cannot be written. The message refers to it as `givenPath`.
  */
 export async function openForWriting(path: string, givenPath: string, flags: 'w' | 'wx' = 'w'): Promise<WriteStream> {
   const stream = createWriteStream(path, { flags, mode: 0o600 });
@@ -14,6 +14,6 @@ export async function openForWriting(path: string, givenPath: string, flags: 'w'
       reject(new SettingError(givenPath, `cannot be written (${error.code})`)),
     );
   });
-  // The path may be that of a terminal, such as /dev/stdout, which `print` has to know.
+  // The path may refer to a terminal, such as /dev/stdout, and `print` depends on `isTTY`.
   return Object.assign(stream, { isTTY: isatty(descriptor) });
 }

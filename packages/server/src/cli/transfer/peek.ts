@@ -7,8 +7,7 @@ export interface PeekedInput {
 }
 
 /**
- * Reads the beginning of a stream, to find out its format. Stops early if `isEnough` accepts a shorter head, so that it
- * does not wait for a slow pipe.
+ * Reads the start of a stream, to detect its format. Stops early if `isEnough` accepts a shorter head, to avoid waiting for a slow pipe.
  */
 export async function peek(
   stream: AsyncIterable<Uint8Array>,

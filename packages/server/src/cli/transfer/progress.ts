@@ -4,7 +4,7 @@ import { printNotice } from '../output/print.ts';
 import { progressBar } from '../output/progress-bar.ts';
 
 export interface TransferProgress {
-  /** `done` is what is done of the total, `rows` the rows so far. */
+  /** `done` is the completed amount, in the unit of the total. `rows` is the number of rows so far. */
   update(done: number, rows: number): void;
   /** Hides the progress while `write` prints lines, then shows it below them. */
   whileHidden<Result>(write: () => Result): Result;
@@ -17,8 +17,8 @@ export const NO_PROGRESS: TransferProgress = { update: () => {}, whileHidden: (w
 const LINE_EVERY_MS = 5_000;
 
 /**
- * Shows the progress of a transfer: a bar on a terminal, else a line every five seconds. `total` can be bytes or keys. It is `undefined` if the
- * size is unknown.
+ * Shows the progress of a transfer: a bar on a terminal, and otherwise a line every five seconds.
+ * `total` can be bytes or keys, and is `undefined` if the size is unknown.
  */
 export function startProgress(
   { stderr, signals }: Pick<Dependencies, 'stderr' | 'signals'>,
@@ -38,7 +38,7 @@ function bar(output: Output, signals: SignalSource, what: string, total: number 
   const { single, release } = progressBar(output, signals, format);
   const payload = (done: number, rows: number) => {
     const elapsedMs = performance.now() - startedMs;
-    // At the end of the file, rows that were read are still to be written.
+    // At the end of the file the remaining time is unknown, because rows that were read still have to be written.
     const isKnown = total !== undefined && done > 0 && done < total;
     const leftMs = isKnown ? (elapsedMs * (total - done)) / done : null;
     return {
@@ -48,7 +48,7 @@ function bar(output: Output, signals: SignalSource, what: string, total: number 
       elapsed: durationText(Math.round(elapsedMs)),
     };
   };
-  // Batches finish in any order. The bar must not go back when an earlier one finishes late.
+  // Batches finish in any order. The bar must not move backwards when an earlier batch finishes late.
   let furthest = 0;
   let shown = payload(0, 0);
   const start = () => single.start(total ?? 1, total === undefined ? 0 : furthest, shown);

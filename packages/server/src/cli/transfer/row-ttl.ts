@@ -1,14 +1,14 @@
 import { secondsOf, TTL_FORMS } from '../input/ttl.ts';
 
-/** The fields of an operation that say when its value ends. If it has both, `ttl` counts. */
+/** The fields of an operation that specify when its value expires. If both are set, `ttl` takes precedence. */
 export interface RowTtl {
   readonly ttl?: unknown;
   readonly expiresAt?: unknown;
 }
 
 /**
- * The TTL of a row, from its cells or fields. `ttl` is seconds, or a text such as `12h`, and `end` is a time. An empty text counts as
- * none. The node checks times, and what is no text.
+ * The TTL of a row, from its cells or fields. `given` is seconds, or a text such as `12h`, and `end` is a timestamp.
+ * An empty string counts as unset. Timestamps and non-string values are validated by the node.
  */
 export function rowTtl(given: unknown, end?: unknown): RowTtl | { readonly problem: string } {
   const expiresAt = typeof end === 'string' ? normalizeTime(end.trim()) : end;
@@ -20,7 +20,10 @@ export function rowTtl(given: unknown, end?: unknown): RowTtl | { readonly probl
   return ttl === undefined ? { problem: `The "ttl" must be ${TTL_FORMS}, not ${JSON.stringify(text)}.` } : { ttl };
 }
 
-/** Databases and spreadsheets write a space for the `T`, and offsets such as `+01` or `+0100`. A time without a zone stays refused. */
+/**
+ * Normalizes a timestamp. Databases and spreadsheets write a space instead of the `T`, and offsets such as
+ * `+01` or `+0100`. A time without a zone is left unchanged, and is rejected later.
+ */
 function normalizeTime(text: string): string | null | undefined {
   if (text === 'null') return null;
   const [, day, time, hours, minutes = '00'] =

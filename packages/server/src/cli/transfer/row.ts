@@ -6,10 +6,7 @@ import { type ColumnFlags, columnsOf } from './columns.ts';
 import { INVALID_ROW, isFailedRow } from './failed-row.ts';
 import { type RowTtl, rowTtl } from './row-ttl.ts';
 
-/**
- * A checked row of an import. `operation` is the batch operation as JSON text, with the value exactly as it was
- * written.
- */
+/** A validated row of an import. `operation` is the batch operation as JSON text, with the value exactly as it was written. */
 export interface ImportRow {
   readonly key: string;
   readonly operation: string;
@@ -47,13 +44,13 @@ const RESPONSE_FIELDS = new Set([
   'version',
 ]);
 
-/** The type that `meridian put` gives to text. */
+/** The media type that `meridian put` assigns to text. */
 const TEXT_TYPE = 'text/plain;charset=utf-8';
 const NO_VALUE = 'The row has no "value". To use an object of its other fields as the value, add --value all.';
 
 /**
- * Reads `{"key","value","ttl"?,"expiresAt"?,"encoding"?,"contentType"?}`, or an object with the key and value in the fields that
- * `flags` name. The server checks the length of keys, the TTL, and base64.
+ * Parses `{"key","value","ttl"?,"expiresAt"?,"encoding"?,"contentType"?}`, or an object with the key and value in
+ * the fields that `flags` name. The server validates the key length, the TTL, and base64.
  */
 export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}): ParsedRow {
   let row: unknown;
@@ -65,7 +62,7 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
   if (typeof row !== 'object' || row === null || Array.isArray(row))
     return { problem: 'The row is not a JSON object such as {"key":"a","value":1}.' };
   if (isFailedRow(row, flags)) {
-    // Its key has the prefix already.
+    // The saved row's key already includes the prefix.
     if (row.code !== INVALID_ROW) return parseRow(row.row, '');
     return row.row.startsWith('{') ? parseRow(row.row, prefix, flags) : { problem: row.detail };
   }
@@ -88,7 +85,7 @@ function jsonProblem(text: string, { message }: Error): string {
   return `The row is not JSON: ${printable(message).replaceAll(/\s+/g, ' ')}.`;
 }
 
-/** A row from an object with other field names. */
+/** Builds a row from an object with custom field names. */
 function rowOfFields(text: string, prefix: string, flags: ColumnFlags): ParsedRow {
   const fields = parseExact(text) as Readonly<Record<string, unknown>>;
   const columns = columnsOf(Object.keys(fields), flags);
@@ -121,20 +118,20 @@ function textContent(text: string, contentType: string): object {
   return { value: Buffer.from(text).toString('base64'), encoding: 'base64', contentType };
 }
 
-/** `isPlain`: the node accepts the fields of the row as they are. */
+/** `isPlain` means that the node accepts the row's fields unchanged. */
 function operationFor(row: Readonly<Record<string, unknown>>, isPlain: boolean, text: string, prefix: string): string {
   if (!isPlain || textOf(row) !== undefined) return rewritten(row, text, prefix);
   return prefix === '' ? operationOf(text) : prefixed(row, text, prefix);
 }
 
 /**
- * Writes a new operation, for rows of text and rows that `get` or `list` printed. The context is left out, because an
- * import replaces whatever value it finds.
+ * Rebuilds the operation, for text rows and rows that `get` or `list` printed. The context is omitted,
+ * because an import replaces any existing value.
  */
 function rewritten(row: Readonly<Record<string, unknown>>, text: string, prefix: string): string {
   const { value, encoding, contentType, expiresAt, ...rest } = parseExact(text) as Record<string, unknown>;
   const plain = textOf(row);
-  // Text with half a surrogate pair is sent as it is, so that the node refuses it. As base64, it would be changed.
+  // Text with an unpaired surrogate is sent unchanged, so that the node rejects it. Encoding it as base64 would alter it.
   const content = plain?.isWellFormed() ? textContent(plain, String(contentType)) : { value, encoding, contentType };
   return JSON.stringify({ op: 'put', key: prefix + String(row.key), ...content, ...rowTtl(rest.ttl, expiresAt) });
 }
@@ -151,10 +148,7 @@ export function rowText({ operation }: ImportRow): string {
   return `{${operation.slice(OPERATION.length)}`;
 }
 
-/**
- * Adds the prefix to the key. `export` writes the key first, so the rest of the text can stay as it is. Other rows are
- * written anew.
- */
+/** Adds the prefix to the key. `export` writes the key first, so the rest of the text can stay unchanged. Other rows are re-serialized. */
 function prefixed(row: Record<string, unknown>, text: string, prefix: string): string {
   const start = /^\s*\{\s*"key"\s*:\s*("(?:[^"\\]|\\.)*")/.exec(text);
   const rest = start?.[0] === undefined ? undefined : text.slice(start[0].length);

@@ -22,28 +22,27 @@ interface Attempt {
   readonly error?: unknown;
 }
 
-/** The code of rows that no node has seen. */
+/** The error code of rows that never reached a node. */
 export const NOT_SENT = 'NOT_SENT';
 
-/** What the chunks of one import share. */
+/** The state shared by all chunks of one import. */
 export interface SendState {
   /** How many rows were acknowledged. */
   written: number;
   /** How many of the acknowledged rows replaced a value. */
   replaced: number;
-  /** How many rows were left out, because their time had passed. */
+  /** How many rows were skipped because they had already expired. */
   expired: number;
-  /** How many chunks to send at once. A rate limit halves it, because a node reads a whole chunk before it refuses it. */
+  /** How many chunks to send concurrently. A rate limit halves it, because a node reads a whole chunk before rejecting it. */
   inFlightMax: number;
   readonly pause: Pause;
-  /** Is called whenever a rate limit refuses a chunk. */
+  /** Called whenever a rate limit rejects a chunk. */
   readonly onLimit: (error: MeridianRequestError) => void;
 }
 
 /**
- * Writes the rows of a chunk, and retries temporary failures. Under a rate limit, it waits as long as the node says.
- * Writing a row twice has the same result as writing it once, so a batch without an answer is retried too. Throws only if no
- * row could be sent at all.
+ * Writes the rows of a chunk, and retries transient failures. Under a rate limit, waits as long as the node specifies. Writing a
+ * row is idempotent, so a batch without a response is retried too. Throws only if no row could be sent at all.
  */
 export async function sendChunk(
   client: MeridianClient,
@@ -75,7 +74,7 @@ export async function sendChunk(
   }
 }
 
-/** The node decides that, because the clock of this machine may be wrong. Nodes up to 0.5.0 give no `reason`. */
+/** The node decides whether a row has expired, because this machine's clock may be wrong. Nodes up to 0.5.0 return no `reason`. */
 function hasExpired({ code, detail, reason }: FailedRow): boolean {
   if (reason !== undefined) return reason === 'expired';
   return code === 'INVALID_BODY' && detail.startsWith('The time in "expiresAt" has passed');
@@ -84,7 +83,7 @@ function hasExpired({ code, detail, reason }: FailedRow): boolean {
 async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): Promise<Attempt> {
   const results = await client.batchTexts(rows.map((row) => row.operation)).catch((error: unknown) => {
     if (isTemporary(error)) return { error };
-    // One row may have caused the refusal of the whole batch. `splitRefused` finds it.
+    // A single row may have caused the rejection of the whole batch. `bisectRejectedBatch` finds that row.
     if (error instanceof MeridianRequestError && isCausedByARow(error)) return error;
     throw error;
   });
@@ -135,8 +134,8 @@ async function bisectRejectedBatch(
 }
 
 /**
- * Whether other rows may succeed without one of these. A missing namespace or right affects all rows, so it is no use to try them
- * one by one. A proxy may refuse the whole batch as too large.
+ * Whether a single row may have caused the error, so that the other rows may succeed without it. A missing namespace or
+ * permission affects all rows, so trying them individually is pointless. A proxy may reject the whole batch as too large.
  */
 function isCausedByARow({ status, code }: MeridianRequestError): boolean {
   return status === 413 || code === 'INVALID_BODY' || code === 'HTTP_400';

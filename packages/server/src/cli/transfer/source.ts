@@ -11,10 +11,10 @@ export interface ImportSource {
   readonly name: string;
   /** Can be read only once. */
   readonly content: AsyncIterable<Uint8Array>;
-  /** Reads the content once more. Absent for a pipe. */
+  /** Reopens the content to read it again. Absent for a pipe. */
   readonly again?: () => AsyncIterable<Uint8Array>;
   readonly bytesRead: () => number;
-  /** Works during reading, too. Without this, an open pipe would keep the process alive. */
+  /** Can also be called during reading. Without it, an open pipe would keep the process alive. */
   readonly close: () => void;
   /** The size, if it is known. */
   readonly bytes: number | undefined;
@@ -42,8 +42,8 @@ export async function sourceOf(
 }
 
 /**
- * Opens the stream when the first byte is read. If the import is refused before that, an error in opening the file
- * would go unhandled.
+ * Opens the stream lazily, at the first read. Otherwise, if the import were rejected before that, an
+ * error in opening the file would go unhandled.
  */
 function read(open: () => Readable): Pick<ImportSource, 'content' | 'bytesRead' | 'close'> {
   let stream: Readable | undefined;

@@ -1,3 +1,5 @@
+// Defines the `import` and `export` commands.
+
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { addKeyOptions, examples } from '../input/options.ts';

@@ -9,9 +9,9 @@ const [BRACKET_OPEN, BRACKET_CLOSE, BRACE_OPEN, BRACE_CLOSE] = [0x5b, 0x5d, 0x7b
 const ITEM_DEPTH = 3;
 
 /**
- * Parses an answer with values, but keeps each `value` as the JSON text that was received: those of the items of a listing, or the
- * one of an entry. Parsing it would change it: JavaScript moves names that look like numbers to the front, and drops duplicate names.
- * Other answers are parsed as usual.
+ * Parses a response, but keeps each `value` as the JSON text that was received: the values of a listing's
+ * items, or the value of a single entry. Parsing would alter a value: JavaScript moves numeric property names
+ * to the front, and drops duplicate names. Other responses are parsed as usual.
  */
 export function parseValueTexts(page: string): unknown {
   const parsed: unknown = JSON.parse(page);

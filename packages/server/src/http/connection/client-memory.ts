@@ -1,21 +1,23 @@
+// Limits the memory that request bodies and unsent responses may use, with a fair share per client.
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { MeridianError } from '@meridian/core/base/errors';
 
 type ClientOf = (request: IncomingMessage) => string;
 
-/** Smaller answers, which most are, take little more memory than their connection and are not counted. */
+/** Smaller responses, which are the majority, take little more memory than their connection and are not counted. */
 const COUNTED_BYTES_MIN = 64 * 1024;
 
-/** What one request or answer takes of a room. */
+/** The part of a memory budget that one request or response uses. */
 interface Share {
   readonly client: string;
   bytes: number;
 }
 
 /**
- * Memory that all clients share. Each may use as much as is still free, so none can use it up: alone it gets half, and a new client finds
- * as much as each of the others has.
+ * A memory budget shared by all clients. A client's usage may not exceed the memory that remains free, so no client can exhaust
+ * the budget: a single client gets half, and a new client finds as much free as each of the others uses.
  */
 export class SharedBudget {
   readonly bytesMax: number;
@@ -30,7 +32,7 @@ export class SharedBudget {
     return this.#bytes;
   }
 
-  /** Whether the client may use `bytes` more. */
+  /** Whether the client may use `bytes` additional bytes. */
   hasRoomFor(client: string, bytes: number): boolean {
     return bytes <= this.freeFor(client);
   }
@@ -56,8 +58,8 @@ export class SharedBudget {
 }
 
 /**
- * Limits the memory for request bodies, over all connections: from their first byte until their answer is made. A closed connection does
- * not free a body that has arrived, because the work on it goes on.
+ * Limits the memory for request bodies across all connections, from a body's first byte until its response is produced.
+ * Closing a connection does not free a body that has fully arrived, because its processing continues.
  */
 export class ArrivingBodies {
   readonly #budget: SharedBudget;
@@ -69,13 +71,16 @@ export class ArrivingBodies {
     this.#clientOf = clientOf;
   }
 
-  /** How many bytes the body of this request may have in all. While it is the only one, it may take the whole room. */
+  /** The maximum total size of this request's body. While it is the only body, it may use the whole budget. */
   roomFor(request: IncomingMessage): number {
     const { client, bytes } = this.#shares.get(request) ?? { client: this.#clientOf(request), bytes: 0 };
     return this.#budget.bytes === bytes ? this.#budget.bytesMax : bytes + this.#budget.freeFor(client);
   }
 
-  /** Counts the body as so many bytes in all, until `release`. @throws RATE_LIMITED */
+  /**
+   * Accounts for the body at a total of `bytes`, until `release`.
+   * @throws RATE_LIMITED
+   */
   admit(request: IncomingMessage, bytes: number): void {
     if (bytes > this.roomFor(request)) throw this.rejection();
     const share = this.#shares.get(request) ?? { client: this.#clientOf(request), bytes: 0 };
@@ -84,7 +89,7 @@ export class ArrivingBodies {
     share.bytes = bytes;
   }
 
-  /** Must be called for each request that gets an answer, or that never will. */
+  /** Must be called for every request, when it gets its response or when it is certain that it never will. */
   release(request: IncomingMessage): void {
     const share = this.#shares.size === 0 ? undefined : this.#shares.get(request);
     if (!share) return;
@@ -103,14 +108,17 @@ export class ArrivingBodies {
 }
 
 /**
- * Limits the memory for large answers that clients have not received yet, over all connections. Otherwise a client could fill it
- * with reads whose answers it never receives. Beyond the limit, reads are refused. Answers to writes are always sent, because they say
- * what was done.
+ * Limits the memory for large responses that clients have not received yet, across all connections. Otherwise a
+ * client could exhaust memory with reads whose responses it never consumes. Beyond the limit, reads are
+ * rejected. Responses to writes are always sent, because they report what was done.
  */
 export class UnsentResponses {
   readonly #budget: SharedBudget;
   readonly #clientOf: ClientOf;
-  /** When a connection closes, an answer that waits behind others gets no event of its own. */
+  /**
+   * Responses are tracked per socket, because a response that is queued behind others gets no event of
+   * its own when the connection closes.
+   */
   readonly #bySocket = new WeakMap<Socket, Map<ServerResponse, Share>>();
 
   constructor(bytesMax: number, clientOf: ClientOf) {
@@ -118,14 +126,17 @@ export class UnsentResponses {
     this.#clientOf = clientOf;
   }
 
-  /** Counts the answer to a read as at least so many bytes in all. A single answer is allowed at any size. @throws RATE_LIMITED */
+  /**
+   * Accounts for a read's response at a total of at least `bytes`. If it is the only response, any size is allowed.
+   * @throws RATE_LIMITED
+   */
   admit(raw: ServerResponse, bytes: number): void {
     if (bytes < COUNTED_BYTES_MIN) return;
     const { socket } = raw.req;
     const counted = this.#bySocket.get(socket)?.get(raw)?.bytes ?? 0;
     if (bytes <= counted) return;
     const budget = this.#budget;
-    // Nothing would release the answer on a closed connection, and nobody would get it.
+    // On a closed connection, the response would never be released or received.
     if (socket.destroyed || (budget.bytes > counted && !budget.hasRoomFor(this.#clientOf(raw.req), bytes - counted))) {
       const { bytesMax } = budget;
       throw new MeridianError(
@@ -137,7 +148,7 @@ export class UnsentResponses {
     this.count(raw, bytes);
   }
 
-  /** Counts an answer as so many bytes in all, whatever the limit says. */
+  /** Accounts for a response at a total of `bytes`, regardless of the limit. */
   count(raw: ServerResponse, bytes: number): void {
     const { socket } = raw.req;
     if (bytes < COUNTED_BYTES_MIN || socket.destroyed) return;
@@ -152,7 +163,7 @@ export class UnsentResponses {
     share.bytes = bytes;
   }
 
-  /** For a stream, once the client has received all that was counted. */
+  /** Releases a streamed response's bytes, once the client has received everything that was counted. */
   release(raw: ServerResponse): void {
     const share = this.#bySocket.get(raw.req.socket)?.get(raw);
     if (!share) return;

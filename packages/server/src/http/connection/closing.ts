@@ -1,9 +1,11 @@
+// Closes HTTP connections without losing a response, and handles half-closed connections.
+
 import type { Socket } from 'node:net';
 import { currentResponse, incompleteRequest, replaceClose } from './node-internals.ts';
 
 /**
- * Delays the close after the last answer until the rest of the current request has arrived, for at most `forMs`. If a server
- * closes while the client still sends, the client's system resets the connection and drops the answer.
+ * Delays the close after the last response until the rest of the current request has arrived, for at most `forMs`. If a server
+ * closes while the client is still sending, the client's operating system resets the connection and drops the response.
  */
 export function closeWhenSent(socket: Socket, forMs: number): void {
   replaceClose(socket, (close) => {
@@ -20,8 +22,8 @@ export function closeWhenSent(socket: Socket, forMs: number): void {
 }
 
 /**
- * For a connection whose sending side is closed: discards what still arrives until the client closes its side too, for at most
- * `forMs`. Otherwise a client that keeps sending would keep the connection open forever.
+ * For a connection whose sending side is closed: discards incoming data until the client closes its side too, for at
+ * most `forMs`. Otherwise a client that keeps sending would keep the connection open forever.
  */
 export function closeWithin(socket: Socket, forMs: number): void {
   socket.resume();
@@ -31,22 +33,22 @@ export function closeWithin(socket: Socket, forMs: number): void {
 
 const closedByClient = new WeakSet<Socket>();
 
-/** Whether the client has closed its side. */
+/** Whether the client has closed its side of the connection. */
 export function hasClientClosed(socket: Socket): boolean {
   return socket.destroyed || closedByClient.has(socket);
 }
 
 /**
- * For a connection whose client has closed its side: closes it unless the current answer begins within `forMs`. Some clients
- * close their side after the request and wait for the answer, but most have given up, and their connections must not use up
- * the limit while a slow operation goes on.
+ * For a connection whose client has closed its side: closes it unless the current response starts within `forMs`.
+ * Some clients half-close after the request and wait for the response, but most have given up, and their
+ * connections must not exhaust the connection limit while a slow operation continues.
  */
 export function closeUnlessResponding(socket: Socket, forMs: number): void {
   closedByClient.add(socket);
   const response = currentResponse(socket);
   if (!response) return;
-  // Node does not notice that a body is cut off if the request also asks for another protocol, as the first request of Java's
-  // HTTP client does.
+  // Node.js does not detect a truncated body if the request also asks for a protocol upgrade, as the
+  // first request of Java's HTTP client does.
   if (socket.writable && !response.req.complete) {
     socket.destroy();
     return;

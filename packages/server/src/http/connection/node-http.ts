@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 
 /**
- * What the server uses of `node:http`. An `import` of it reads all its exports, and some of them load Node's HTTP client,
- * which takes a tenth of a node's start.
+ * The exports of `node:http` that the server uses. An `import` would read all its exports, and some of them
+ * load Node's HTTP client, which takes a tenth of a Meridian node's startup time.
  */
 export const { Server, STATUS_CODES } = createRequire(import.meta.url)('node:http') as typeof import('node:http');

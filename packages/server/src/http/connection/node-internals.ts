@@ -2,11 +2,11 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
 /**
- * The only file that uses fields, methods and events of Node's HTTP server that Node does not document. Its test runs Node's
- * own server and fails when a new version of Node changes one of them.
+ * The only file that uses undocumented fields, methods and events of Node's HTTP server. Its test runs
+ * Node's own server, and fails if a new Node.js version changes one of them.
  */
 interface Internals {
-  /** The response that the socket is sending. Responses to pipelined requests get the socket one after the other. */
+  /** The response that the socket is sending. Responses to pipelined requests are assigned the socket in order. */
   _httpMessage?: object | null;
   /** Node's HTTP parser. `incoming` is the request that it read last, whose body may still be arriving. */
   readonly parser?: { readonly incoming: IncomingMessage | null } | null;
@@ -14,9 +14,9 @@ interface Internals {
 }
 
 interface Handle {
-  /** Bytes that were written and that the system has not taken. */
+  /** Bytes that were written but that the kernel has not accepted yet. */
   readonly writeQueueSize?: number;
-  /** With TLS, the handle of the connection below it. That of TLS itself only counts whole writes. */
+  /** With TLS, the handle of the underlying connection. The TLS handle itself counts only whole writes. */
   readonly _parent?: Handle | null;
 }
 
@@ -36,37 +36,35 @@ export function incompleteRequest(socket: Socket): IncomingMessage | undefined {
   return request && !request.complete ? request : undefined;
 }
 
-/** Calls `listener` when `response` becomes the one that its connection sends. */
+/** Calls `listener` when `response` becomes its connection's current response. */
 export function onBecomingCurrent(response: ServerResponse, listener: () => void): void {
   response.once('socket', listener);
 }
 
-/** How many bytes of what is being written the system has not taken yet, because the client does not receive them. */
+/** How many written bytes the kernel has not accepted yet, because the client is not reading. */
 export function unsentBytes(socket: Socket): number {
   const handle = (socket as Internals)._handle;
   return (handle?._parent ?? handle)?.writeQueueSize ?? 0;
 }
 
-/** Lets clients that close their side after the last request still get their answers. */
+/** Lets clients that half-close after their last request still get their responses. */
 export function allowHalfOpen(server: Server): void {
   Object.assign(server, { httpAllowHalfOpen: true });
 }
 
-/**
- * Replaces what Node's server does to close a connection after its last answer. `close` gets the original as its argument.
- */
+/** Overrides how Node's server closes a connection after its last response. `close` receives the original function as its argument. */
 export function replaceClose(socket: Socket, close: (original: () => void) => void): void {
   const original = socket.destroySoon.bind(socket);
   socket.destroySoon = () => close(original);
 }
 
 /**
- * Hands the bytes that arrive to `take`, without the overhead of the socket's readable stream. `null` is the end. The socket
- * stops reading when `take` returns `false`, until `readMore`.
+ * Passes incoming bytes to `take`, without the overhead of the socket's readable stream. `null` marks the
+ * end. When `take` returns `false`, the socket stops reading until `readMore` is called.
  */
 export function interceptInput(socket: Socket, take: (part: Buffer | null) => boolean): void {
   socket.push = take;
-  // The first bytes were read if the port had to find out whether the client uses TLS.
+  // The first bytes were already read if the port had to detect whether the client uses TLS.
   const first = socket.readableLength > 0 ? (socket.read() as Buffer | null) : null;
   if (first)
     process.nextTick(() => {
@@ -74,7 +72,7 @@ export function interceptInput(socket: Socket, take: (part: Buffer | null) => bo
     });
 }
 
-/** Undoes `interceptInput`: what arrives goes through the stream again. */
+/** Undoes `interceptInput`: incoming data goes through the stream again. */
 export function releaseInput(socket: Socket): void {
   delete (socket as Partial<Pick<Socket, 'push'>>).push;
 }

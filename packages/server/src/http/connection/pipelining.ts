@@ -8,10 +8,10 @@ import { PlainResponse } from './plain/plain-response.ts';
 const queues = new WeakMap<Socket, PipelineQueue>();
 
 /**
- * For a pipelined request, which arrives before an earlier one of its connection is answered. It begins when the earlier one
- * is answered; of requests that only read, a few run at the same time (RFC 9112, 9.3.2). A request whose connection closes
- * before its turn never begins. Neither does a write if the client has closed its side by then: the client may have given up
- * and sent the same write to another node.
+ * Queues a pipelined request, which arrives before an earlier request on its connection has been responded to. It starts
+ * once the earlier response is sent, except that a few read-only requests run concurrently (RFC 9112, 9.3.2). A request
+ * whose connection closes while it is queued never starts. Neither does a write if the client has closed its side by
+ * then: the client may have given up and sent the same write to another node.
  */
 export function enqueuePipelined(begin: RequestListener, request: IncomingMessage, response: ServerResponse): void {
   const { socket } = request;
@@ -23,7 +23,7 @@ export function enqueuePipelined(begin: RequestListener, request: IncomingMessag
   queue.enqueue(request, response);
 }
 
-/** The last pipelined request of a connection that waits for its turn. */
+/** The last pipelined request in a connection's queue. */
 export function lastPipelined(socket: Socket): Pipelined | undefined {
   return queues.get(socket)?.last;
 }
@@ -42,9 +42,9 @@ interface Pipelined {
 }
 
 /**
- * The requests of one connection that wait behind the current one, in order. Those at the front may have begun already if they
- * only read. Node stops reading a socket when the waiting answers are too large. Requests that have not begun have no answers
- * yet, so this class limits their number.
+ * The requests of one connection that are queued behind the current request, in order. Read-only requests at the
+ * front may have started already. Node.js stops reading a socket when the queued responses are too large. Requests
+ * that have not started have no responses yet, so this class limits their number.
  */
 class PipelineQueue {
   readonly #socket: Socket;
@@ -55,7 +55,7 @@ class PipelineQueue {
   constructor(socket: Socket, begin: RequestListener) {
     this.#socket = socket;
     this.#begin = begin;
-    // Node resumes the socket when a body is read or an answer has been sent.
+    // Node.js resumes the socket when a body is read or a response has been sent.
     socket.on('resume', () => {
       if (this.#isPaused) socket.pause();
     });
@@ -79,7 +79,7 @@ class PipelineQueue {
     if (pipelined.hasBegun) this.#begin(request, response);
   }
 
-  /** The first waiting request is the current one now. */
+  /** Called when the first queued request becomes the current request. */
   #advance(): void {
     const current = this.#waiting.shift() as Pipelined;
     if (this.#isPaused && this.#waiting.length < PIPELINED_MAX / 2) this.#resume();
@@ -94,7 +94,9 @@ class PipelineQueue {
     }
   }
 
-  /** Begins in the next tick: during the event Node still assigns the socket, and would finish a fast response twice. */
+  /**
+   * Starts the request in the next tick: during the event, Node.js is still assigning the socket, and would finish a fast response twice.
+   */
   #start(pipelined: Pipelined): void {
     pipelined.hasBegun = true;
     process.nextTick(() => {

@@ -12,15 +12,16 @@ const awaitingContinue = new WeakMap<
 >();
 
 export function markAwaitingContinue(request: IncomingMessage, response: ServerResponse): void {
-  // If the request is refused, the client may send the body or its next request. Nobody can tell which, so the connection closes.
+  // If the request is rejected, the client may send either the body or its next request. The server
+  // cannot distinguish them, so the connection closes.
   awaitingContinue.set(request, { response, keepsAlive: response.shouldKeepAlive });
   response.shouldKeepAlive = false;
 }
 
 /**
- * Reads a body of at most `bytesMax` bytes. If `Content-Length` is larger, the request is refused before the body is read, and
- * without `100 Continue`. A body without a length is refused when it exceeds the limit. The rest of it is discarded while it
- * arrives, until the request's timeout, so that the client can read the answer.
+ * Reads a body of at most `bytesMax` bytes. If `Content-Length` is larger, the request is rejected before the body is read,
+ * and without `100 Continue`. A body without a length is rejected when it exceeds the limit. The remainder is discarded as
+ * it arrives, until the request's timeout, so that the client can read the response.
  */
 export function readBody(request: IncomingMessage, bytesMax: number, arriving: ArrivingBodies, done: BodyDone): void {
   const announced = request.headers['content-length'];

@@ -1,3 +1,5 @@
+// A JSON parser for request bodies that builds only what a shape specifies, and yields periodically on large input.
+
 import { isUtf8 } from 'node:buffer';
 import { JSON_DEPTH_MAX, JsonError, JsonScanner, PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 import { asBuffer } from './writer.ts';
@@ -5,20 +7,21 @@ import { asBuffer } from './writer.ts';
 type Scanner = JsonScanner<Buffer>;
 
 /**
- * What to build of a JSON value, so that a request cannot make the server build more than it uses. `sent`: nothing; the result is a
- * `Buffer` over the bytes that were sent. `plain`: texts, numbers, booleans and `null`; an array or object becomes an empty one.
+ * Specifies which parts of a JSON value to build, so that a request cannot make the server build more
+ * than it uses. `sent`: nothing; the result is a `Buffer` over the bytes that were sent. `plain`:
+ * strings, numbers, booleans and `null`; an array or object is read as empty.
  */
 export type JsonShape = 'sent' | 'plain' | ContainerShape;
 
-/** Shapes of the parts of an array or object. A value of another kind is read as `plain`. */
+/** The shapes of an object's members or an array's items. A value of another kind is read as `plain`. */
 export interface ContainerShape {
   readonly members?: ReadonlyMap<string, JsonShape>;
-  /** The shape of members with other names. Without it they are refused. */
+  /** The shape of members with other names. If unset, they are rejected. */
   readonly others?: JsonShape;
   readonly items?: JsonShape;
-  /** How many members or items there may be. */
+  /** The maximum number of members or items. */
   readonly max?: number;
-  /** How many parts it may have at all depths together. */
+  /** The maximum total number of members and items, at all depths. */
   readonly partsMax?: number;
   /** Skips all items after the first. */
   readonly isFirstOnly?: boolean;
@@ -37,11 +40,11 @@ const TTL_BYTES_MAX = 20;
 
 /** An error about a part of the body. */
 export class PartError extends JsonError {
-  /** The names and indexes that lead to the part. */
+  /** The path of names and indexes to the part. */
   readonly path: (string | number)[] = [];
-  /** The name of a field that is unknown there. */
+  /** The name of the unknown field, if that is the error. */
   readonly field: string | undefined;
-  /** The fields that are known there. */
+  /** The fields that are allowed at that path. */
   readonly known: readonly string[];
 
   constructor(message: string, field?: string, known: Iterable<string> = []) {
@@ -51,18 +54,18 @@ export class PartError extends JsonError {
   }
 }
 
-/** Where in the text a part is. */
+/** The context in which a part is read. */
 interface ReadContext {
   readonly depth: number;
-  /** The innermost value around it that has a `partsMax`, with the parts that were read of it. */
+  /** The innermost enclosing value that has a `partsMax`, with the number of its parts read so far. */
   readonly limited: { parts: number; readonly partsMax: number };
 }
 
 const ROOT_CONTEXT: ReadContext = { depth: 0, limited: { parts: 0, partsMax: Number.POSITIVE_INFINITY } };
 
 /**
- * Reads JSON along a shape, and pauses with `yield` so that other requests can go on. An object that has a name twice is refused,
- * because JSON parsers disagree about which one counts.
+ * Parses JSON according to a shape, and pauses with `yield` so that other requests can proceed. An object with
+ * a duplicate name is rejected, because JSON parsers disagree about which member wins.
  * @throws JsonError
  */
 export function* readJson(bytes: Uint8Array, shape: JsonShape): Generator<void, unknown> {
@@ -73,8 +76,8 @@ export function* readJson(bytes: Uint8Array, shape: JsonShape): Generator<void, 
 }
 
 /**
- * Fast path for the most common envelopes: `{"value": ...}`, and the same with a `ttl` behind the value. Returns `undefined` for any
- * other body, and for a large one, which `readJson` must read then.
+ * Fast path for the most common envelopes: `{"value": ...}`, optionally with a `ttl` after the value. Returns
+ * `undefined` for any other body, and for a large body, which must then be read with `readJson`.
  * @throws JsonError
  */
 export function readLoneValue(bytes: Buffer): { readonly value: Buffer; readonly ttl?: number } | undefined {
@@ -127,7 +130,7 @@ function* readValue(scanner: Scanner, shape: JsonShape, context: ReadContext): G
   return simpleValue(scanner, from, shape);
 }
 
-/** Whether an array or object comes next whose parts are to be built. */
+/** Whether the next value is an array or object whose contents are to be built. */
 function isContainerToBuild(scanner: Scanner, shape: JsonShape): shape is ContainerShape {
   const first = scanner.peek();
   if (typeof shape !== 'object') return false;
@@ -147,7 +150,7 @@ function readContainer(
   return readArray(scanner, shape, inside);
 }
 
-/** Before each part. */
+/** Enforces `partsMax`. Called before each member or item. */
 function count({ limited }: ReadContext): void {
   if (++limited.parts > limited.partsMax)
     throw new PartError(`exceeds the ${limited.partsMax} fields and items that are allowed there together`);
@@ -213,7 +216,7 @@ function* within<Value>(name: string | number, reading: Generator<void, Value>):
   }
 }
 
-/** The value that was just skipped: not an array or object, or one whose parts are not built. */
+/** The value that was just skipped: a scalar, or an array or object whose contents are not built. */
 function simpleValue({ bytes, at, hasEscapes }: Scanner, from: number, shape: JsonShape): unknown {
   if (shape === 'sent') return bytes.subarray(from, at);
   switch (bytes[from]) {

@@ -1,18 +1,20 @@
+// Escapes and unescapes JSON strings directly on UTF-8 bytes.
+
 import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const LETTER_U = 0x75;
 const ZERO = 0x30;
-/** Of an escape such as `\u00e9`. */
+/** The length of an escape such as `\u00e9`. */
 const UNIT_BYTES = 6;
 
 /**
- * For each byte, what follows the backslash where a JSON string must escape it, else 0. `u` stands for `\u00` and two digits. In UTF-8
- * these bytes are never part of another character.
+ * For each byte that a JSON string must escape, the character after the backslash, and 0 for other bytes. `u`
+ * stands for `\u00` and two digits. In UTF-8 these bytes are never part of another character.
  */
 const LETTERS = new Uint8Array(256);
-/** For each byte after a backslash, the byte that both stand for. */
+/** For each byte after a backslash, the byte that the escape represents. */
 const MEANINGS = Uint8Array.from({ length: 256 }, (_, byte) => byte);
 for (let byte = 0; byte < 128; byte++) {
   const escaped = JSON.stringify(String.fromCharCode(byte)).slice(1, -1);
@@ -25,14 +27,14 @@ const DIGITS = Buffer.from('0123456789abcdef');
 /** For each hexadecimal digit, its value. */
 const VALUES = Uint8Array.from({ length: 256 }, (_, byte) => Number.parseInt(String.fromCharCode(byte), 16) || 0);
 
-/** How many bytes text, given as UTF-8, takes as a JSON string. */
+/** The length in bytes of UTF-8 text when encoded as a JSON string. */
 export function jsonStringLength(text: Uint8Array): number {
   let length = 2;
   for (let at = 0; at < text.length; at++) length += LENGTHS[text[at] as number] as number;
   return length;
 }
 
-/** Escapes text, given as UTF-8, for a JSON string, and returns the parts without the quotes. Pauses with `yield`. */
+/** Escapes UTF-8 text for a JSON string, and returns the chunks without the quotes. Pauses with `yield`. */
 export function* escapeText(text: Uint8Array): Generator<void, readonly Uint8Array[]> {
   const parts: Uint8Array[] = [];
   for (let at = 0; at < text.length; at += PAUSE_BYTES) {
@@ -66,8 +68,8 @@ function escapePart(text: Uint8Array): Uint8Array {
 }
 
 /**
- * The text of a JSON string that was checked, as UTF-8. `undefined` for other JSON, and for half a surrogate pair, which UTF-8 cannot
- * encode. Pauses with `yield`.
+ * Decodes a validated JSON string into UTF-8. Returns `undefined` for other JSON, and for an unpaired
+ * surrogate, which UTF-8 cannot encode. Pauses with `yield`.
  */
 export function* unescapeText(json: Buffer): Generator<void, Buffer | undefined> {
   if (json[0] !== QUOTE) return undefined;
@@ -75,14 +77,14 @@ export function* unescapeText(json: Buffer): Generator<void, Buffer | undefined>
   const unescaped = { text: Buffer.allocUnsafe(json.length), length: 0, at: 1 };
   const end = json.length - 1;
   while (unescapePart(json, unescaped, Math.min(end, unescaped.at + PAUSE_BYTES))) {
-    // Without the space that is left over.
+    // Copy the result, so that the unused rest of the buffer is not retained.
     if (unescaped.at === end) return Buffer.from(unescaped.text.subarray(0, unescaped.length));
     yield;
   }
   return undefined;
 }
 
-/** Unescapes as far as `until`. Returns `false` at half a surrogate pair. */
+/** Unescapes up to `until`. Returns `false` at an unpaired surrogate. */
 function unescapePart(json: Buffer, unescaped: { text: Buffer; length: number; at: number }, until: number): boolean {
   const { text } = unescaped;
   let { length, at } = unescaped;
@@ -108,7 +110,7 @@ function unescapePart(json: Buffer, unescaped: { text: Buffer; length: number; a
   return true;
 }
 
-/** The character of an escape such as `\u00e9`. For those beyond 16 bits, two escapes follow each other. */
+/** The character of an escape such as `\u00e9`. A character beyond 16 bits takes two consecutive escapes. */
 function characterAt(json: Buffer, at: number): string {
   const unit = unitAt(json, at);
   const isFollowed = json[at + UNIT_BYTES] === BACKSLASH && json[at + UNIT_BYTES + 1] === LETTER_U;

@@ -1,3 +1,5 @@
+// Detects an envelope (the JSON wrapper of a value and its options) that was sent without the JSON content type.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
 import { essenceOf } from '@meridian/core/base/media-types';
@@ -8,13 +10,13 @@ import { ENVELOPE_FIELDS } from './envelope.ts';
 const URLENCODED = 'application/x-www-form-urlencoded';
 const MULTIPART = 'multipart/form-data';
 /**
- * The types that tools give to a string if the user names none: `fetch`, and the clients of .NET, Dart and Python's aiohttp.
- * `meridian put` writes the second one without the space.
+ * The default content types that tools use for a string body: `fetch`, and the clients of .NET, Dart
+ * and Python's aiohttp. `meridian put` writes the second type without the space.
  */
 const TYPES_OF_STRINGS = ['text/plain;charset=UTF-8', 'text/plain; charset=utf-8'];
 
 const NAMES: ReadonlySet<string> = new Set(ENVELOPE_FIELDS);
-/** Fields of answers that are common in other data too. Only with `context` beside them is the body taken for an envelope. */
+/** Response fields that are also common in other data. A body with any of them counts as an envelope only if it also has `context`. */
 const RESPONSE_FIELDS = [
   'time',
   'region',
@@ -27,12 +29,11 @@ const RESPONSE_FIELDS = [
   'version',
 ];
 
-/** The start of an object, perhaps after a byte order mark. */
+/** The start of a JSON object, optionally after a byte order mark. */
 const OBJECT = /^(?:\xef\xbb\xbf)?\s*\{/;
 /** An envelope whose quotes a shell has removed. */
 const UNQUOTED = /^\s*'?\{\s*value\s*:/;
 
-/** A field of a form. */
 interface FormField {
   readonly name: string;
   readonly content: Buffer;
@@ -44,9 +45,9 @@ const HEAD_END = '\r\n\r\n';
 const NAME = /^content-disposition:.*?[;\s]name="?([^";\r\n]*)/im;
 
 /**
- * Refuses an envelope without `Content-Type: application/json`, which would be stored as the value itself, without its TTL.
- * This applies to requests without a type, which many clients send, and to types that the client's tool has chosen. If the user has
- * named a type, the body is stored as it is. Returns the body. Pauses with `yield`.
+ * Rejects an envelope without `Content-Type: application/json`, which would otherwise be stored as the value itself, without its
+ * TTL. This applies to requests without a content type, which many clients send, and to default types set by the client's tool.
+ * If the user has specified a type, the body is stored unchanged. Returns the body. Pauses with `yield`.
  * @throws UNSUPPORTED_MEDIA_TYPE
  */
 export function* rejectBareEnvelope(body: Buffer, type: string | undefined): Generator<void, Buffer> {
@@ -66,7 +67,7 @@ function* isBareEnvelope(body: Buffer, type: string | undefined): Generator<void
   return essence === MULTIPART && (yield* isMultipartEnvelope(body));
 }
 
-/** `value=5` alone is a value: nothing of it would be ignored. */
+/** Whether a URL-encoded form is an envelope. `value=5` alone counts as a value, because no field would be ignored. */
 function isEnvelopeForm(body: Buffer): boolean {
   const names = new Set<string>();
   for (const name of urlencodedNames(body)) {
@@ -76,7 +77,7 @@ function isEnvelopeForm(body: Buffer): boolean {
   return names.size > 1 && areEnvelopeFields(names);
 }
 
-/** Either the fields are those of an envelope, or one of them, such as an uploaded file, contains it. */
+/** Whether the form's fields are those of an envelope, or one field, such as an uploaded file, contains an envelope. */
 function* isMultipartEnvelope(body: Buffer): Generator<void, boolean> {
   const fields = multipartFields(body, ENVELOPE_FIELDS.length);
   const names = fields.map(({ name }) => name);
@@ -100,7 +101,7 @@ function areEnvelopeFields(names: ReadonlySet<string>): boolean {
   return names.has('value') && (names.has('context') || !RESPONSE_FIELDS.some((name) => names.has(name)));
 }
 
-/** The names in a form of the type `application/x-www-form-urlencoded`, as they were sent. */
+/** The field names of an `application/x-www-form-urlencoded` form, undecoded. */
 function* urlencodedNames(body: Buffer): Generator<string> {
   for (let at = 0; at < body.length; ) {
     yield body.toString('latin1', at, at + NAME_BYTES_MAX).split(/[=&]/, 1)[0] as string;
@@ -109,7 +110,7 @@ function* urlencodedNames(body: Buffer): Generator<string> {
   }
 }
 
-/** The first fields of a form of the type `multipart/form-data` (RFC 7578). Its first line separates them. */
+/** The first `max` fields of a `multipart/form-data` form (RFC 7578). The body's first line is the boundary. */
 function multipartFields(body: Buffer, max: number): readonly FormField[] {
   const fields: FormField[] = [];
   const lineEnd = body.subarray(0, HEAD_BYTES_MAX).indexOf('\r\n');

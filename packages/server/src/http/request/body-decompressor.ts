@@ -4,12 +4,12 @@ import type { Coding, Compressor, Expanded } from '../../ports/compressor.ts';
 import type { ArrivingBodies } from '../connection/client-memory.ts';
 import { connectionLost } from '../connection/read-body.ts';
 
-/** A body with at most so much content does not wait for larger ones. */
+/** A body that decompresses to at most this size does not wait for larger bodies. */
 const SHORT_BYTES = 256 * 1024;
 
 /**
- * Unpacks the bodies of requests, and counts their content for the limit on bodies. Nobody knows its size before, so large ones are decompressed
- * one at a time, and only as far as their clients have room.
+ * Decompresses request bodies, and counts the decompressed size toward the limit on bodies. That size is unknown in advance,
+ * so large bodies are decompressed one at a time, and only up to their client's remaining allowance.
  */
 export class BodyDecompressor {
   readonly #compressor: Compressor;
@@ -41,7 +41,7 @@ export class BodyDecompressor {
       if (content === 'too-large' && roomBytes < bytesMax) throw bodies.rejection();
       return counted(content);
     });
-    // Without its result, which would stay in memory until the next large body.
+    // Discard the result, which would otherwise stay in memory until the next large body.
     this.#last = expanding.then(ignore, ignore);
     return expanding;
   }

@@ -1,3 +1,5 @@
+// Reads and parses request bodies, with a size limit and a JSON shape per kind of route.
+
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
 import { essenceOf, isInUtf8, JSON_MEDIA } from '@meridian/core/base/media-types';
@@ -19,8 +21,9 @@ import { checkPermissionToSend } from './permission-to-send.ts';
 import { UnknownNameError } from './unknown-names.ts';
 
 /**
- * What a route expects as its body. `value` is a raw value or an envelope, `edit` a change in place or a merge, and `json` any other
- * JSON. A `context` body is optional, and counts only if it is a JSON object, whatever its type. Routes without a kind read no body.
+ * The body that a route expects. `value` is a raw value or an envelope, `edit` a partial update or a
+ * merge, and `json` any other JSON. A `context` body is optional, and is used only if it is a JSON
+ * object, regardless of its content type. Routes without a kind read no body.
  */
 export type BodyKind =
   'value' | 'envelope' | 'edit' | 'batch' | 'transaction' | 'records' | 'restore' | 'access' | 'context' | 'json';
@@ -32,12 +35,12 @@ declare module 'fastify' {
 }
 
 const OTHER_JSON_BYTES_MAX = 256 * 1024;
-/** All roles and tokens of a cluster. */
+/** Sized for all roles and tokens of a cluster. */
 const ACCESS_BYTES_MAX = 2 * 1024 * 1024;
-/** To parse so little costs less than to check the right twice for every write. */
+/** Parsing a body this small costs less than checking permissions twice for every write. */
 const SHORT_BYTES = 16 * 1024;
 
-/** Fastify finds the parser of these types at once. Any other type it parses with each request. */
+/** Fastify finds the parser for these content types directly. Any other content type is parsed on every request. */
 const COMMON_TYPES = [JSON_MEDIA, BYTES_MEDIA, 'text/plain'];
 
 type BodyDone = (error: Error | null, body?: unknown) => void;
@@ -72,7 +75,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
     const { raw, headers } = request;
     const encoding = headers['content-encoding'];
     const coding = encoding === undefined ? undefined : codingOf(http.compressor.codings, encoding);
-    // Most bodies are short, and have arrived with their head.
+    // Most bodies are short, and have arrived together with their headers.
     const arrived = raw instanceof PlainRequest && coding === undefined ? raw.body : undefined;
     if (!arrived || arrived.length > SHORT_BYTES) checkPermissionToSend(http, request);
     const { shape, bytesMax } = checkType(request, kind) ? json[kind] : kind === 'edit' ? merge : rawValue;
@@ -92,7 +95,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
   });
 }
 
-/** Some clients send a type without a body, for example `curl -d ''`. */
+/** Some clients send a content type without a body, for example `curl -d ''`. */
 function isEmpty({ headers }: FastifyRequest): boolean {
   return headers['transfer-encoding'] === undefined && Number(headers['content-length'] ?? 0) === 0;
 }
@@ -103,7 +106,10 @@ export function allowNoBody(request: FastifyRequest, _reply: FastifyReply, done:
   done();
 }
 
-/** Whether the type of the body is plain JSON. @throws UNSUPPORTED_MEDIA_TYPE */
+/**
+ * Validates the body's content type, and returns whether it is plain JSON.
+ * @throws UNSUPPORTED_MEDIA_TYPE
+ */
 function checkType(request: FastifyRequest, kind: BodyKind): boolean {
   const { 'content-type': type } = request.headers;
   if (type === JSON_MEDIA || kind === 'context') return true;
@@ -124,7 +130,7 @@ function checkType(request: FastifyRequest, kind: BodyKind): boolean {
   return isJson;
 }
 
-/** Large bodies are read in turn with other requests. */
+/** Large bodies are parsed in time slices, interleaved with other requests. */
 function decode(
   { arriving }: HttpContext,
   request: FastifyRequest,
@@ -135,7 +141,7 @@ function decode(
   const done = request.headers.accept?.includes(WRITE_ID) ? afterFingerprint(request, bytes, onDecoded) : onDecoded;
   const fail = (error: unknown): void => {
     if (!(error instanceof JsonError)) done(error as Error);
-    // Earlier releases ignored every body of a DELETE, so one that cannot hold a context is no error.
+    // Earlier releases ignored the body of a DELETE, so a body that cannot hold a context is not an error.
     else done(shape === CONTEXT ? null : errorOfJson(error, shape));
   };
   let body: unknown;
@@ -184,7 +190,7 @@ function errorOfJson(error: JsonError, shape: JsonShape | undefined): MeridianEr
   return new UnknownNameError({ kind: 'field', name: field, known, problem, hint: HINTS.get(shape) });
 }
 
-/** What somebody may have meant by a field that is unknown, by the shape of the body. */
+/** Hints for the error about an unknown field, by body shape. */
 const HINTS: ReadonlyMap<JsonShape | undefined, string> = new Map<JsonShape, string>([
   [ENVELOPE, 'If it is part of the value, send the value in an envelope: {"value": ...}.'],
   [EDIT, 'If it is a field of the value, send it in a merge: {"merge": {...}}.'],

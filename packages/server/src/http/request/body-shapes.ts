@@ -1,37 +1,39 @@
+// The JSON shapes of request bodies: which members are parsed, which stay raw bytes (`'sent'`), and their limits.
+
 import { TRANSACTION_OPERATIONS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/merge/ledger';
 import type { ContainerShape, JsonShape } from '../json/reader.ts';
 import { BATCH_OPERATIONS_MAX, RECORD_PARTS_MAX, RECORDS_MAX } from '../limits.ts';
 import { ENVELOPE_FIELDS } from './envelope.ts';
 
-/** In a record that was sent. Records of earlier versions can have more siblings than a write may leave now. */
+/** Limits for a record in a request. Records from earlier versions can have more siblings than a write may leave in this version. */
 export const STORES_MAX = 1000;
 export const SIBLINGS_MAX = 1000;
 
 const plain = (...names: readonly string[]): readonly (readonly [string, JsonShape])[] =>
   names.map((name) => [name, 'plain']);
 
-/** A write uses only the context of the first sibling, so the others are not built, however many there are. */
+/** A write uses only the first sibling's context, so no objects are built for the other siblings, however many there are. */
 const SIBLINGS: ContainerShape = {
   items: { members: new Map(plain('valueContext')), others: 'sent' },
   isFirstOnly: true,
 };
-/** The value stays as it was sent, and so do fields that a write ignores. */
+/** The value is kept as raw bytes, and so are the fields that a write ignores. */
 const ENVELOPE_MEMBERS = new Map<string, JsonShape>([
   ...ENVELOPE_FIELDS.map((name) => [name, 'sent'] as const),
   ...plain('key', 'context', 'valueContext', 'ttl', 'encoding', 'contentType', 'expiresAt'),
   ['siblings', SIBLINGS],
 ]);
 export const ENVELOPE: ContainerShape = { members: ENVELOPE_MEMBERS };
-/** These and `limit` are meant to hold a `DELETE` back. They do not belong in its body, and must not be ignored there. */
+/** These fields and `limit` are meant to restrict a `DELETE`. They do not belong in its body, and must not be silently ignored there. */
 export const DRY_RUN_FIELDS = ['dryRun', 'dry_run', 'dry-run', 'dryrun'];
-/** The body of a `DELETE`, such as the answer to a read or one of its siblings. */
+/** The body of a `DELETE`, such as a read response or one of its siblings. */
 export const CONTEXT: ContainerShape = {
   members: new Map([...plain('context', 'valueContext', 'limit', ...DRY_RUN_FIELDS), ['siblings', SIBLINGS]]),
   others: 'sent',
 };
 
-/** The increment and the merge stay as they were sent, so that numbers keep their digits. */
+/** The increment and the merge are kept as raw bytes, so that numbers keep their precision. */
 const EDIT_MEMBERS = new Map<string, JsonShape>([
   ...plain('min', 'max', 'ttl', 'create', 'removeWith'),
   ['increment', 'sent'],
@@ -87,7 +89,7 @@ export const RESTORE: ContainerShape = {
   ]),
 };
 
-/** For whoever has guessed the body of `POST /replicate/`. */
+/** Advice for a caller who sent a wrongly shaped body to `POST /replicate/`. */
 export const RECORDS_ADVICE =
   'The body must be {"records":[...]}, with the "record" of each change from GET /replicate/changes. To write plain keys and values, use POST /kv/batch. To compare regions now, use POST /replicate/sync.';
 

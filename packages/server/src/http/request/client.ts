@@ -1,3 +1,5 @@
+// Identifies the sender of a request: its authenticated service, its request id and its IP address.
+
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { BlockList, isIP } from 'node:net';
@@ -9,7 +11,7 @@ interface Identified {
   [SERVICE]?: Service;
 }
 
-/** Keeps the service for a request, so that its client is identified only once. */
+/** Caches the service on a request, so that its client is authenticated only once. */
 export function cacheService(request: object, service: Service): void {
   (request as Identified)[SERVICE] = service;
 }
@@ -18,15 +20,15 @@ export function cachedService(request: object): Service | undefined {
   return (request as Identified)[SERVICE];
 }
 
-/** A request id of a client that is short and safe in logs and headers. */
+/** Matches a client-supplied request id that is short, and safe to put in logs and headers. */
 const SAFE_ID = /^[A-Za-z0-9._:@/+=-]{1,128}$/;
 
-/** Uses the request id of the client if it is safe. Otherwise makes one that is unique among all nodes. */
+/** Uses the client's request id if it is safe. Otherwise generates an id that is unique across all nodes. */
 export class RequestIds {
   readonly #prefix = `${randomBytes(6).toString('base64url')}-`;
   #count = 0;
 
-  /** Without a request, for input that could not be read as one. */
+  /** `request` is omitted for input that could not be parsed as a request. */
   readonly of = (request?: IncomingMessage): string => {
     const sent = request?.headers['x-request-id'];
     if (typeof sent === 'string' && SAFE_ID.test(sent)) return sent;
@@ -39,8 +41,8 @@ export class RequestIds {
 const WITH_PORT = /^(?:\[([^\]]+)\](?::\d+)?|([\d.]+):\d+)$/;
 
 /**
- * Finds out which IP address a request comes from. Anybody can send `X-Forwarded-For`, so it only counts if it comes from a trusted
- * proxy.
+ * Determines a request's source IP address. Anybody can send `X-Forwarded-For`, so the header is used
+ * only if it comes from a trusted proxy.
  */
 export class ClientAddresses {
   readonly #proxies: BlockList | undefined;
@@ -50,13 +52,13 @@ export class ClientAddresses {
     this.#proxies = trusted.length === 0 ? undefined : blockListOf(trusted);
   }
 
-  /** The last address on the way that is no trusted proxy. `undefined` if the connection is closed. */
+  /** The last address in the forwarding chain that is not a trusted proxy. `undefined` if the connection is closed. */
   of({ socket, headers }: IncomingMessage): string | undefined {
     const { remoteAddress } = socket;
     if (!this.#proxies || remoteAddress === undefined) return remoteAddress;
     const forwarded = headers['x-forwarded-for'];
     if (forwarded === undefined) return remoteAddress;
-    // Each proxy adds the address that it got the request from at the end.
+    // Each proxy appends the address from which it received the request.
     const hops = String(forwarded).split(',');
     let address = remoteAddress;
     while (hops.length > 0 && isIn(this.#proxies, address)) {
@@ -71,7 +73,7 @@ export class ClientAddresses {
 }
 
 function isIn(list: BlockList, address: string): boolean {
-  // `check` refuses an address with a zone, such as fe80::1%eth0.
+  // `check` rejects an address with a zone, such as fe80::1%eth0.
   const [withoutZone = ''] = address.split('%', 1);
   return list.check(withoutZone, isIP(address) === 6 ? 'ipv6' : 'ipv4');
 }

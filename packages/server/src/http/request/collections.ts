@@ -17,7 +17,7 @@ const FORMS: Readonly<Record<Collection, { readonly rule: string; readonly membe
 };
 
 /**
- * Checks a value that is sent with the content type of a hash or a set, so that clients of Redis can read it. Pauses with `yield`.
+ * Validates a value that is sent with the content type of a hash or a set, so that Redis clients can read it. Pauses with `yield`.
  * @throws INVALID_BODY
  */
 export function* checkCollection(body: Buffer, collection: Collection): Generator<void, void> {

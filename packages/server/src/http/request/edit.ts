@@ -1,3 +1,5 @@
+// Converts the body of a partial update (increment, merge or TTL change) to an `Edit`.
+
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { inTimeSlices } from '../../admission/time-slices.ts';
@@ -5,21 +7,24 @@ import { checkSteps, stepOf } from './steps.ts';
 
 const BRACE_OPEN = 0x7b;
 
-/** A change in place that was checked against its schema. */
+/** A partial update that was validated against its schema. */
 export interface CheckedEdit {
-  /** The JSON that was sent, so that a step keeps its digits. */
+  /** The raw JSON, so that an increment keeps its precision. */
   readonly increment?: Buffer;
   readonly min?: number;
   readonly max?: number;
   /** In seconds. */
   readonly ttl?: number | null | undefined;
-  /** The JSON that was sent. */
+  /** The raw JSON. */
   readonly merge?: Buffer;
   readonly removeWith?: string;
   readonly create?: boolean | undefined;
 }
 
-/** The one change that a request asks for. Many steps are checked in turn with other requests. @throws INVALID_BODY, VALUE_TOO_LARGE */
+/**
+ * The single change that a request specifies. Increments of many fields are validated in time slices, interleaved with other requests.
+ * @throws INVALID_BODY, VALUE_TOO_LARGE
+ */
 export function editOf(sent: CheckedEdit, valueBytesMax: number): Edit | Promise<Edit> {
   const { increment, min, max, merge, create } = sent;
   if (sent.removeWith !== undefined && merge === undefined)
@@ -63,7 +68,7 @@ function mergeOf(patch: Buffer, sent: CheckedEdit, valueBytesMax: number): Edit 
   if (patch[0] !== BRACE_OPEN)
     throw invalidBody('A merge must be a JSON object with the fields to change. To replace the whole value, use PUT.');
   checkSize('merge', patch, valueBytesMax);
-  // `"create": false` must be the same request as none, to an idempotency key and to nodes that do not know the option.
+  // `"create": false` must be equivalent to omitting the option, both for idempotency keys and for nodes that do not support the option.
   return { kind: 'merge', patch, removeWith: sent.removeWith, create: sent.create || undefined, ttlMs: ttlMsOf(sent) };
 }
 

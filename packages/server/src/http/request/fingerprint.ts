@@ -1,4 +1,5 @@
-// Hashes what a write with an id asks for, so that the node can tell a copy from an edited request (docs/internals/retries.md).
+// Hashes the content of a write that has an id, so that the node can distinguish a duplicate from a
+// modified request (docs/internals/retries.md).
 
 import { crc32 } from 'node:zlib';
 import { jsonFingerprint } from '@meridian/core/base/json/fingerprint';
@@ -15,10 +16,10 @@ declare module 'fastify' {
   }
 }
 
-/** The headers that change what a write does. Others, such as the timeout and the session, may differ between copies. */
+/** The headers that change what a write does. Others, such as the timeout and the session, may differ between duplicates. */
 const HEADERS = ['meridian-context', 'meridian-overlap', 'if-match', 'if-none-match', 'idempotency-key'] as const;
 
-/** Sets `request.bodyFingerprint`. Large JSON is hashed in turn with other requests. */
+/** Sets `request.bodyFingerprint`. Large JSON is hashed in time slices, interleaved with other requests. */
 export function fingerprintBody(request: FastifyRequest, bytes: Buffer): void | Promise<void> {
   const type = essenceOf(request.headers['content-type'] ?? '');
   const set = (hash: number): void => {
@@ -29,14 +30,14 @@ export function fingerprintBody(request: FastifyRequest, bytes: Buffer): void | 
   return hash instanceof Promise ? hash.then(set) : set(hash);
 }
 
-/** Of the method, query, conditions and body. The node compares the namespace and key itself. */
+/** A hash of the method, query, conditions and body. The node compares the namespace and key separately. */
 export function fingerprintOf({ method, query, headers, bodyFingerprint }: FastifyRequest): number {
   let hash = hashOfKey(method, bodyFingerprint);
   for (const name of HEADERS) {
     const value = headers[name];
     if (value !== undefined) hash = hashOfKey(String(value), hashOfKey(name, hash));
   }
-  // The order of parameters does not count.
+  // The order of parameters does not affect the hash.
   for (const [name, value] of Object.entries(query as object)) hash ^= hashOfKey(String(value), hashOfKey(name, 0));
   return hash;
 }

@@ -3,8 +3,8 @@ import type { RequestListener } from 'node:http';
 const CHECKED = /^\/(?:health(?:\/(?:live|ready|cluster))?\/?)?(?:\?|$)/;
 
 /**
- * Turns the `OPTIONS` with which HAProxy checks a node into a `GET` of that health path, and of `/health/ready` for `/`. This comes
- * first, so that the check needs no token, and is neither queued nor limited. A browser's preflight stays what it is.
+ * Converts HAProxy's `OPTIONS` health check into a `GET` of the same health path, or of `/health/ready` for `/`. Runs first, so
+ * that the check needs no token and is neither queued nor rate-limited. A browser's preflight is left unchanged.
  */
 export function withOptionsAsHealthCheck(handle: RequestListener): RequestListener {
   return (request, response) => {

@@ -1,15 +1,17 @@
+// Media types: validation of `Content-Type`, and content negotiation with `Accept`.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { essenceOf, JSON_MEDIA } from '@meridian/core/base/media-types';
 import { ACCEPT_TICKET } from '@meridian/core/base/write-id';
 import { CONTENT_TYPE_LENGTH_MAX } from '../limits.ts';
 
 export const BYTES_MEDIA = 'application/octet-stream';
-/** The whole body is the merge (RFC 7396). */
+/** The whole body is the merge patch (RFC 7396). */
 export const MERGE_PATCH_MEDIA = 'application/merge-patch+json';
 /** A list of operations (RFC 6902), which is not supported. */
 export const JSON_PATCH_MEDIA = 'application/json-patch+json';
 
-/** What the client of 0.9.0 sends instead of `ACCEPT_TICKET`. */
+/** What the 0.9.0 client sends instead of `ACCEPT_TICKET`. */
 const OLDER_ACCEPT_TICKET = 'application/json;write-id=0';
 
 const PRINTABLE = /^[\x20-\x7e]*$/;
@@ -39,8 +41,9 @@ export function isMediaType(type: string): boolean {
 export type WantedForm = 'envelope' | 'bytes';
 
 /**
- * The form in which an `Accept` header asks for a value of `type`: the envelope, unless it prefers the value's own type or
- * `application/octet-stream`. @throws NOT_ACCEPTABLE if it accepts neither form
+ * The form in which an `Accept` header requests a value of `type`: the envelope, unless the header
+ * prefers the value's own type or `application/octet-stream`.
+ * @throws NOT_ACCEPTABLE if the header accepts neither form
  */
 export function wantedForm(accept: string | undefined, type: string): WantedForm {
   if (accept === undefined || accept === '*/*' || accept === JSON_MEDIA) return 'envelope';
@@ -57,7 +60,7 @@ export function wantedForm(accept: string | undefined, type: string): WantedForm
   );
 }
 
-/** The quality of a type that `Accept` names fully or as in `image/*`. */
+/** The quality value of a type that `Accept` lists exactly, or by a wildcard such as `image/*`. */
 function namedQualityOf(accept: string, media: string): number {
   return exactQualityOf(accept, media) ?? exactQualityOf(accept, familyOf(media)) ?? 0;
 }
@@ -66,7 +69,7 @@ function familyOf(media: string): string {
   return `${media.slice(0, media.indexOf('/'))}/*`;
 }
 
-/** The most specific range that matches counts (RFC 9110, 12.5.1). */
+/** The most specific matching range applies (RFC 9110, 12.5.1). */
 function qualityOf(accept: string, media: string): number {
   return exactQualityOf(accept, media) ?? exactQualityOf(accept, familyOf(media)) ?? exactQualityOf(accept, '*/*') ?? 0;
 }

@@ -5,8 +5,9 @@ import { keyOf, namespaceOf, serviceOf } from './call.ts';
 import { traceIdOf } from './trace-parent.ts';
 
 /**
- * Refuses a request before its body is read or decompressed, if the client lacks the right for any body that it could send. The service
- * checks the exact rights later. @throws FORBIDDEN, UNAUTHENTICATED, INVALID_KEY
+ * Rejects a request before its body is read or decompressed, if the client lacks permission whatever
+ * the body contains. The service checks the exact permissions later.
+ * @throws FORBIDDEN, UNAUTHENTICATED, INVALID_KEY
  */
 export function checkPermissionToSend(http: HttpContext, request: FastifyRequest): void {
   if (http.access.isOpen) return;
@@ -23,9 +24,9 @@ function permissionsFor(request: FastifyRequest): readonly (RequiredPermission |
     const verbs = request.method === 'PATCH' ? (['read', 'write'] as const) : (['write'] as const);
     return verbs.map((verb) => ({ verb, namespace, key: keyOf(request) }));
   }
-  // The right that the deletion of a prefix needs depends on whether it is a dry run.
+  // The permission that a prefix deletion needs depends on whether it is a dry run.
   if (request.method === 'DELETE' && /\/kv\/?$/.test(path)) return [{ somewhereIn: namespace }];
-  // These name their keys in the body.
+  // These requests specify their keys in the body.
   if (path.endsWith('/kv/batch') || path.endsWith('/transaction')) return [{ somewhereIn: namespace }];
   if (/\/(?:kv\/?|ledger\/restore)$/.test(path)) return [{ somewhereIn: namespace, verb: 'write' }];
   return [path.startsWith('/namespaces/') ? { verb: 'admin', namespace } : { verb: 'admin' }];

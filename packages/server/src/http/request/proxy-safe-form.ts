@@ -5,11 +5,10 @@ const KEY = 'key=';
 const KEY_IN_QUERY = /^(?:\/result-of)?(?:\/namespaces\/[^/]+)?\/kv\/-$/;
 
 /**
- * Turns a request that was written to pass proxies unchanged into the usual one, before anything else looks at it.
- * - `POST …?method=PUT` is a `PUT`, because proxies repeat a `PUT` or `DELETE` at another node, but no `POST`.
- * - `/kv/-?key=a//b` is about the key `a//b`, because proxies tidy paths up, but no queries.
- *
- * These are parameters and not headers, so that a node that does not know them refuses the request.
+ * Converts a request from its proxy-safe form, which proxies pass on unchanged, to the standard form, before any other processing.
+ * - `POST …?method=PUT` is a `PUT`, because proxies retry a `PUT` or `DELETE` on another node, but not a `POST`.
+ * - `/kv/-?key=a//b` addresses the key `a//b`, because proxies normalize paths, but not queries.
+ * These are parameters and not headers, so that a node that does not support them rejects the request.
  */
 export function fromProxySafeForm(handle: RequestListener): RequestListener {
   return (request, response) => {
@@ -18,7 +17,7 @@ export function fromProxySafeForm(handle: RequestListener): RequestListener {
   };
 }
 
-/** A second `method` or `key` stays in the query, where the route refuses it. */
+/** A second `method` or `key` stays in the query, where the route rejects it. */
 export function toStandardForm(request: Pick<IncomingMessage, 'method' | 'url'>): void {
   const { url = '' } = request;
   if (!url.includes(request.method === 'POST' ? '?' : '/kv/-?')) return;
@@ -33,7 +32,7 @@ export function toStandardForm(request: Pick<IncomingMessage, 'method' | 'url'>)
   if (method) request.method = method.slice('method='.length).toUpperCase();
   // Without a `method`, a `POST` to the key `batch` would reach another route.
   const mayHaveKey = request.method !== 'POST' && KEY_IN_QUERY.test(path);
-  // Only the deletion of a prefix has an empty key. A read would become a listing.
+  // Only a prefix deletion may have an empty key. A read with an empty key would become a listing.
   const key = mayHaveKey
     ? take((one) => one.startsWith(KEY) && (one !== KEY || request.method === 'DELETE'))
     : undefined;
@@ -41,7 +40,7 @@ export function toStandardForm(request: Pick<IncomingMessage, 'method' | 'url'>)
   request.url = parameters.length === 0 ? path : `${path}?${parameters.join('&')}`;
 }
 
-/** Percent signs stay as they are, so that the router judges them. */
+/** Percent signs are left unchanged, so that the router validates them. */
 function asInPath(inQuery: string): string {
   return inQuery.replaceAll(/[+/?#;]/g, (character) => encodeURIComponent(character === '+' ? ' ' : character));
 }

@@ -1,9 +1,11 @@
+// Parses and validates the steps of an increment, which are the amounts to add to a number or to fields.
+
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
 import { PATCH_FIELDS_MAX } from '@meridian/core/record/values/merge-json';
 import { type JsonShape, PartError, readJson, shortened } from '../json/reader.ts';
 
-/** Far more than the longest step that the service takes. It keeps a number of a million digits from being parsed. */
+/** Far longer than any step that the service accepts. Prevents parsing a number with a million digits. */
 const STEP_LENGTH_MAX = 100;
 const NAME_LENGTH_SHOWN = 120;
 const EXAMPLE = '{"items":{"tea":2}}';
@@ -13,8 +15,8 @@ inner.others = inner;
 const STEPS: JsonShape = { others: inner, partsMax: PATCH_FIELDS_MAX };
 
 /**
- * The step of an increment, from the JSON that was sent. A whole number that a double holds exactly becomes a number, which nodes of all
- * releases take. Any other stays text, so that it keeps its digits.
+ * Parses the step of an increment from raw JSON. An integer that a double represents exactly becomes a number, which
+ * nodes of all releases accept. Any other step stays text, so that it keeps its precision.
  * @throws INVALID_BODY
  */
 export function stepOf(json: Buffer): number | string {
@@ -30,13 +32,13 @@ export function stepOf(json: Buffer): number | string {
   return Number.isSafeInteger(step) && significantDigits(text) === significantDigits(String(step)) ? step : text;
 }
 
-/** The same for `1000`, `1e3` and `1000.0`, but not for `1000.00000000000000001`, which a double rounds to them. */
+/** Returns the same digits for `1000`, `1e3` and `1000.0`, but not for `1000.00000000000000001`, which a double rounds to 1000. */
 function significantDigits(number: string): string {
   return number.replace(/e.*|[-.]/gi, '').replace(/^0+|0+$/g, '');
 }
 
 /**
- * Checks the steps of an increment of fields: a JSON object whose members are numbers, or objects of the same form. Pauses with `yield`.
+ * Validates the steps of a field increment: a JSON object whose members are numbers, or objects of the same form. Pauses with `yield`.
  * @throws INVALID_BODY, VALUE_TOO_LARGE
  */
 export function* checkSteps(json: Buffer): Generator<void, void> {

@@ -1,13 +1,15 @@
 import type { IncomingMessage } from 'node:http';
 import type { TraceParent } from '../../ports/spans.ts';
 
-/** Version, trace, parent and flags (W3C Trace Context, 3.2). A comma is what Node puts between repeated headers. */
+/**
+ * Version, trace id, parent id and flags (W3C Trace Context, 3.2). Commas are excluded because Node joins repeated headers with a comma.
+ */
 const TRACE_PARENT = /^(?!ff)([0-9a-f]{2})-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(-[^,]*)?$/;
 const SAMPLED = 1;
 
 type WithHeaders = Pick<IncomingMessage, 'headers'>;
 
-/** Reads the header `traceparent`. An invalid one counts as none, and never fails the request. */
+/** Parses the `traceparent` header. An invalid header is treated as absent, and never fails the request. */
 export function traceParentOf({ headers: { traceparent } }: WithHeaders): TraceParent | undefined {
   const found = typeof traceparent === 'string' && TRACE_PARENT.exec(traceparent);
   if (!found) return undefined;

@@ -1,23 +1,24 @@
-// An unknown option may be meant to guard its request, like a dry run, a condition or a TTL. So no advice here says to leave it out.
+// Builds the errors for unknown fields and parameters, with advice on the correct name or location. An unknown option may be
+// meant as a safeguard, such as a dry run, a condition or a TTL, so the advice never says to omit it.
 import { MeridianError } from '@meridian/core/base/errors';
 import { nearest } from '@meridian/core/base/nearest';
 import type { FastifySchema } from 'fastify';
 
-/** The names that one part of a request may have. */
+/** The names allowed in one part of a request: its query, headers or body. */
 interface Place {
   readonly names: readonly string[];
   readonly advice: (name: string) => string;
 }
 
-/** Something that other stores and clients have other words for. */
+/** A concept for which other stores and clients use different names. */
 interface Meaning {
-  /** These words, as `bare` writes them. */
+  /** Those other names, as normalized by `normalizeName`. */
   readonly words: RegExp;
-  /** What it is called in the calls that have it. */
+  /** The concept's names in the Meridian calls that support it. */
   readonly names?: readonly string[];
-  /** Follows the right name. */
+  /** Appended after the advice with the correct name. */
   readonly remark?: string;
-  /** For calls that do not have it. */
+  /** The advice for calls that do not support the concept. */
   readonly otherwise?: string;
 }
 
@@ -50,14 +51,17 @@ const MEANINGS: readonly Meaning[] = [
   { words: /^quota$/, names: ['quotaBytes'] },
 ];
 
-/** A write accepts these fields of an answer that is sent back, and ignores them. Who sent one as a guard would have none. */
+/**
+ * Response fields that a write accepts and ignores, so that a response can be sent back. They are
+ * never suggested: a caller who sent one as a safeguard would be unprotected.
+ */
 const IGNORED_FIELDS = ['time', 'region', 'conflict', 'conflicts', 'overruled', 'status', 'version'];
 
 function withoutIgnored(names: readonly string[]): readonly string[] {
   return names.includes('value') ? names.filter((name) => !IGNORED_FIELDS.includes(name)) : names;
 }
 
-/** `dry_run`, `dryRun` and `Meridian-Dry-Run` are the same word. */
+/** Normalizes a name, so that `dry_run`, `dryRun` and `Meridian-Dry-Run` are equal. */
 function normalizeName(name: string): string {
   return name.toLowerCase().replaceAll(/^meridian|[-_ ]/g, '');
 }
@@ -73,7 +77,9 @@ export const inHeaders = (names: readonly string[]): Place => ({
 });
 const inBody = (names: readonly string[]): Place => ({ names, advice: (name) => `Send it as "${name}" in the body.` });
 
-/** How to spell an unknown name, or where to send it. Earlier places are preferred. `undefined` if they have nothing like it. */
+/**
+ * Advice on how to spell an unknown name, or where to send it. Earlier places are preferred. `undefined` if no place has a similar name.
+ */
 export function spellingOf(unknown: string, places: readonly Place[]): string | undefined {
   const word = normalizeName(unknown);
   const known = places.flatMap(({ names, advice }) =>
@@ -85,7 +91,7 @@ export function spellingOf(unknown: string, places: readonly Place[]): string | 
   const meant = known.find(({ name }) => meaning?.names?.includes(name));
   if (meant) return sentences(meant.advice(meant.name), meaning?.remark);
   if (meaning) return undefined;
-  // Two wrong letters make another word of a short one, such as "purge" of "prune".
+  // Allow only one edit in a short word, because two can make a different word, such as "purge" from "prune".
   const similar = nearest(
     word,
     known.map((one) => one.word),
@@ -98,15 +104,15 @@ export function spellingOf(unknown: string, places: readonly Place[]): string | 
 interface UnknownName {
   readonly kind: 'field' | 'parameter';
   readonly name: string;
-  /** The names that may stand where it stood. */
+  /** The names that are valid in the same location. */
   readonly known: readonly string[];
   /** The first sentence of the error. */
   readonly problem: string;
-  /** The last one. */
+  /** The last sentence of the error. */
   readonly hint?: string | undefined;
 }
 
-/** A field of a body or a parameter of a query that the call does not have. */
+/** The error for a body field or query parameter that the call does not support. */
 export class UnknownNameError extends MeridianError {
   readonly #unknown: UnknownName;
 
@@ -121,7 +127,7 @@ export class UnknownNameError extends MeridianError {
     this.#unknown = unknown;
   }
 
-  /** The same error, with advice that also looks at the other parts of the route's requests. */
+  /** The same error, with advice that also considers the route's other request parts. */
   atRoute({ querystring, body, headers }: FastifySchema = {}): UnknownNameError {
     const other =
       this.#unknown.kind === 'field' ? inQuery(namesIn(querystring)) : inBody(withoutIgnored(namesIn(body)));
@@ -134,7 +140,7 @@ interface ObjectSchema {
   readonly content?: Readonly<Record<string, { readonly schema: ObjectSchema }>>;
 }
 
-/** The properties of a schema. Of a body with several media types, those of its JSON. */
+/** The property names of a schema. For a body with several media types, the property names of its JSON schema. */
 export function namesIn(schema: unknown): readonly string[] {
   const { properties, content } = (schema ?? {}) as ObjectSchema;
   return Object.keys(properties ?? content?.['application/json']?.schema.properties ?? {});

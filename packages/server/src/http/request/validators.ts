@@ -1,3 +1,5 @@
+// Validates requests against their JSON schemas with Ajv, converts failures to Meridian errors, and parses query strings.
+
 import { type ErrorCode, invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv';
@@ -8,11 +10,11 @@ type HttpPart = 'body' | 'querystring' | 'headers' | 'params';
 type Check = (data: unknown) => true | { error: MeridianError };
 
 /**
- * The schemas are part of the program, and `openapi.test.ts` checks them. Checking them again would delay each start. `verbose`: errors
- * have their schema, for `messageOf`.
+ * The schemas are part of the program, and `openapi.test.ts` validates them. Validating them again would
+ * delay every startup. `verbose` attaches the schema to each error, for `messageOf`.
  */
 const COMMON = { meta: false, validateSchema: false, verbose: true } as const;
-/** For bodies. JSON has types, so `"1"` is not a number. Unknown fields are refused, not dropped. */
+/** For bodies. JSON has types, so `"1"` is not a number. Unknown fields are rejected, not dropped. */
 const strict = new Ajv({
   ...COMMON,
   coerceTypes: false,
@@ -39,15 +41,15 @@ export interface CompiledPart {
 }
 
 /**
- * The name of the only parameter in a query that cannot be decoded. Validation refuses it, because the router does not let a
- * parser throw. No client can send this name.
+ * The parameter name that marks a query as undecodable. The router does not allow a parser to throw,
+ * so validation rejects this name instead. No client can send it.
  */
 export const UNDECODABLE = '\u0000undecodable';
 
 const BEYOND_ASCII = /[\u0080-\uffff]/;
 const EMPTY: Record<string, string | string[]> = Object.freeze(Object.create(null) as Record<string, string>);
 
-/** Compiled schemas. Many routes share one, and each takes memory and time at the start. */
+/** A cache of compiled schemas. Many routes share a schema, and each compilation costs memory and startup time. */
 const compiled = new Map<string, Check>();
 
 /** Compiles a schema for Fastify. `/openapi.json` shows the same schemas. */
@@ -66,11 +68,11 @@ function compile({ schema, httpPart, contentType }: CompiledPart): Check {
   // The router passes exactly the parameters of the route, as text.
   if (part === 'params' && hasOnlyTexts(schema as WithProperties)) return () => true;
   const sent = part === 'headers' ? inLowerCase(schema as WithProperties) : (schema as WithProperties);
-  // Compiled for the first request, because the schemas of all routes together would take a sixth of a node's start.
+  // Compiled lazily on the first request, because compiling the schemas of all routes would take a sixth of a node's startup time.
   let validate: ValidateFunction | undefined;
   const whole = part === 'body' ? [] : wholeNumbersOf(sent);
   const booleans = part === 'querystring' ? booleansOf(sent) : [];
-  /** What was valid last. Most requests have the headers of the request before, and no query. */
+  /** The last valid input. Most requests have the same headers as the previous request, and no query. */
   let valid: unknown = {};
   return (data) => {
     if (data === valid) return true;
@@ -81,11 +83,11 @@ function compile({ schema, httpPart, contentType }: CompiledPart): Check {
     validate ??= (part === 'body' ? strict : coercing).compile(sent);
     if (!validate(data)) {
       const error = errorOf(part, validate, data);
-      // They refer to the body, which must not stay in memory.
+      // The errors reference the body, which must not stay in memory.
       validate.errors = null;
       return { error };
     }
-    // A large body must not stay in memory.
+    // Bodies are not cached, because a large body must not stay in memory.
     if (part !== 'body') valid = data;
     return true;
   };
@@ -131,7 +133,7 @@ interface WholeNumber {
   readonly words: readonly string[];
 }
 
-/** The parameters to check for whole numbers, because Ajv also accepts `0x10` and ` 1`. */
+/** The integer parameters, which need an extra check because Ajv also accepts `0x10` and ` 1`. */
 function wholeNumbersOf({ properties = {} }: WithProperties): readonly WholeNumber[] {
   return Object.entries(properties).flatMap(([name, property]) => {
     const { anyOf = [property] } = property;
@@ -150,7 +152,7 @@ function notWhole(data: unknown, numbers: readonly WholeNumber[]): string | unde
 }
 
 function errorOf(part: HttpPart, validate: ValidateFunction, data: unknown): MeridianError {
-  // Parsing has stopped there, so Ajv may report the parameters after it as missing.
+  // Parsing stopped at the undecodable parameter, so Ajv may report later parameters as missing.
   if (part === 'querystring' && UNDECODABLE in (data as object))
     return new MeridianError('INVALID_PARAMETER', 'The query must be percent-encoded UTF-8.');
   const error = validate.errors?.[0];
@@ -177,7 +179,7 @@ function isEnvelope({ schema }: ValidateFunction): boolean {
   return typeof schema === 'object' && 'value' in ((schema as WithProperties).properties ?? {});
 }
 
-/** Replace those of Ajv. Every parameter is a string, unless it is repeated. */
+/** Replacements for Ajv's messages. Every parameter is a string, unless it is repeated. */
 const PARAMETER_MESSAGES: ReadonlyMap<string | undefined, string> = new Map([
   ['must be string', 'must be sent only once'],
   ['must be boolean', 'must be true or false'],
@@ -222,14 +224,14 @@ function messageOf(error: ErrorObject): string {
 }
 
 /**
- * Parses `a=1&b=2`, where `+` is a space. Unlike most parsers it does not accept broken percent-encoding as literal text. A
- * repeated name becomes an array, which every schema refuses.
+ * Parses `a=1&b=2`, where `+` is a space. Unlike most parsers, this one does not accept malformed
+ * percent-encoding as literal text. A repeated name becomes an array, which every schema rejects.
  */
 export function parseQuery(text: string): Record<string, string | string[]> {
   return text.length === 0 ? EMPTY : (COMMON_QUERIES.get(text) ?? parsed(text));
 }
 
-/** Those that clients send with many requests. Validation converts nothing in them, so they can be shared. */
+/** Pre-parsed common queries. Validation converts nothing in them, so requests can share them. */
 const COMMON_QUERIES = new Map(
   ['raw', ...['eventual', 'session', 'quorum', 'strong'].map((level) => `consistency=${level}`)].map((text) => [
     text,

@@ -9,12 +9,17 @@ import { eventText, linesOf } from './event-text.ts';
 import { publicError, renderProblem } from './problem.ts';
 import { NOT_EMBEDDABLE, pairsOf, sendFailure } from './send.ts';
 
-/** Proxies must neither collect the events nor compress them. nginx has a header of its own for that. */
+/** Proxies must neither buffer nor compress the events. nginx needs its own header for that. */
 const HEADERS = `Content-Type: text/event-stream\r\nCache-Control: no-cache, no-store, no-transform\r\nX-Accel-Buffering: no\r\nX-Content-Type-Options: nosniff\r\n${NOT_EMBEDDABLE}`;
-/** A connection takes no more events while this much waits in memory, because the system's buffer is full. TLS always keeps the last writes. */
+/**
+ * Backpressure: a connection accepts no more events while this many bytes wait in memory because the
+ * kernel's buffer is full. TLS always buffers the latest writes.
+ */
 const UNSENT_BYTES_MAX = { plain: 1, tls: 64 * 1024 };
 
-/** Sends the events of a watch to a client, as server-sent events. Until the first one, a failure is an ordinary error answer. */
+/**
+ * Sends the events of a watch to a client as server-sent events. Before the first event, a failure is sent as an ordinary error response.
+ */
 export class EventStream implements WatchSink {
   readonly reidentify: Reidentify;
   readonly #http: HttpContext;
@@ -37,7 +42,8 @@ export class EventStream implements WatchSink {
       this.fail(new MeridianError('SHUTTING_DOWN', 'This node is stopping. Reconnect to another node.'));
     this.#finish = http.longRequests.begin(this.#socket, end);
     if (http.closesConnections) end();
-    // A client that has closed its side has left, unless it has only sent a request in this way and waits for the first answer.
+    // A client that half-closes the connection has disconnected, unless it did so only to end its request
+    // and is still waiting for the first response.
     else if (raw.socket) this.#socket.once('end', () => raw.headersSent && this.#socket.destroy());
     else this.fail(new MeridianError('INVALID_REQUEST', 'A watch needs a dedicated connection. Do not pipeline it.'));
   }
@@ -81,18 +87,18 @@ export class EventStream implements WatchSink {
     raw.flushHeaders();
   }
 
-  /** nginx speaks HTTP/1.0 by default, which has no chunks. */
+  /** nginx uses HTTP/1.0 by default, which has no chunked encoding. */
   get #isChunked(): boolean {
     return this.#raw.req.httpVersion === '1.1';
   }
 
-  /** Writes past Node's response, which would take four writes for a chunk, and hide whether the system has taken it. */
+  /** Writes directly to the socket. Node's response would use four writes per chunk, and hide whether the kernel has accepted the data. */
   #write(text: string): void {
     if (text === '') return;
     this.#socket.write(this.#isChunked ? `${text.length.toString(16)}\r\n${text}\r\n` : text, 'latin1');
   }
 
-  /** Returns `false` if the node has no memory left for what clients have not received. The watch has ended then. */
+  /** Returns `false` if the node has no memory left for unsent responses. In that case the watch has been ended. */
   #writeLarge(before: string, lines: Buffer): boolean {
     const { unsent } = this.#http;
     this.#write(before);
@@ -126,7 +132,7 @@ export class EventStream implements WatchSink {
         { event: 'http.watch_failed', requestId, traceId: traceIdOf(raw.req), err: thrown },
         'a watch ended with an internal error; please report this as a bug',
       );
-    // A client that does not read would keep the connection, and with it a node that stops.
+    // A client that does not read would keep the connection open, and so delay the node's shutdown.
     if (this.#socket.writableLength > UNSENT_BYTES_MAX.tls || (http.isStopping && !this.hasRoom())) raw.destroy();
     else raw.end(`${linesOf('error', binaryText(renderProblem(error, requestId)))}\n`, 'latin1');
   }

@@ -1,9 +1,11 @@
+// Renders watch events as the text of server-sent events.
+
 import { runToCompletion } from '@meridian/core/base/coroutine';
 import type { WatchEvent } from '../../node/service/watch.ts';
 import { asBuffer, JsonWriter, jsonString } from '../json/writer.ts';
 import { versionText, writeEnvelope } from './envelope.ts';
 
-/** A longer event is kept as a buffer, so that all connections that have yet to send it share its memory. */
+/** A longer event is kept as a buffer, so that all connections that still have to send it share its memory. */
 const TEXT_BYTES_MAX = 16 * 1024;
 const LINE_BREAKS = /[\r\n]/g;
 
@@ -12,7 +14,7 @@ const [withValuesOf, withoutValuesOf] = [
   new WeakMap<WatchEvent, string | Buffer>(),
 ];
 
-/** The lines `event` and `data` of a server-sent event, as binary text. They are made once for all watchers. */
+/** The `event` and `data` lines of a server-sent event, as binary text. They are rendered once and cached for all watchers. */
 export function eventText(event: WatchEvent, withValues: boolean): string | Buffer {
   if (!('key' in event)) return linesOf(event.type, JSON.stringify({ ...event, type: undefined }));
   const known = withValues ? withValuesOf : withoutValuesOf;
@@ -38,6 +40,6 @@ function dataOf(event: Extract<WatchEvent, { readonly key: string }>, withValues
   writeEnvelope(json, { ...event, context }, withValues);
   const parts = (json.isFinished ? json : runToCompletion(json.finish())).take();
   const text = parts.map((part) => (typeof part === 'string' ? part : asBuffer(part).toString('latin1'))).join('');
-  // JSON is stored as it was sent. It can have line breaks only between its tokens, and there they would end the event.
+  // JSON is stored as it was sent. It can contain line breaks only between tokens, and they would end the event.
   return text.replace(LINE_BREAKS, ' ');
 }

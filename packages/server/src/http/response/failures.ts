@@ -4,7 +4,7 @@ import type { App, HttpContext } from '../http-context.ts';
 import { UnknownNameError } from '../request/unknown-names.ts';
 import { ACCEPT_PATCH, headerLine, sendFailure } from './send.ts';
 
-/** Turns Fastify's own errors into those of the table `ERRORS`. */
+/** Installs handlers that convert Fastify's own errors to those in the `ERRORS` table. */
 export function installFailures(app: App, http: HttpContext, paths: PathMethods): void {
   app.setErrorHandler((error: FastifyError, request, reply) => {
     // Fastify's error for the method QUERY at a path without a route for it.
@@ -21,7 +21,7 @@ export function installFailures(app: App, http: HttpContext, paths: PathMethods)
   });
 }
 
-/** Answers requests that fail before the router has found a route. */
+/** Responds to requests that fail before the router has found a route. */
 export function failBeforeRoute(
   http: HttpContext,
   error: FastifyError,
@@ -67,7 +67,7 @@ function sendMissing(http: HttpContext, request: FastifyRequest, reply: FastifyR
     return;
   }
   const allow = methods.join(', ');
-  // A browser asks before it sends a page's request. If any origin is allowed, `answerCors` has answered already.
+  // A browser sends a preflight before a page's cross-origin request. If any origin is allowed, `handleCors` has already responded.
   const isPreflight = request.method === 'OPTIONS' && request.headers['access-control-request-method'] !== undefined;
   const detail = isPreflight
     ? 'This node does not allow requests from pages of other origins. Add the origin of the page to its setting --cors-origins.'
@@ -95,7 +95,7 @@ export class PathMethods {
     for (const method of [methods].flat()) pattern.methods.add(method);
   }
 
-  /** In alphabetical order. Empty if there is nothing at the path. */
+  /** The supported methods in alphabetical order. Empty if no route matches the path. */
   methodsAt(path: string): readonly string[] {
     const methods = new Set<string>();
     for (const pattern of this.#patterns.values()) {

@@ -1,21 +1,22 @@
+// Wraps a stored zstd frame in a prefix and a suffix, without decompressing it.
+
 import type { Frame } from '@meridian/core/record/values/compressed-value';
 import { asBuffer, JsonWriter } from '../json/writer.ts';
 
-/** The format is in RFC 8878, 3.1.1. */
+/** The zstd frame format is defined in RFC 8878, 3.1.1. */
 const MAGIC = '\x28\xb5\x2f\xfd';
-/** The size of the content has four bytes, and there is no checksum. The window has 8 MiB, the most that browsers accept. */
+/** The content size field has four bytes, and there is no checksum. The window is 8 MiB, the most that browsers accept. */
 const DESCRIPTORS = '\x80\x68';
 const BLOCK_HEADER_BYTES = 3;
 const LAST_BLOCK = 1;
-/** Such a block has one byte, and its size says how often that is repeated. */
+/** The type of an RLE block, which contains one byte. The block's size is the number of repetitions. */
 const REPEATED_BYTE = 1;
 
 /**
- * One frame of zstd that contains `before`, the content of a stored frame, and `after`, made without decompressing anything. The texts
- * are binary, and at most 128 KiB long. It must be one frame, because some clients read only the first.
- *
- * The stored blocks expect the state in which a frame begins. Raw blocks keep that state, but other stored blocks would not. So this
- * works for one value only.
+ * Builds a single zstd frame from `before`, the content of a stored frame, and `after`, without decompressing anything. Both
+ * strings are binary text of at most 128 KiB. The result must be a single frame, because some clients read only the first.
+ * The stored blocks expect the decoder's initial state. Raw blocks preserve that state, but another
+ * value's stored blocks would not, so this works for only one value.
  */
 export function frameAround(before: string, { frame, plainBytes }: Frame, after: string): JsonWriter {
   const { first, last, end } = blocksOf(asBuffer(frame));
@@ -29,7 +30,7 @@ export function frameAround(before: string, { frame, plainBytes }: Frame, after:
   return whole;
 }
 
-/** Where the first and the last block begin, and where the last one ends. */
+/** The offsets at which the first and the last block start, and at which the last block ends. */
 function blocksOf(frame: Buffer): { readonly first: number; readonly last: number; readonly end: number } {
   const flags = frame[MAGIC.length] as number;
   const hasWindow = (flags & 0x20) === 0;

@@ -1,20 +1,22 @@
+// Renders errors as problem details (RFC 9457).
+
 import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import { TransactionFailed } from '../../node/service/transactions.ts';
 
 export const PROBLEM_TYPE = 'application/problem+json';
 
-/** How long a client should wait if the table's advice is `later`, and the error has no figure `retryAfterSeconds`. */
+/** How long a client should wait if the error's retry advice in `ERRORS` is `later`, and its details have no `retryAfterSeconds`. */
 export const RETRY_AFTER_SECONDS = 1;
 
-/** Fields of every problem. Figures must not replace them. */
+/** The fields of every problem response. An error's details must not overwrite them. */
 const RESERVED = new Set(['type', 'title', 'status', 'code', 'detail', 'requestId']);
 
-/** The permanent name of a kind of error. docs/reference/errors.md explains each. */
+/** The stable identifier of an error type. docs/reference/errors.md explains each type. */
 export function problemTypeOf(code: ErrorCode): string {
   return `urn:meridian:error:${code}`;
 }
 
-/** The body of an error answer (RFC 9457) as JSON text. It shows the detail and the figures of the error, and nothing else. */
+/** The body of an error response (RFC 9457) as JSON text. It exposes only the error's message and details. */
 export function renderProblem(error: MeridianError, requestId: string): string {
   const kind = ERRORS[error.code];
   const problem: Record<string, unknown> = {
@@ -30,7 +32,7 @@ export function renderProblem(error: MeridianError, requestId: string): string {
   return JSON.stringify(problem);
 }
 
-/** The error that clients see. Anything but a `MeridianError` becomes `INTERNAL`, and its message stays secret. */
+/** The error that clients see. Anything other than a `MeridianError` becomes `INTERNAL`, and its message is not exposed. */
 export function publicError(thrown: unknown): MeridianError {
   if (thrown instanceof MeridianError) return thrown;
   return new MeridianError('INTERNAL', 'The node failed unexpectedly. Look for this request id in its log.');

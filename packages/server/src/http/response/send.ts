@@ -1,3 +1,5 @@
+// Writes HTTP responses: headers, bodies, compression and errors. Small responses are batched per event loop iteration.
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { ERRORS, type ErrorCode, type MeridianError } from '@meridian/core/base/errors';
 import { inTimeSlices, TURN_WRITTEN_BYTES } from '../../admission/time-slices.ts';
@@ -14,10 +16,13 @@ import { PROBLEM_TYPE, publicError, RETRY_AFTER_SECONDS, renderProblem } from '.
 
 export const JSON_TYPE = 'application/json; charset=utf-8';
 
-/** The types that `PATCH /kv/{key}` takes (RFC 5789, 3.1). */
+/** The content types that `PATCH /kv/{key}` accepts (RFC 5789, 3.1). */
 export const ACCEPT_PATCH = 'Accept-Patch: application/json, application/merge-patch+json\r\n';
 
-/** Browsers keep the answer from pages of other origins. If only values had it, a page could tell whether a key exists. */
+/**
+ * Makes browsers withhold the response from cross-origin pages. If only responses with values had this
+ * header, a page could detect whether a key exists.
+ */
 export const NOT_EMBEDDABLE = 'Cross-Origin-Resource-Policy: same-origin\r\n';
 
 const BODY_HEADERS = `X-Content-Type-Options: nosniff\r\nCache-Control: no-store\r\n${NOT_EMBEDDABLE}`;
@@ -37,9 +42,10 @@ interface QueuedResponse {
 let queue: QueuedResponse[] = [];
 
 /**
- * One header of an answer. All headers are kept as the text that is sent, because Node would parse and check each again, which takes a
- * tenth of the time of a small read. Names are constants of this server, and tokens that it has made need no check.
- * @throws RangeError if a header cannot have this value
+ * Formats one response header. All headers are kept in wire format, because Node would parse and
+ * validate each again, which takes a tenth of the time of a small read. Names are constants of this
+ * server, and tokens that the server generated need no validation.
+ * @throws RangeError if the value is not allowed in a header
  */
 export function headerLine(name: string, value: string): string {
   if (FORBIDDEN.test(value))
@@ -47,19 +53,18 @@ export function headerLine(name: string, value: string): string {
   return `${name}: ${value}\r\n`;
 }
 
-/** The headers that every answer with a body has. */
+/** The headers of every response that has a body. */
 export function commonHeaders(requestId: string, type: string): string {
   const headers = type === JSON_TYPE ? JSON_HEADERS : BODY_HEADERS + headerLine('Content-Type', type);
   return `${headers}X-Request-Id: ${requestId}\r\n`;
 }
 
 /**
- * Sends an answer whose body is binary text, or that has none. This bypasses Fastify's `reply`, which copies each header twice and
- * checks the type of each body: a quarter of the time of a small read.
- *
- * The answer is written at the end of this turn of the event loop, together with all others that are ready by then. Most of the cost
- * of a write to a socket is to wake the process at the other end, and writes that follow each other wake it once. With 64
- * connections this saves a fifth of the processor time of reads.
+ * Sends a response whose body is binary text, or that has no body. This bypasses Fastify's `reply`, which copies
+ * each header twice and checks the type of each body: a quarter of the time of a small read.
+ * The response is written at the end of this event loop iteration, together with all others that are ready by
+ * then. Most of the cost of a socket write is waking the receiving process, and consecutive writes wake it only
+ * once. With 64 connections, this saves a fifth of the CPU time of reads.
  */
 export function send(http: HttpContext, raw: ServerResponse, status: number, headers: string, body?: string): void {
   if (http.closesConnections || (status === 503 && http.isCutOff?.())) closeAfterResponse(http, raw);
@@ -75,7 +80,7 @@ function enqueue(response: QueuedResponse): void {
   if (queue.push(response) === 1) setImmediate(writeResponses);
 }
 
-/** Writes the answers that are ready before the end of the turn. */
+/** Writes the responses that are ready, which may be before the event loop iteration ends. */
 export function writeResponses(): void {
   if (queue.length === 0) return;
   const responses = queue;
@@ -89,7 +94,7 @@ export function writeResponses(): void {
       continue;
     }
     bytes += body.length;
-    // A request gets one answer: the first.
+    // Only the first response to a request is sent.
     if (raw.headersSent) continue;
     try {
       if (raw instanceof PlainResponse) {
@@ -104,7 +109,7 @@ export function writeResponses(): void {
   }
 }
 
-/** For a failure that no answer can report. Only the connection of this request ends. */
+/** Handles a failure that cannot be reported in a response. Closes only this request's connection. */
 export function abort(http: HttpContext, request: IncomingMessage, thrown: unknown): void {
   http.log.error(
     { event: 'http.request_failed', traceId: traceIdOf(request), err: thrown },
@@ -114,7 +119,7 @@ export function abort(http: HttpContext, request: IncomingMessage, thrown: unkno
   request.socket.destroy();
 }
 
-/** For Node's `writeHead`: name, value, name, value. */
+/** Converts header text to the flat list that Node's `writeHead` takes: name, value, name, value. */
 export function pairsOf(headers: string): string[] {
   const lines = headers.split('\r\n').slice(0, -1);
   return lines.flatMap((line) => {
@@ -124,15 +129,16 @@ export function pairsOf(headers: string): string[] {
 }
 
 /**
- * For a node that stops or is cut off: closes the connection after this answer. A connection with further requests stays open until they
- * are answered, unless the node refuses new requests already.
+ * Closes the connection after this response, on a node that is stopping or cut off. A connection with further
+ * requests stays open until they have their responses, unless the node already rejects new requests.
  */
 function closeAfterResponse({ isStopping }: HttpContext, raw: ServerResponse): void {
   if (isStopping || !isFollowed(raw)) raw.shouldKeepAlive = false;
 }
 
 /**
- * Sends the answer to a read. Large values in it are written in turn with other requests. `deliver` gets the final headers and body.
+ * Sends the response to a read. Large values are rendered in time slices, interleaved with other
+ * requests. `deliver` receives the final headers and body.
  * @throws RATE_LIMITED
  */
 export function sendRead(
@@ -152,7 +158,7 @@ export function sendRead(
   });
 }
 
-/** Compresses the body if the client accepts that, and it is worth it. */
+/** Compresses the body if the client accepts compression and the saving is worthwhile. */
 function sendCoded(
   http: HttpContext,
   raw: ServerResponse,
@@ -173,13 +179,16 @@ function sendCoded(
   return compressed instanceof Promise ? compressed.then(sendSmaller) : sendSmaller(compressed);
 }
 
-/** Sends the answer to a read whose body is a frame of zstd already. @throws RATE_LIMITED */
+/**
+ * Sends the response to a read whose body is already a zstd frame.
+ * @throws RATE_LIMITED
+ */
 export function sendFrame(http: HttpContext, raw: ServerResponse, headers: string, frame: JsonWriter): void {
   http.unsent.admit(raw, frame.byteLength);
   sendBody(http, raw, codedHeaders(headers, 'zstd'), frame);
 }
 
-/** Another form of a value has another tag. */
+/** Each content encoding of a value has its own ETag. */
 function codedHeaders(headers: string, coding: Coding): string {
   return `${headers.replace(/^ETag: "(.*)"\r$/m, `ETag: "$1-${coding}"\r`)}Content-Encoding: ${coding}\r\n`;
 }
@@ -192,7 +201,7 @@ export function finishInTimeSlices(body: JsonWriter): JsonWriter | Promise<JsonW
   return body.isFinished ? body : inTimeSlices(body.finish());
 }
 
-/** Sends a body that may have large parts, with the status 200. */
+/** Sends a 200 response whose body may consist of large parts. */
 export function sendBody(http: HttpContext, raw: ServerResponse, headers: string, body: JsonWriter): void {
   const parts = body.take();
   const [only = ''] = parts;
@@ -211,7 +220,10 @@ export function sendBody(http: HttpContext, raw: ServerResponse, headers: string
   raw.end();
 }
 
-/** Sends any value as JSON. @throws RATE_LIMITED for a large answer to a read */
+/**
+ * Sends any value as JSON.
+ * @throws RATE_LIMITED for a large response to a read
+ */
 export function sendJson(
   http: HttpContext,
   raw: ServerResponse,
@@ -225,7 +237,7 @@ export function sendJson(
   send(http, raw, status, commonHeaders(requestId, JSON_TYPE) + more, body);
 }
 
-/** Sends the problem for anything that was thrown. What clients must not see is logged. */
+/** Sends the problem response for any thrown value. Information that clients must not see is logged. */
 export function sendFailure(
   http: HttpContext,
   raw: ServerResponse,
@@ -244,7 +256,7 @@ export function sendFailure(
   }
   const delay = String(error.figures.retryAfterSeconds ?? RETRY_AFTER_SECONDS);
   if ((status >= 500 || retry === 'retry' || retry === 'later') && isOfEventSource(raw.req)) {
-    // An `EventSource` gives up for good at any other status, and comes back if a stream ends.
+    // An `EventSource` gives up permanently on any status other than 200, but reconnects when a stream ends.
     const event = `retry: ${Number(delay) * 1_000}\nevent: error\ndata: ${renderProblem(error, requestId)}\n\n`;
     send(http, raw, 200, commonHeaders(requestId, 'text/event-stream') + more, binaryText(event));
     return;
@@ -256,13 +268,16 @@ export function sendFailure(
 
 const WATCH_PATH = /^(?:\/namespaces\/[^/?]+)?\/watch\/?(?:\?|$)/;
 
-/** The TypeScript client accepts the same type, but needs the status to try its next node. It always sends its timeout. */
+/**
+ * Whether a watch request comes from an `EventSource`. The TypeScript client accepts the same type, but needs the real
+ * status to fail over to its next node. It is recognized by the timeout header, which it always sends.
+ */
 function isOfEventSource({ method, url = '', headers }: IncomingMessage): boolean {
   const isAsked = headers.accept === 'text/event-stream' && headers['meridian-timeout'] === undefined;
   return isAsked && method === 'GET' && WATCH_PATH.test(url);
 }
 
-/** Refuses a request that the router has not seen yet. */
+/** Rejects a request that has not reached the router yet. */
 export function reject(
   http: HttpContext,
   request: IncomingMessage,
@@ -270,15 +285,15 @@ export function reject(
   error: MeridianError,
   requestId = http.ids.of(request),
 ): void {
-  // The rest of the body would be read for nothing.
+  // Close the connection to avoid reading the rest of the body needlessly.
   if (!request.complete) response.shouldKeepAlive = false;
   sendFailure(http, response, requestId, error);
 }
 
-/** Headers that some statuses need, besides those that are added where the error is thrown. */
+/** Headers that some statuses require, besides those added where the error is thrown. */
 function hintsFor({ compressor }: HttpContext, status: number, { method, headers }: IncomingMessage): string {
   const { authorization, ...sent } = headers;
-  // RFC 6750, 3: an error only if there was a token.
+  // RFC 6750, 3: include an error code only if the request had a token.
   const hasToken = authorization !== undefined && /^bearer /i.test(authorization);
   if (status === 401) return headerLine('WWW-Authenticate', hasToken ? 'Bearer error="invalid_token"' : 'Bearer');
   if (status === 403 && hasToken) return headerLine('WWW-Authenticate', 'Bearer error="insufficient_scope"');
@@ -288,10 +303,10 @@ function hintsFor({ compressor }: HttpContext, status: number, { method, headers
   return method === 'PATCH' ? ACCEPT_PATCH : '';
 }
 
-/** Codes with a status of 500 or more that are no sign of trouble, and not logged. */
+/** Error codes with a status of 500 or above that do not indicate a problem, and are not logged. */
 const UNLOGGED: ReadonlySet<ErrorCode> = new Set(['NOT_BUILT', 'SHUTTING_DOWN']);
 
-/** A broken link makes thousands of requests fail in the same way. One line a second for each code is enough. */
+/** A broken link makes thousands of requests fail in the same way. One log line per second per code is enough. */
 const REJECTION_LOG_INTERVAL_MS = 1000;
 const rejectionLoggedMs = new Map<ErrorCode, number>();
 

@@ -10,7 +10,10 @@ import { optionsOf, serviceOf } from '../request/call.ts';
 import { routeHandler } from './handler.ts';
 import { send, sendJson } from './send.ts';
 
-/** A handler that is declared apart from its route names the parts that it needs. The route's schema must guarantee them. */
+/**
+ * A request type for a handler that is declared separately from its route. It lists the request parts
+ * that the handler needs, which the route's schema must guarantee.
+ */
 export type RequestWith<Parts extends Partial<Record<'body' | 'params' | 'query', unknown>>> = FastifyRequest & Parts;
 
 export interface JsonResponse<Body> {
@@ -20,14 +23,14 @@ export interface JsonResponse<Body> {
   readonly headers?: string;
 }
 
-/** What `JSON.stringify` turns into this type. */
+/** The values that `JSON.stringify` serializes to this JSON type. */
 type Sendable<Json> = Json extends readonly (infer Item)[]
   ? readonly Sendable<Item>[]
   : Json extends object
     ? { readonly [Name in keyof Json]: Sendable<Json[Name]> | (undefined extends Json[Name] ? undefined : never) }
     : Json;
 
-/** A value that may be sent where this schema is promised. */
+/** A value that may be sent in a response that declares this schema. */
 export type JsonOf<Schema extends TSchema> = Sendable<Static<Schema>>;
 
 type Part<Schema, Name extends string> = Schema extends Record<Name, infer Of extends TSchema> ? Static<Of> : unknown;
@@ -57,7 +60,10 @@ type ReturnsResponse<Schema extends FastifySchema> = (
   request: RequestOf<Schema>,
 ) => Promise<ResponseOf<Schema>> | ResponseOf<Schema>;
 
-/** For a handler that writes its own response, as those do that pass on stored bytes. Tests check such responses. */
+/**
+ * Declares a route whose handler writes its own response, such as a handler that forwards stored
+ * bytes. Tests check these responses against their schemas.
+ */
 export function rawRoute<Schema extends FastifySchema>(
   app: App,
   http: HttpContext,
@@ -70,7 +76,7 @@ export function rawRoute<Schema extends FastifySchema>(
   });
 }
 
-/** For a handler that returns its response. Its `options` are validated only if the schema has `OptionsHeaders`. */
+/** Declares a route whose handler returns its response. The handler's `options` are validated only if the schema has `OptionsHeaders`. */
 export function jsonRoute<Schema extends FastifySchema>(
   app: App,
   http: HttpContext,

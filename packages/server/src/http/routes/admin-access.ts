@@ -1,3 +1,5 @@
+// The HTTP routes for access control: tokens, roles, and the caller's permissions.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { NAME_PATTERN } from '@meridian/core/base/ids';
 import { type Grant, NAMESPACE_PATTERN, VERBS } from '@meridian/core/cluster/access/grants';

@@ -1,3 +1,5 @@
+// The HTTP routes for diagnosing a node: machine metrics, hot keys, and a test alert.
+
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';

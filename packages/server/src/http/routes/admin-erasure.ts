@@ -1,3 +1,5 @@
+// The HTTP routes that start and monitor erasure: the physical removal of deleted and expired data from a node's store.
+
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';

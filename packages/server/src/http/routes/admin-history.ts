@@ -1,3 +1,5 @@
+// `GET /admin/history`: a node's statistics for the last hour, and its recent events.
+
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';

@@ -1,3 +1,5 @@
+// `GET /admin/inspect`: shows and compares each replica's copy of a key.
+
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { DESCRIBED_VALUES_MAX } from '@meridian/core/protocol/calls';
@@ -81,7 +83,7 @@ export function inspectRoute(app: App, http: HttpContext): void {
 
 function renderValue({ start, timeMs, expiresAtMs, ...value }: InspectedValue): Static<typeof Value> {
   const isTruncated = start.length < value.bytes;
-  // With `stream`, a character that is cut in two is left out.
+  // With `stream`, a character that the truncation has split is omitted.
   const text = orUndefined(() =>
     new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(start, { stream: isTruncated }),
   );

@@ -1,3 +1,5 @@
+// The HTTP routes that read and change the cluster layout, retire or refill a store, accept data loss, and start a node without peers.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
 import { Type } from 'typebox';

@@ -1,3 +1,5 @@
+// The HTTP routes that plan, start, control and monitor a layout change.
+
 import { invalidBody } from '@meridian/core/base/errors';
 import { type Static, Type } from 'typebox';
 import type { LayoutPlanResult } from '../../node/service/layout.ts';

@@ -1,3 +1,5 @@
+// The HTTP routes for restoring a backup: preparing a namespace, and writing the backed-up records.
+
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { invalidBody } from '@meridian/core/base/errors';
 import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
@@ -24,7 +26,7 @@ import { decodeValue, Vector } from './portable-records.ts';
 import { jsonResponse, operationResponses, WRITE_ERRORS } from './responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, OptionsQuery, strictModel } from './schemas.ts';
 
-/** More than any namespace was dropped, and far from where numbers are inexact. */
+/** Higher than the number of times that any namespace is dropped, and far below the range where numbers lose precision. */
 const GENERATION_MAX = 1_000_000_000;
 /** An idempotency key has at most 256 bytes. */
 const IDEMPOTENCY_RECORD_KEY_LENGTH_MAX = IDEMPOTENCY_RECORD_PREFIX.length + 256;

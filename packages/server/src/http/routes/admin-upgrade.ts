@@ -1,3 +1,5 @@
+// The HTTP routes that report and finish a rolling upgrade.
+
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';

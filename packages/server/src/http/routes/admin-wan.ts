@@ -1,3 +1,5 @@
+// The HTTP routes for WAN emulation (`--wan-lab`): network partitions, latency, bandwidth and message loss.
+
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { Type } from 'typebox';
 import type { Caller } from '../../node/service/request.ts';
@@ -95,7 +97,10 @@ export function wanRoutes(app: App, http: HttpContext): void {
   });
 }
 
-/** `act` names a change, for the log. @throws FORBIDDEN, UNAUTHENTICATED, NO_SUCH_PATH */
+/**
+ * Checks the admin permission and returns the WAN emulator. `act` describes a change, for the log.
+ * @throws FORBIDDEN, UNAUTHENTICATED, NO_SUCH_PATH
+ */
 function wanFor(http: HttpContext, service: Service, caller: Caller, act?: string): WanLab {
   service.permit('admin', caller, act);
   if (http.wan) return http.wan;

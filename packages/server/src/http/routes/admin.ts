@@ -1,3 +1,5 @@
+// The read-only administration routes: regions, hash rings, key placement, and slow requests.
+
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';

@@ -14,21 +14,24 @@ import { NoQuery } from './schemas.ts';
 
 export const CONSOLE_PATH = '/console/';
 
-/** Where bin/bundle-server.mjs puts the page: beside the bundled program, or two folders above the sources. */
+/** Where bin/bundle-server.mjs puts the page: next to the bundled program, or two directories above the sources. */
 const FILES = ['console/index.html', '../../../dist/console/index.html'];
 
-/** Needs no escaping in HTML or in a policy. This also leaves out `*`. */
+/** An origin that needs no escaping in HTML or in a content security policy. This also excludes `*`. */
 const PLAIN_ORIGIN = /^https?:\/\/[\w.:-]+$/;
 
 interface Page {
-  /** Headers of the page, compressed or not. */
+  /** The headers common to the compressed and the uncompressed page. */
   readonly headers: string;
   readonly etag: string;
   readonly plain: string;
   readonly gzipped: string;
 }
 
-/** The console (`packages/console`): one file with its script and style, so that no page mixes files of two versions. */
+/**
+ * Serves the web console (`packages/console`) as a single file with inline script and style, so that a
+ * page never mixes files of two versions.
+ */
 export function consoleRoute(app: App, http: HttpContext): void {
   if (!http.hasConsole) return;
   let page: Page | undefined;
@@ -54,7 +57,7 @@ export function consoleRoute(app: App, http: HttpContext): void {
   });
 }
 
-/** The page may also talk to other nodes, if the operator has listed them among the trusted `origins`. */
+/** Loads the built page. The page may also connect to other nodes, if the operator has listed them among the trusted `origins`. */
 function readPage(origins: readonly string[]): Page {
   const built = FILES.map((file) => textOf(join(import.meta.dirname, file))).find((text) => text !== undefined);
   if (built === undefined)
@@ -64,7 +67,7 @@ function readPage(origins: readonly string[]): Page {
   return {
     headers: [
       headerLine('Content-Security-Policy', policyOf(html, origins)),
-      // The browser asks each time whether the page has changed, which an upgrade does.
+      // The browser revalidates the page on every load, because an upgrade changes it.
       headerLine('Cache-Control', 'no-cache'),
       'Vary: Accept-Encoding\r\nX-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n',
     ].join(''),
@@ -74,7 +77,7 @@ function readPage(origins: readonly string[]): Page {
   };
 }
 
-/** Allows the script and the style of the page itself, and requests to this node and to `origins`. */
+/** The content security policy. It allows the page's own script and style, and requests to this node and to `origins`. */
 function policyOf(html: string, origins: readonly string[]): string {
   const own = (element: string): string => {
     const [, text = ''] = new RegExp(`<${element}[^>]*>(.*?)</${element}>`, 's').exec(html) ?? [];

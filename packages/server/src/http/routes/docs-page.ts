@@ -1,11 +1,13 @@
+// The Swagger UI page at `/docs`.
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import fastifySwaggerUi from '@fastify/swagger-ui';
 import type { App } from '../http-context.ts';
 
 /**
- * Allows only the page's own scripts and styles, so it works without the internet. `upgrade-insecure-requests` is left out
- * because it would break the page over plain HTTP.
+ * Allows only the page's own scripts and styles, so the page works without internet access.
+ * `upgrade-insecure-requests` is omitted because it would break the page over plain HTTP.
  */
 const DOCS_POLICY =
   "default-src 'self'; base-uri 'self'; object-src 'none'; frame-ancestors 'none'; img-src 'self' data:; script-src 'self'; style-src 'self' 'unsafe-inline'";
@@ -14,8 +16,8 @@ const DOCS_POLICY =
 const BUNDLED_PAGE = join(import.meta.dirname, 'swagger-ui');
 
 /**
- * The top bar only opens the descriptions of other servers. Collapsed parts are hidden and not removed, because Swagger UI takes
- * defaults and the `Accept` header from them. A header with a value stays visible, because it is sent.
+ * The top bar is hidden because it only opens other servers' API descriptions. Collapsed sections are hidden rather than removed,
+ * because Swagger UI reads defaults and the `Accept` header from them. A header with a value stays visible, because it is sent.
  */
 const DOCS_STYLE = `
 .swagger-ui .topbar { display: none }
@@ -41,7 +43,10 @@ interface TaggedDocument {
   readonly paths?: Readonly<Record<string, Readonly<Record<string, { operationId?: string; tags?: string[] }>>>>;
 }
 
-/** Changes the page's own copy of the document. `/openapi.json` keeps its tags, because generated clients name their classes after them. */
+/**
+ * Adds the "Start here" group to the page's own copy of the document. `/openapi.json` keeps its tags,
+ * because generated clients name their classes after them.
+ */
 function withFirstGroup(document: TaggedDocument): object {
   for (const operation of Object.values(document.paths ?? {}).flatMap((path) => Object.values(path)))
     if (FIRST_OPERATIONS.has(operation.operationId)) operation.tags = [...(operation.tags ?? []), FIRST_GROUP.name];
@@ -52,7 +57,10 @@ interface SwaggerSystem {
   readonly React: { createElement(type: unknown, props: object, ...children: unknown[]): unknown };
 }
 
-/** A Swagger UI plugin that adds the checkboxes for `DOCS_STYLE`. The browser gets its source text, so it must use nothing outside itself. */
+/**
+ * A Swagger UI plugin that adds the checkboxes for `DOCS_STYLE`. The browser receives this function's
+ * source text, so it must not reference anything outside itself.
+ */
 function foldingPlugin({ React }: SwaggerSystem): object {
   const fold = (className: string, label: string) => (original: unknown) => (props: object) =>
     React.createElement(

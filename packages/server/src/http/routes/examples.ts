@@ -1,20 +1,21 @@
-// What "Try it out" in `/docs` sends. The examples work on the demo, and write only keys and names that begin with "example".
+// A request that "Try it out" in `/docs` sends. The examples work on the demo cluster, and write only
+// keys and names that begin with "example".
 
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import { MERGE_PATCH_MEDIA } from '../request/media.ts';
 import type { OpenApiOperation } from './openapi-models.ts';
 
 interface Example {
-  /** By name. The page fills in each of these, so an optional one is here only if the call should have it. */
+  /** Parameter values by name. The page fills in all of them, so an optional parameter is listed only if the call should send it. */
   readonly parameters?: Readonly<Record<string, string | boolean>>;
   readonly body?: object;
   /** Bodies that are not plain JSON, by media type. */
   readonly otherBodies?: Readonly<Record<string, unknown>>;
-  /** What the reader has to do first, if the example does not work on a new demo. */
+  /** What the reader must do first, if the example does not work on a new demo cluster. */
   readonly first?: string;
 }
 
-/** Stands before `first` in the description of a call. */
+/** Precedes `first` in the description of a call. */
 export const FIRST_STEP = '**To try the example:**';
 
 const TRANSACTION = {
@@ -23,7 +24,7 @@ const TRANSACTION = {
     { op: 'put', key: 'example:order', value: { item: 'tea' } },
   ],
 };
-/** Its store is of another cluster, because a store of this one would reject a write that it has not made. */
+/** The record's store belongs to another cluster, because a store in this cluster would reject a write in its name that it did not make. */
 const FOREIGN_RECORD = {
   namespace: 'default',
   key: 'example:imported',
@@ -45,7 +46,7 @@ const DEMO_REGIONS = ['us-east', 'eu-central', 'ap-northeast'];
 const WRITE_KEY = 'Create the key with `POST` or `PUT` first.';
 const SECURE_DEMO = 'Start the demo with `--secure`, and enter its administrator token under "Authorize".';
 
-/** The calls that exist with and without a namespace. Each of the two has one key of its own to create, get, update and delete. */
+/** Examples for the calls that exist with and without a namespace. Each variant has its own key to create, get, update and delete. */
 function keyExamples(suffix: string, user: string, namespace: { ns?: string }): Record<string, Example> {
   const key = `example:cart:${user}`;
   const ofKey = { ...namespace, key };
@@ -80,7 +81,7 @@ function keyExamples(suffix: string, user: string, namespace: { ns?: string }): 
   return Object.fromEntries(Object.entries(examples).map(([id, example]) => [id + suffix, example]));
 }
 
-/** By the id of the operation. */
+/** The examples by operation id. */
 const EXAMPLES: Readonly<Record<string, Example>> = {
   ...keyExamples('', 'ada', {}),
   ...keyExamples('InNamespace', 'bo', { ns: 'default' }),
@@ -114,7 +115,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   inspectKey: { parameters: { key: 'example:cart:ada' } },
   getRing: { parameters: { key: 'example:cart:ada' } },
   rebalance: { body: { dryRun: true } },
-  // With an `If-Match` here, one click would remove the other stores of a larger demo.
+  // This example has no `If-Match`, because one click would then remove the other stores of a larger demo cluster.
   putLayout: {
     body: { regions: DEMO_REGIONS.map((name) => ({ name, stores: [{ name: `${name}-1` }] })) },
     first: 'Compare it with `GET /admin/layout`, and set `If-Match` to the `ETag` of that response.',
@@ -153,7 +154,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   },
 };
 
-/** Adds its example to the description of a call. A schema cannot carry it, because several calls share one. */
+/** Adds an operation's example to its OpenAPI description. A schema cannot hold the example, because several operations share a schema. */
 export function addExample(operation: OpenApiOperation): void {
   const { parameters, body, otherBodies, first } = EXAMPLES[operation.operationId?.replace(/Head$/, '') ?? ''] ?? {};
   for (const parameter of operation.parameters ?? []) parameter.example = parameters?.[parameter.name];

@@ -1,3 +1,5 @@
+// Prevents write routes from silently ignoring a conditional header or a dry run that they do not support.
+
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { FastifyContextConfig, FastifyRequest, RouteOptions } from 'fastify';
 import { DRY_RUN_FIELDS } from '../request/body-shapes.ts';
@@ -6,15 +8,18 @@ import { addWarning } from '../response/warning.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** Whether a repeat of the request is as good as the first, so that an `Idempotency-Key` has nothing to prevent. */
+    /** Whether repeating the request is equivalent to sending it once, so that an `Idempotency-Key` is unnecessary. */
     isIdempotent?: boolean | ((request: FastifyRequest) => boolean);
-    /** Other routes that cannot honor an `Idempotency-Key` only warn, because released programs send one with every write. */
+    /**
+     * Whether to reject an unsupported `Idempotency-Key`. Other routes that cannot honor the header only
+     * warn, because released programs send it with every write.
+     */
     rejectsIdempotencyKey?: boolean;
-    /** Set if a write with a context never replaces what its client has not seen, so that `Meridian-Overlap` has nothing to prevent. */
+    /** Set if a write with a context never replaces values that its client has not seen, so that `Meridian-Overlap` is unnecessary. */
     keepsUnseenWrites?: boolean;
-    /** Tells where the route takes conditions, if not in headers. */
+    /** Advice on where the route accepts conditions, if not in headers. */
     conditionAdvice?: string;
-    /** The code of the refusal, where releases have given another than `INVALID_PARAMETER`. */
+    /** The error code of the rejection, for routes where earlier releases returned a code other than `INVALID_PARAMETER`. */
     conditionCode?: 'INVALID_REQUEST';
   }
 }
@@ -24,11 +29,11 @@ type IsHarmless = (value: unknown, request: FastifyRequest, config: FastifyConte
 
 const never: IsHarmless = () => false;
 
-/** The headers by which clients hold a write back. */
+/** The headers with which clients make a write conditional. */
 const CONDITIONS: Readonly<Record<string, IsHarmless>> = {
   'If-Match': never,
   'If-None-Match': never,
-  // `If-Match` takes its place (RFC 9110, 13.1.4).
+  // `If-Match` takes precedence over this header (RFC 9110, 13.1.4).
   'If-Unmodified-Since': (_time, { headers }) => headers['if-match'] !== undefined,
   'Meridian-Context': never,
   'Meridian-Overlap': (overlap, _request, { keepsUnseenWrites = false }) => overlap === 'keep' || keepsUnseenWrites,
@@ -40,8 +45,8 @@ const DRY_RUN_HEADERS = ['meridian-dry-run', 'meridian-dryrun', 'dry-run', 'x-dr
 const READING: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 /**
- * Makes a route that writes refuse each condition that its schema does not name, and a dry run that it would not notice. Schemas refuse
- * unknown parameters and fields, but must let unknown headers pass.
+ * Makes a write route reject every conditional header that its schema does not declare, and any dry run that it would
+ * not notice. Schemas reject unknown parameters and fields, but must allow unknown headers.
  */
 export function rejectIgnoredConditions(route: RouteOptions): void {
   if ([route.method].flat().every((method) => READING.has(method))) return;
@@ -51,7 +56,7 @@ export function rejectIgnoredConditions(route: RouteOptions): void {
     .filter(([name]) => !honoured.includes(name))
     .map(([name, isHarmless]) => ({ name, header: name.toLowerCase(), isHarmless }));
   const advice = dryRunAdvice(route);
-  // The schemas of such bodies may let unknown fields pass.
+  // The schemas of these bodies may allow unknown fields.
   const isLoose = config.body === 'context' || config.body === 'json';
   const fields = isLoose ? DRY_RUN_FIELDS.filter((name) => !namesIn(schema?.body).includes(name)) : [];
   route.handler = function (request, reply) {

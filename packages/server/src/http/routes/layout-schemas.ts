@@ -1,3 +1,5 @@
+// The schemas that the layout, rebalance and health routes share.
+
 import { invalidBody } from '@meridian/core/base/errors';
 import { NAME_PATTERN } from '@meridian/core/base/ids';
 import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
@@ -11,7 +13,7 @@ export const Phase = oneOf(['stable', ...CHANGE_PHASES], {
 
 export const Size = { keys: Type.Integer(), bytes: Type.Integer() };
 
-/** How far a change of the layout is. */
+/** The progress of a layout change. */
 export const ChangeFields = {
   version: nullable(
     Type.Integer({ description: 'The version of `/admin/layout`; `null` until the nodes have agreed on a layout.' }),
@@ -90,7 +92,7 @@ export const WantedLayout = model(
 
 const NAME = new RegExp(NAME_PATTERN);
 
-/** @throws INVALID_BODY for a name that no cluster file can have */
+/** @throws INVALID_BODY for a name that is not valid in a cluster file */
 export function regionsOf({ regions }: Static<typeof WantedLayout>): readonly RequestedRegion[] {
   const named = regions.flatMap((region) => [
     region,

@@ -1,3 +1,5 @@
+// The metrics routes: Prometheus text at `/metrics`, and JSON or a summary at `/admin/metrics`.
+
 import { type Static, Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';
@@ -81,7 +83,7 @@ export function metricsRoutes(app: App, http: HttpContext): void {
       operationId: 'getMetrics',
       summary: 'Read metrics as JSON, or a short summary',
       querystring: MetricsQuery,
-      // A union would change the return type of this call in generated clients.
+      // The response schema is `Unknown`, because a union would change this call's return type in generated clients.
       response: responses({
         200: jsonResponse('All metrics, or a `MetricsSummary` with `format=summary`.', Type.Unknown()),
       }),

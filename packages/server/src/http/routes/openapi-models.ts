@@ -30,7 +30,7 @@ interface Reference {
   description?: string | undefined;
 }
 
-/** A schema with a name, and the places that use it. */
+/** A named schema, and the references to it. */
 interface Model {
   readonly schema: Schema;
   readonly references: Reference[];
@@ -75,7 +75,7 @@ function toPublishedSchema(schema: Schema, models: Map<string, Model>): Schema {
   return reference;
 }
 
-/** A copy of the schema in which `change` was applied to the schemas directly inside it. */
+/** A copy of the schema with `change` applied to its direct subschemas. */
 function mapSubschemas(schema: Schema, change: (part: Schema) => Schema): Schema {
   const { type = '', properties, additionalProperties, items, anyOf, oneOf, discriminator } = schema;
   const fields = Object.entries(properties ?? {}).map(([name, field]) => [name, change(field)] as const);

@@ -1,3 +1,5 @@
+// Generates the OpenAPI document from the route schemas, and serves it at `/openapi.json`.
+
 import fastifySwagger from '@fastify/swagger';
 import type { FastifySchema } from 'fastify';
 import type { TObject, TSchema } from 'typebox';
@@ -14,7 +16,7 @@ import { NoQuery, strictObject } from './schemas.ts';
 
 /** Must be called before any route is declared, because it collects their schemas. */
 export async function installOpenApi(app: App, version: string): Promise<void> {
-  /** The ids of operations whose body may be left out. */
+  /** The ids of operations whose body is optional. */
   const withoutBody = new Set<string | undefined>();
   await app.register(fastifySwagger, {
     openapi: {
@@ -52,7 +54,7 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
       if (!('openapiObject' in document)) return document.swaggerObject;
       const paths = Object.values(document.openapiObject.paths ?? {});
       const operations = paths.flatMap((path) => Object.values(path ?? {}) as OpenApiOperation[]);
-      // The plugin takes every body for required.
+      // The plugin marks every body as required.
       for (const { operationId, requestBody } of operations)
         if (requestBody && withoutBody.has(operationId)) requestBody.required = false;
       for (const response of operations.flatMap(({ responses }) => Object.values(responses)))
@@ -70,7 +72,7 @@ interface Described {
   readonly url: string;
 }
 
-/** Gives each operation an id of its own. Routes of keys exist with and without a namespace, and each `GET` is a `HEAD` too. */
+/** Gives each operation a unique id. Key routes exist with and without a namespace, and each `GET` is also a `HEAD`. */
 function namedOperation({ schema, url }: Described, isHead: boolean): Described {
   const { operationId = '' } = schema;
   const where = /^\/namespaces\/:ns\/(kv\/|watch|transaction)/.test(url) ? 'InNamespace' : '';
@@ -84,7 +86,7 @@ function namedKey(schema: FastifySchema, url: string): Described {
   return { schema: { ...schema, params }, url: url.replace(/\*$/, ':key') };
 }
 
-/** The description is built at the first request for it, so it does not delay the start. */
+/** The document is built on the first request for it, so that it does not delay startup. */
 export function openApiRoute(app: App, http: HttpContext): void {
   let text: string | undefined;
   rawRoute(app, http, {

@@ -1,3 +1,5 @@
+// Schemas and validation for portable records: the JSON form in which versioned records are exported and imported.
+
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/merge/ledger';
@@ -82,12 +84,18 @@ const AnyRecords = strictObject({ records: Type.Array(Type.Unknown(), { maxItems
 
 const checkSchema = compileValidator({ schema: Portable, httpPart: 'body' });
 
-/** Compiles the schemas of the route, but leaves the records to `checkRecords`: there can be more of them than one turn has time for. */
+/**
+ * Compiles the route's schemas, but leaves the records to `checkRecords`: validating them all at once
+ * could block the event loop for too long.
+ */
 export function compileExceptRecords(part: CompiledPart): ReturnType<typeof compileValidator> {
   return compileValidator(part.httpPart === 'body' ? { ...part, schema: AnyRecords } : part);
 }
 
-/** Checks records that were sent, and pauses with `yield`. @throws INVALID_KEY, INVALID_BODY, VALUE_TOO_LARGE */
+/**
+ * Validates the records of a request. Pauses with `yield`.
+ * @throws INVALID_KEY, INVALID_BODY, VALUE_TOO_LARGE
+ */
 export function* checkRecords(records: readonly PortableRecord[], valueBytesMax: number): Generator<void, void> {
   for (const [at, record] of records.entries()) {
     yield;
@@ -97,7 +105,7 @@ export function* checkRecords(records: readonly PortableRecord[], valueBytesMax:
   }
 }
 
-/** Rewords an error that calls the record at `path` the body, and says where records come from. */
+/** Rewrites a validation error to refer to the record at `path` instead of "the body", and appends advice on where to get records. */
 function errorAtPath(path: string, { code, message, figures: details }: MeridianError): MeridianError {
   const detail = message.startsWith('"') ? `"${path}.${message.slice(1)}` : message.replace('The body', `"${path}"`);
   return new MeridianError(code, `${detail} ${RECORDS_ADVICE}`, details);

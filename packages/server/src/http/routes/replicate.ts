@@ -1,3 +1,5 @@
+// The `/replicate` routes: importing versioned records, on-demand anti-entropy, and the change feed.
+
 import { invalidBody } from '@meridian/core/base/errors';
 import { Type } from 'typebox';
 import { inTimeSlices } from '../../admission/time-slices.ts';

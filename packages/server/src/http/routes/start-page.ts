@@ -6,8 +6,8 @@ import { CONSOLE_PATH } from './console.ts';
 const DOCS_PATH = '/docs/';
 
 /**
- * Sends browsers from `/` to the console, which links to the documentation of the API. Other clients get the paths of both. It needs no
- * token, so it says nothing about the node.
+ * Redirects browsers from `/` to the console, which links to the API documentation. Other clients get the
+ * paths of both. The route needs no token, so it reveals nothing about the node.
  */
 export function startPageRoute(app: App, http: HttpContext): void {
   const consolePath = http.hasConsole ? CONSOLE_PATH : undefined;

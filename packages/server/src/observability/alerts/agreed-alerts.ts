@@ -1,16 +1,16 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { type Alert, idOf, ruleOf } from './alert.ts';
 
-/** What a node has said. */
+/** The alert state that one node has reported. */
 export interface AlertReport {
   readonly alerts: readonly Alert[];
-  /** Whether it fails to reach the receivers. */
+  /** Whether the node cannot reach the alert receivers. */
   readonly isFailing: boolean;
 }
 
 /**
- * The alerts that enough nodes see. `reports` has what each node said last, also if it is down now. `live` has the region of each node that is
- * up: if several nodes must agree, only these count.
+ * The alerts that enough nodes see. `reports` has each node's latest report, even if the node is down. `live`
+ * has the region of each node that is up: if several nodes must agree, only these count.
  */
 export function agreedAlerts(
   reports: ReadonlyMap<NodeName, AlertReport>,

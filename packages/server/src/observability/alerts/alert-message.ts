@@ -4,19 +4,19 @@ import { type Alert, idOf, ruleOf } from './alert.ts';
 export interface AlertChanges {
   readonly begun: readonly Alert[];
   readonly ended: readonly Alert[];
-  /** Active, and known to the receiver. */
+  /** Still active, and already known to the receiver. */
   readonly still: readonly Alert[];
 }
 
 type Pairs = Readonly<Record<string, string>>;
 
 const ALERTS_SHOWN_MAX = 100;
-/** As Alertmanager writes that something has not ended. */
+/** Alertmanager's end time for an alert that has not ended. */
 const NEVER = '0001-01-01T00:00:00Z';
 
 /**
- * The message for a receiver: the fields of Alertmanager's webhooks (version 4), and a `text` for chat tools. Like there, it has all active
- * alerts, so that a receiver can take them together for one incident.
+ * Builds the message for a receiver: the fields of an Alertmanager webhook (version 4), and a `text` for chat tools. As in
+ * Alertmanager, the message has all active alerts, so that a receiver can group them into one incident.
  */
 export function alertMessage(cluster: string, { begun, ended, still }: AlertChanges, wallMs: number, hashes: Hashes) {
   const active = [...begun, ...still];
@@ -54,7 +54,7 @@ export function alertMessage(cluster: string, { begun, ended, still }: AlertChan
   };
 }
 
-/** The pairs that all alerts of a message have, the resolved ones too. */
+/** The pairs common to all alerts of a message, including resolved alerts. */
 function commonTo([first = {}, ...others]: readonly Pairs[]): Pairs {
   return Object.fromEntries(Object.entries(first).filter(([name, text]) => others.every((one) => one[name] === text)));
 }

@@ -3,14 +3,14 @@ import type { CallReceiver } from '../../ports/alerts.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 
-/** Pauses after failures. Each is twice as long as the one before. */
+/** The bounds of the exponential backoff after failures. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [10_000, 300_000];
-/** How long after a pause a failure still shows. By then this node has tried again, or another one sends. */
+/** How long a failure is still reported after its backoff ends. By then this node has retried, or another node is the sender. */
 const SHOWN_MS = 30_000;
 
-/** Calls a receiver once at a time, and leaves it alone for a while after a failure. Nothing waits for it. */
+/** Calls an alert receiver, one call at a time, and backs off after a failure. Nothing blocks on these calls. */
 export class AlertReceiver {
-  /** As in the cluster file. Its URL may hold a secret. */
+  /** The setting's name in the cluster file. It is shown instead of the URL, which may contain a secret. */
   readonly #name: string;
   readonly #call: CallReceiver;
   readonly #clock: Clock;
@@ -28,23 +28,23 @@ export class AlertReceiver {
     this.#log = log;
   }
 
-  /** Whether it is left alone after a failure. */
+  /** Whether the receiver is in backoff after a failure. */
   get isFailing(): boolean {
     return this.#clock.monotonicMs() < this.#pausedUntilMs;
   }
 
-  /** For operators. */
+  /** Problem descriptions for operators. */
   get problems(): readonly string[] {
     if (this.#clock.monotonicMs() >= this.#pausedUntilMs + SHOWN_MS) return [];
     return [`it cannot reach ${this.#name} of the cluster file: ${this.#reason}`];
   }
 
-  /** Ends a call that is under way. */
+  /** Aborts a call in progress. */
   stop(): void {
     this.#stopping.abort();
   }
 
-  /** Resolves with whether the receiver has the message. Never rejects. */
+  /** Resolves with whether the message was delivered. Never rejects. */
   async send(message?: object): Promise<boolean> {
     if (this.#isCalled || this.isFailing) return false;
     this.#isCalled = true;

@@ -2,28 +2,28 @@ import { regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import type { ObservedMetrics } from './metric-samples.ts';
 
 /**
- * One alert. `deploy/monitoring/rules.yaml` has the same ones for Prometheus, and `docs/operations/alerts.md` says what to do: `test/docs`
- * compares them.
+ * One alert rule. `deploy/monitoring/rules.yaml` has the same rules for Prometheus, and
+ * `docs/operations/alerts.md` says how to respond. `test/docs` checks that they match.
  */
 export interface AlertRule {
   readonly name: string;
-  /** `page` should wake somebody, `ticket` has time until the morning. */
+  /** `page` should wake somebody; `ticket` can wait until morning. */
   readonly severity: 'page' | 'ticket';
-  /** For how long it must have been true. */
+  /** How long the condition must hold before the alert fires. */
   readonly forMs: number;
-  /** What kind of thing it concerns. */
+  /** The kind of subject that the alert concerns, such as `node`. */
   readonly label: string;
-  /** With `{}` for what it concerns. */
+  /** The message, with `{}` as the placeholder for the subject. */
   readonly summary: string;
-  /** Who must see it: all nodes of a region, or all nodes. Otherwise one is enough. */
+  /** Which nodes must see the condition: all nodes of a region, or all nodes. If unset, one node is enough. */
   readonly seenBy?: 'region' | 'all';
-  /** What it concerns at the moment, as this node sees it. */
+  /** Returns the subjects for which the condition currently holds, as seen by this node. */
   readonly find: (now: ObservedMetrics) => readonly string[];
 }
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
-/** Rules that concern the node itself. */
+/** Builds `find` for rules that concern the node itself. */
 const ofNode =
   (isTrue: (now: ObservedMetrics) => boolean): AlertRule['find'] =>
   (now) =>
@@ -102,7 +102,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: HOUR,
     label: 'target',
     summary: 'the backup {} has received nothing from a store for six hours',
-    // Backups made by hand have URLs. Only the cluster file gives names.
+    // Manual backups have URLs as targets. Only targets in the cluster file have names.
     find: ({ node: { backups } }) =>
       backups
         .filter(
@@ -117,7 +117,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     label: 'node',
     summary: '{} does not respond to the other nodes',
     seenBy: 'all',
-    // If the whole region is away, one alert says so.
+    // If the whole region is unreachable, a single alert (`MeridianRegionAway`) reports that.
     find: (now) =>
       now.node.peers
         .filter(({ reachable, region }) => !reachable && !unreachableRegions(now).includes(region))

@@ -13,14 +13,14 @@ import { OwnAlerts } from './own-alerts.ts';
 import { type SentAlert, SentAlerts } from './sent-alerts.ts';
 
 const EVALUATE_EVERY_MS = 5_000;
-/** A node that has just started does not know yet what the others have sent. */
+/** How long a node waits after startup before sending, because it does not yet know what the others have sent. */
 const LISTEN_MS = 10_000;
-/** An alert is over once nobody has seen it for so long. A node can restart meanwhile. */
+/** An alert is resolved once no node has seen it for this long, which leaves time for a node to restart. */
 const QUIET_MS = 60_000;
-/** How long all of the last report of a silent node counts. */
+/** How long the last report of an unresponsive node counts in full. */
 const SILENT_MS = 600_000;
 const HEARTBEAT_EVERY_MS = 60_000;
-/** If a receiver is down, not all nodes of a large cluster should try it. */
+/** The most nodes that try to send. If a receiver is down, not all nodes of a large cluster should try it. */
 const SENDERS_MAX = 3;
 
 export interface ClusterAlertsOptions {
@@ -30,15 +30,16 @@ export interface ClusterAlertsOptions {
   readonly clock: Clock;
   readonly hashes: Hashes;
   readonly log: Log;
-  /** Gets a message when an alert begins, and when it is over. */
+  /** Gets a message when an alert fires, and when it is resolved. */
   readonly webhook: CallReceiver | undefined;
-  /** Called every minute unless an alert should wake somebody. */
+  /** Called every minute, unless an alert of severity `page` is active. */
   readonly heartbeat: CallReceiver | undefined;
 }
 
 /**
- * Watches the alerts of the cluster without Prometheus. Each node looks at its own figures and tells the others what it sees, because a dead
- * node cannot report itself. One live node calls the receivers. Nodes that are cut off from each other each do.
+ * Monitors the cluster's alerts without Prometheus. Each node evaluates its own metrics and shares the results with the others,
+ * because a dead node cannot report itself. One live node calls the receivers. In a network partition, one node on each side
+ * does.
  */
 export class ClusterAlerts implements AlertNews {
   readonly #options: ClusterAlertsOptions;
@@ -53,7 +54,7 @@ export class ClusterAlerts implements AlertNews {
   #wallMs = 0;
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
-  /** The other nodes have not heard what came out of the last look. */
+  /** Whether the result of the last evaluation has yet to be sent to the other nodes. */
   #hasNews = false;
 
   constructor(options: ClusterAlertsOptions) {
@@ -76,7 +77,7 @@ export class ClusterAlerts implements AlertNews {
     this.#heartbeat?.stop();
   }
 
-  /** For operators, a phrase for each receiver that cannot be reached. */
+  /** For operators: a message per unreachable receiver. */
   problems(): readonly string[] {
     return [...(this.#webhook?.problems ?? []), ...(this.#heartbeat?.problems ?? [])];
   }
@@ -135,7 +136,7 @@ export class ClusterAlerts implements AlertNews {
   }
 
   async #evaluate(snapshot: AlertMetrics): Promise<void> {
-    // The others refuse a node outside the layout, and watch without it.
+    // The other nodes reject a node outside the layout, and monitor alerts without it.
     if (!snapshot.node.isMember) return;
     const { clock, node, region } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -159,7 +160,10 @@ export class ClusterAlerts implements AlertNews {
     });
   }
 
-  /** Of a node that is away, what it said of itself stays: nobody else can know that it is over. */
+  /**
+   * Drops the reports of silent nodes. An unreachable node's alerts about itself are kept, because no
+   * other node can know that they are resolved.
+   */
   #forgetSilent(peers: AlertMetrics['node']['peers'], nowMs: number): void {
     for (const [from, report] of this.#reports) {
       if (nowMs - report.receivedAtMs < SILENT_MS) continue;
@@ -181,7 +185,7 @@ export class ClusterAlerts implements AlertNews {
     };
   }
 
-  /** All nodes choose the same one: the highest hash wins, unless that node fails to reach the receivers. */
+  /** All nodes choose the same sender: the highest hash wins, unless that node cannot reach the receivers. */
   #isSender(live: readonly NodeName[]): boolean {
     const { hashes, node } = this.#options;
     const weight = (name: NodeName): bigint => hashes.text(`alerts|${name}`);
@@ -197,7 +201,7 @@ export class ClusterAlerts implements AlertNews {
     if (!(await this.#webhook?.send(alertMessage(cluster, changes, atMs, hashes)))) return;
     this.#sent.recordSent(begun, false, atMs);
     this.#sent.recordSent(ended, true, atMs);
-    // The others hear of it with the next ping: this node may stop before its next look.
+    // Inform the other nodes with the next ping, because this node may stop before its next evaluation.
     this.#hasNews = true;
   }
 }

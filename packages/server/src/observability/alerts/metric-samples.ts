@@ -5,16 +5,16 @@ import { COUNTED_FROM_START } from '../operation-times.ts';
 
 type NodeMetricsSnapshot = ReturnType<MeridianNode['metrics']>;
 
-/** What alerts look at. Counters begin with the process. */
+/** The metrics that alert rules evaluate. Counters start at process start. */
 export interface AlertMetrics {
   readonly node: NodeMetricsSnapshot;
-  /** Key operations, by their outcome. */
+  /** Key operation counts, by outcome. */
   readonly outcomes: ReadonlyMap<string, number>;
-  /** Connections with a wrong secret. */
+  /** The number of connections rejected for a wrong secret. */
   readonly secretsRejected: number;
-  /** Of the first certificate that expires. `Infinity` without one. */
+  /** The earliest certificate expiry. `Infinity` without certificates. */
   readonly certificateExpiresAtMs: number;
-  /** The valid tokens that have an end. */
+  /** The valid tokens that have an expiry time. */
   readonly tokenEnds?: readonly TokenExpiry[];
 }
 
@@ -25,11 +25,11 @@ export interface NodePlace {
   readonly region: RegionName;
 }
 
-/** The figures of a node now, and what follows from earlier ones. */
+/** A node's current metrics, plus values derived from earlier samples. */
 export interface ObservedMetrics extends AlertMetrics {
   readonly self: NodePlace;
   readonly wallMs: number;
-  /** In the last minutes: the share of requests that failed because of the cluster, and how many were not answered with success. */
+  /** Over the last few minutes: the fraction of requests that failed because of the cluster, and the rate of unsuccessful requests. */
   readonly requests: { readonly failedShare: number; readonly rejectedPerSecond: number };
   readonly isDiskFullSoon: boolean;
   readonly hasRisen: (counter: Counter, withinMs: number) => boolean;
@@ -44,10 +44,10 @@ const REQUESTS_MS = 5 * 60_000;
 const DISK_MS = 6 * 3_600_000;
 const DISK_SAMPLE_MS = 5 * 60_000;
 const DISK_AHEAD_MS = 24 * 3_600_000;
-/** After its start, a node writes for some minutes what it has missed. That says nothing about the next day. */
+/** For some minutes after startup, a node writes the data that it missed. That rate does not predict the next day. */
 const DISK_TREND_MS_MIN = 3_600_000;
 
-/** Remembers earlier figures for some minutes or hours, as the rules for Prometheus do. */
+/** Keeps earlier metric samples for minutes or hours, as the Prometheus rules do. */
 export class MetricSamples {
   readonly #self: NodePlace;
   readonly #rises = new Map<Counter, { readonly value: number; readonly roseAtMs: number }>();
@@ -106,7 +106,7 @@ function ratesOf(samples: readonly Sample[]): ObservedMetrics['requests'] {
   return { failedShare: all === 0 ? 0 : failed / all, rejectedPerSecond: seconds === 0 ? 0 : rejected / seconds };
 }
 
-/** Where the line through the samples is at this time (least squares, as `predict_linear` in Prometheus). */
+/** Extrapolates the samples to `atMs` by least squares, like `predict_linear` in Prometheus. */
 function predicted(samples: readonly Sample[], atMs: number): number {
   const mean = (of: (sample: Sample) => number): number =>
     samples.reduce((sum, one) => sum + of(one), 0) / samples.length;

@@ -7,11 +7,14 @@ interface Pending {
   readonly fromMs: number;
 }
 
-/** The alerts that one node sees in its own figures. */
+/** Evaluates the alert rules against this node's own metrics. */
 export class OwnAlerts {
   #pending: ReadonlyMap<string, Pending> = new Map();
 
-  /** `isKnown`: whether a receiver knows of the alert. A node that was started again then reports it at once, and not after `forMs`. */
+  /**
+   * Returns the firing alerts. `isKnown` says whether a receiver already knows an alert: a restarted
+   * node then reports it immediately, and not after `forMs`.
+   */
   evaluate(now: ObservedMetrics, nowMs: number, isKnown: (alert: Alert) => boolean): readonly Alert[] {
     const found = ALERT_RULES.flatMap((rule) =>
       rule.find(now).map((subject) => {

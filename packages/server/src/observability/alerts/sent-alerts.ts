@@ -1,18 +1,21 @@
 import { type Alert, idOf } from './alert.ts';
 
-/** What receivers were told last of an alert. Times are by the cluster's clock. */
+/** The last notification sent to the receivers about an alert. Times are by the cluster clock. */
 export interface SentAlert extends Alert {
-  /** When they were told. */
+  /** When the notification was sent. */
   readonly atMs: number;
   readonly isOver: boolean;
-  /** When any node last saw it. This node may not reach the one that sees it. */
+  /** When any node last saw the alert. This node may be unable to reach the node that sees it. */
   readonly seenAtMs: number;
 }
 
-/** Long enough for all nodes to hear of it. */
+/** How long a resolved alert is kept: long enough for all nodes to learn of the resolution. */
 const OVER_KEPT_MS = 600_000;
 
-/** What any node has told the receivers. The last message about an alert counts. So a node that takes over repeats nothing. */
+/**
+ * Tracks what any node has sent to the receivers, so that a node that takes over as sender repeats
+ * nothing. The last message about an alert wins.
+ */
 export class SentAlerts {
   #last: ReadonlyMap<string, SentAlert> = new Map();
 
@@ -26,7 +29,10 @@ export class SentAlerts {
     this.#last = new Map([...last].filter(([, { isOver, atMs }]) => !isOver || wallMs - atMs < OVER_KEPT_MS));
   }
 
-  /** A receiver has these messages now. They count as the latest even if the clock went back: nothing may be sent again and again. */
+  /**
+   * Records that a receiver got these messages. They count as the latest even if the clock moved
+   * backward, so that nothing is resent repeatedly.
+   */
   recordSent(alerts: readonly Alert[], isOver: boolean, wallMs: number): void {
     const timeOf = (alert: Alert): number => Math.max(wallMs, (this.#last.get(idOf(alert))?.atMs ?? 0) + 1);
     this.learn(
@@ -35,7 +41,7 @@ export class SentAlerts {
     );
   }
 
-  /** These alerts are active now. */
+  /** Records that these alerts are currently active. */
   markActive(active: readonly Alert[], wallMs: number): void {
     const ids = new Set(active.map(idOf));
     const seen = this.all.filter((sent) => ids.has(idOf(sent)));
@@ -49,7 +55,7 @@ export class SentAlerts {
     return [...this.#last.values()];
   }
 
-  /** Whether the receivers take the alert for active. */
+  /** Whether the receivers consider the alert active. */
   isKnown(alert: Alert): boolean {
     return this.#last.get(idOf(alert))?.isOver === false;
   }

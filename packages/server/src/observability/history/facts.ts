@@ -1,3 +1,5 @@
+// Derives history events from changes in a node's metrics between two polls.
+
 import type { MeridianNode } from '../../node/node.ts';
 import type { HistoryEvent } from '../../ports/history.ts';
 

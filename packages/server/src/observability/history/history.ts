@@ -5,7 +5,7 @@ import type { CacheReads } from '../../ports/machine.ts';
 import { type Facts, factsOf, knownLagMs, type News, newsOf, type WatchedMetrics } from './facts.ts';
 import { type HistoryCounters, statsBetween } from './period.ts';
 
-/** The interval at which the node's state is polled. A condition that begins and ends between two polls produces no event. */
+/** The interval at which the node's state is polled. A condition that starts and ends between two polls produces no event. */
 const POLL_EVERY_MS = 1_000;
 /** The number of polls in one period. Each period is one point in a chart. */
 const POLLS_PER_PERIOD = 10;
@@ -23,7 +23,7 @@ export interface RecentCounters {
   readonly lengthMs: number;
 }
 
-/** The reads between the two readings, or `undefined` without a cache. */
+/** The cache reads between the two readings, or `undefined` without a cache. */
 export function cacheReadsIn({ before, now }: RecentCounters): CacheReads | undefined {
   if (!before.cache || !now.cache) return undefined;
   return { reads: now.cache.reads - before.cache.reads, hits: now.cache.hits - before.cache.hits };
@@ -64,7 +64,7 @@ export class History implements HistorySource {
     return { nowMs: this.#dependencies.clock.wallMs(), periods: [...this.#periods], events: this.#events.toReversed() };
   }
 
-  /** The counters now and 60 to 70 seconds ago, or at the start if that was later. */
+  /** The counters now and 60 to 70 seconds ago, or at startup if that was later. */
   lastMinute(): RecentCounters {
     const [now, nowMs] = [this.#dependencies.counts(), this.#dependencies.clock.monotonicMs()];
     const { counts, beganAtMs } = this.#recent[0] ?? { counts: now, beganAtMs: nowMs };
@@ -104,7 +104,7 @@ export class History implements HistorySource {
     running.looks += 1;
   }
 
-  /** Records a period that has ended, and begins the next. */
+  /** Records a period that has ended, and starts the next. */
   #periodAfter(ended: RunningPeriod): RunningPeriod {
     const next = this.#newPeriod();
     this.#periods.push({

@@ -1,3 +1,5 @@
+// Computes the stats of one history period from two readings of the node's counters.
+
 import { ERRORS } from '@meridian/core/base/errors';
 import type { HistoryPeriod } from '../../ports/history.ts';
 import type { CacheReads } from '../../ports/machine.ts';
@@ -11,16 +13,16 @@ export interface HistoryCounters {
   readonly sumMs: number;
   /** Operations by their outcome. */
   readonly outcomes: ReadonlyMap<string, number>;
-  /** Requests that a limit has refused. */
+  /** Requests rejected by a limit. */
   readonly refused: number;
   /** `undefined` without a cache. */
   readonly cache?: CacheReads | undefined;
 }
 
-/** Errors for which the client is not to blame. */
+/** The error codes that indicate a server fault. */
 const FAILURES = Object.entries(ERRORS).flatMap(([code, { status }]) => (status >= 500 ? [code] : []));
 
-/** What has happened between two readings of the counters. */
+/** The stats for the interval between two readings of the counters. */
 export function statsBetween(
   before: HistoryCounters,
   now: HistoryCounters,

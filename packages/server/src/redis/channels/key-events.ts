@@ -9,7 +9,7 @@ import { binaryOfKey, keyOf, utf8StartOf } from '../protocol/values.ts';
 
 /** Redis's "keyspace notifications". They are built on a watch, so they report changes that were made in any region. */
 
-/** The classes of events that are always on, in the letters of Redis's setting `notify-keyspace-events`. */
+/** The event classes that are always enabled, as flags of Redis's `notify-keyspace-events` setting. */
 export const KEY_EVENT_FLAGS = 'g$xKE';
 
 const CHANNEL = /^__key(space|event)@(0|[1-9]\d?)__:(.*)$/s;
@@ -18,9 +18,9 @@ const CHANNEL = /^__key(space|event)@(0|[1-9]\d?)__:(.*)$/s;
  */
 const PATTERN = /^__(?:key(?:space|event|[*?[])|\*)/;
 const DATABASE = /@(\d\d?)__/;
-/** Subscribing to `evicted` is allowed, although that event never comes: Meridian evicts nothing, so no event is missed. */
+/** Subscribing to `evicted` is allowed, although that event never occurs: Meridian evicts nothing, so no event is missed. */
 const EVENTS = ['set', 'del', 'expired', 'evicted'];
-/** The interval of the watch's progress reports. Each report rechecks the client's rights, even if no key changes. */
+/** The interval of the watch's progress reports. Each report rechecks the client's permissions, even if no key changes. */
 const PROGRESS_MS = 1_000;
 
 /** The keys whose changes a subscription asks for. */
@@ -49,7 +49,10 @@ export function watchedBy(topic: Topic, selected: number): WatchedKeys {
   return { database, scope: { text: '', isPrefix: true } };
 }
 
-/** Answers `CONFIG SET notify-keyspace-events`, which changes nothing. @throws RedisError if it asks for events that never come */
+/**
+ * Handles `CONFIG SET notify-keyspace-events`, which changes nothing.
+ * @throws RedisError if the flags request events that Meridian never publishes
+ */
 export function checkKeyEventFlags(flags: string): void {
   if (/^[AKEg$xe]*$/.test(flags)) return;
   throw unsupported(

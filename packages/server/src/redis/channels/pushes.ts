@@ -20,7 +20,7 @@ export function confirmation(protocol: Protocol, command: string, name: string |
   return `${start(protocol, 3)}${bulk(command)}${name === undefined ? none : bulk(name)}:${count}\r\n`;
 }
 
-/** Encodes a batch of messages. Large bodies become separate parts, so that they are not copied. */
+/** Encodes a batch of messages. Large bodies become separate output parts, so that they are not copied. */
 function encodeMessages(protocol: Protocol, { channel, pattern, bodies }: Delivery): readonly OutputPart[] {
   const kind =
     pattern === undefined

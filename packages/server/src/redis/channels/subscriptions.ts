@@ -57,7 +57,7 @@ class Subscriptions implements ChannelSink {
     return kind === 'shard' ? shard.size : channel.size + pattern.size;
   }
 
-  /** Checks the rights for all names first, so that nothing is subscribed to if any right is missing. */
+  /** Checks the permissions for all names first, so that nothing is subscribed to if any permission is missing. */
   async subscribe(kind: Kind, names: readonly string[]): Promise<void> {
     const { budget } = this.#client;
     await budget.queue.run(eachWithPauses(names, (name) => this.#checkAhead(topicOf(kind, name))));

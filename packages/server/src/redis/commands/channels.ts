@@ -1,3 +1,5 @@
+// The Redis pub/sub commands.
+
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import type { Channel, CountRequest } from '../../node/service/channels.ts';
 import { isAboutKeys } from '../channels/key-events.ts';
@@ -69,7 +71,9 @@ function countPlanned({ frontEnd }: Client, copies: WorkingCopies, bytes: number
   plannedBytes.set(copies, sum);
 }
 
-/** Publishes a message after the commit. A failure is only logged, because a committed step must not be answered with an error. */
+/**
+ * Publishes a message after the commit. A failure is only logged, because a committed transaction or script must not reply with an error.
+ */
 async function runLogged(client: Client, publish: () => unknown): Promise<void> {
   try {
     await publish();
@@ -144,7 +148,10 @@ export const CHANNELS: Commands = {
 
 const WHILE_SUBSCRIBED = /^(?:[ps]?(?:un)?subscribe|ping|quit|reset)$/;
 
-/** Refuses most commands on a subscribed RESP2 connection, whose client could not tell their replies from messages. @throws RedisError */
+/**
+ * Rejects most commands on a subscribed RESP2 connection, whose client could not distinguish their replies from messages.
+ * @throws RedisError
+ */
 export function checkWhileSubscribed(name: string, { subcommands }: Command, [, second]: readonly string[]): void {
   if (WHILE_SUBSCRIBED.test(name)) return;
   const whole = subcommands && second !== undefined ? `${name}|${second.toLowerCase()}` : name;

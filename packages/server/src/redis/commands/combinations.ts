@@ -11,10 +11,10 @@ import { addFields } from './hashes.ts';
 
 type Kind = 'union' | 'intersection' | 'difference';
 
-/** What a member of the result takes in memory besides its bytes, about. */
+/** The approximate memory overhead per member of the result. */
 const MEMBER_BYTES = 64;
 
-/** The commands on several sets. */
+/** The Redis commands that operate on several sets. */
 export const COMBINATIONS: Commands = {
   sunion: combining('union'),
   sinter: combining('intersection'),
@@ -53,7 +53,7 @@ function storing(kind: Kind): Command {
     changingAll(client, keys, function* (copies) {
       const target = copies.of(keys[0] as string);
       const members = [...(yield* combined(client, kind, keys.slice(1), copies))];
-      // A result that is too large must be refused before the old value is gone.
+      // A result that is too large must be rejected before the old value is deleted.
       const made = client.keyspace().copyOf(undefined, undefined, target.nowMs);
       yield* made.ensureRoomForFields('set', members);
       target.delete();
@@ -70,7 +70,7 @@ function* combined(
   copies: WorkingCopies,
 ): Coroutine<ReadonlySet<string>> {
   const result = new Combination(client, kind);
-  // A key that is named again changes nothing, unless it is the first.
+  // A repeated key changes nothing, unless it repeats the first key.
   const distinct = [keys[0] as string, ...new Set(keys.slice(1))];
   try {
     for (const key of distinct) yield* result.add(copies.of(key));
@@ -80,7 +80,7 @@ function* combined(
   }
 }
 
-/** Each set goes into the result as soon as it is read, so only few are in memory at once. */
+/** Each set is merged into the result as soon as it is read, so only a few sets are in memory at a time. */
 async function combinedKeyByKey(
   client: Client,
   kind: Kind,

@@ -1,3 +1,5 @@
+// The definition of a Redis command, and helpers that build commands and check their arguments.
+
 import { type Coroutine, mapWithPauses } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
 import type { CommandWork } from '../execution/work.ts';
@@ -6,25 +8,28 @@ import { RedisError } from '../protocol/replies.ts';
 import { keyOf } from '../protocol/values.ts';
 
 export interface Command {
-  /** How many words it has, with its name. Negative: at least so many. */
+  /** The number of arguments, including the command name. A negative number means at least that many. */
   readonly arity: number;
-  /** Where its keys are: first, last, and step, as `COMMAND` tells clients. */
+  /** The key positions (first, last and step), as `COMMAND` reports them to clients. */
   readonly keys: readonly [first: number, last: number, step: number];
   readonly effect: 'readonly' | 'write' | 'none';
-  /** Of a command like `CLIENT`, those that are supported. */
+  /** For a command such as `CLIENT`, the supported subcommands. */
   readonly subcommands?: readonly string[];
-  /** It may change who the client is, or its database. */
+  /** Whether the command may change the client's identity or database. */
   readonly changesKeyspace?: boolean;
-  /** It works before a login. */
+  /** Whether the command works without authentication. */
   readonly isPublic?: boolean;
-  /** `args`: without its name. It returns steps if it has to go through any number of them. @throws RedisError, MeridianError */
+  /**
+   * `args` excludes the command name. Returns a coroutine if the command must iterate over an unbounded number of arguments.
+   * @throws RedisError, MeridianError
+   */
   readonly work: (args: readonly string[], client: Client) => CommandWork | Coroutine<CommandWork>;
 }
 
-/** By their names in lower case. */
+/** Commands by lower-case name. */
 export type Commands = Readonly<Record<string, Command>>;
 
-/** `args`: those behind the key. The arity says how many are there. */
+/** `args` has the arguments after the key. The command's arity determines how many there are. */
 export type KeyWork = (
   space: Keyspace,
   key: string,
@@ -82,13 +87,16 @@ export function wrongArity(name: string): RedisError {
   return new RedisError(`ERR wrong number of arguments for '${name}' command`);
 }
 
-/** Splits arguments that alternate between names and values. @throws RedisError if one is left over */
+/**
+ * Splits arguments that alternate between names and values.
+ * @throws RedisError if the number of arguments is odd
+ */
 export function pairsOf(command: string, args: readonly string[]): readonly [names: string[], values: string[]] {
   if (args.length % 2 !== 0) throw wrongArity(command);
   return [args.filter((_name, at) => at % 2 === 0), args.filter((_value, at) => at % 2 === 1)];
 }
 
-/** A word of a client, short enough for an error. */
+/** Quotes a client's argument, truncated for an error message. */
 export function quoted(word: string): string {
   return `'${word.slice(0, 64)}'`;
 }

@@ -1,3 +1,5 @@
+// The Redis connection commands, such as `AUTH`, `HELLO`, `SELECT` and `PING`.
+
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { changeLike } from '@meridian/core/cluster/placement/namespace-settings';
 import { type Client, DATABASES } from '../client.ts';
@@ -10,7 +12,7 @@ import { integerOf } from './numbers.ts';
 import { withSubcommands } from './unsupported.ts';
 
 const PONG = new StatusReply('PONG');
-/** A name is kept as long as its connection. */
+/** Limited because a client name is kept for the connection's lifetime. */
 const NAME_LENGTH_MAX = 256;
 
 const open = (arity: number, work: Command['work']): Command => ({ ...withoutKey(arity, work), isPublic: true });
@@ -29,7 +31,8 @@ export const CONNECTION: Commands = {
     withoutKey(2, ([index = ''], client) => {
       const database = Number(integerOf(index));
       if (database < 0 || database >= DATABASES) throw new RedisError('ERR DB index is out of range');
-      // Also if its namespace cannot be made: some clients go on after the error, and must not write to the database before.
+      // Select the database even if its namespace cannot be created: some clients continue after the error,
+      // and must not write to the previous database.
       client.select(database);
       return database === 0 ? replying(OK) : alone(() => ensureDatabase(client));
     }),
@@ -78,7 +81,7 @@ function nameOf(name: string): string {
   return copyOf(name);
 }
 
-/** It says nothing about the namespace: the first command on a key does, to a client that may know. */
+/** The login reveals nothing about the namespace. The first command on a key does, if the client is permitted to know. */
 async function checkLogin(client: Client): Promise<void> {
   await client.identify();
   try {
@@ -127,7 +130,10 @@ function* hello([version, ...options]: readonly string[], client: Client) {
   });
 }
 
-/** A new database is like the namespace of the user, so that its data stays in the same regions. */
+/**
+ * Creates the database's namespace if it is missing. It copies the settings of the user's namespace,
+ * so that its data stays in the same regions.
+ */
 async function ensureDatabase(client: Client): Promise<Reply> {
   const space = client.keyspace();
   const { service, name, options } = space;
@@ -135,7 +141,7 @@ async function ensureDatabase(client: Client): Promise<Reply> {
     await space.namespace();
     return OK;
   } catch (thrown) {
-    // A dropped namespace could not be restored beside a new one.
+    // A dropped namespace could not be restored once a new one had taken its name.
     if (!hasCode(thrown, 'NAMESPACE_NOT_FOUND') || service.drops.restorable().some((dropped) => dropped.name === name))
       throw thrown;
     try {

@@ -1,3 +1,5 @@
+// The Redis counter commands: `INCR`, `DECR` and their variants.
+
 import { amountOfWhole, amountText } from '@meridian/core/record/values/amount';
 import { type CommandWork, changing } from '../execution/work.ts';
 import type { WorkingCopy } from '../execution/working-copy.ts';
@@ -32,24 +34,24 @@ function incrementing(space: Keyspace, key: string, by: bigint): CommandWork {
     copy.count(amountOfWhole(by), String(sum), false);
     return sum;
   };
-  // A larger step is likely to overflow, so the sum is checked before it is written.
+  // A larger increment is likely to overflow, so the sum is checked before it is written.
   if (!Number.isSafeInteger(Number(by))) return changing(space, key, onCopy);
   return changing(space, key, onCopy, () =>
     incrementCounter(space, key, Number(by)).catch((thrown: unknown) => {
       if (!hasCode(thrown, 'WRONG_TYPE')) throw thrown;
-      // Clients expect another error for a hash than for a text, and the node does not tell them apart.
+      // Clients expect different errors for a hash and for a string, and the node's error does not distinguish them.
       return space.update(key, onCopy);
     }),
   );
 }
 
-/** Adds to a counter of the node, which adds up over all regions. */
+/** Increments a CRDT counter on the node, which sums the increments of all regions. */
 async function incrementCounter(space: Keyspace, key: string, by: number): Promise<bigint> {
   const { counter = '0' } = await space.edit(key, { kind: 'increment', by, needsWhole: true });
   const sum = BigInt(counter);
   const wasInteger = fits64Bits(sum - BigInt(by));
   if (wasInteger && fits64Bits(sum)) return sum;
-  // The node counts with more digits than Redis, so the step is taken back.
+  // The node's counters have a larger range than Redis's, so the increment is undone.
   await space.edit(key, { kind: 'increment', by: -by }).catch(() => {
     throw rejection('OUTCOME_UNKNOWN', 'The number does not fit 64 bits, and the increment could not be undone.');
   });

@@ -45,8 +45,9 @@ export function* executing(client: Client, planned: Planned): Coroutine<CommandW
 }
 
 /**
- * Runs the queued commands as one atomic step. If that is impossible, a strong namespace refuses the transaction. An eventual namespace
- * falls back to running the commands as a pipeline, but refuses too if keys are watched or if it is `atomicOnly`.
+ * Runs the queued commands as one atomic step. If that is impossible, a strong namespace rejects the
+ * transaction. An eventual namespace falls back to running the commands as a pipeline, but also rejects
+ * the transaction if keys are watched or if the namespace is `atomicOnly`.
  */
 async function execute(client: Client, planned: Planned, keys: readonly string[]): Promise<Reply> {
   const { works, watched, mayWrite } = planned;
@@ -55,7 +56,8 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
     throw new RedisError('EXECABORT Transaction discarded, because WATCH has failed, or was for another database.');
   const canBeAtomic = works.every(({ onCopies }) => onCopies);
   const inOrder = () => runAll(client, works);
-  // Without WATCH, no step is needed for a single command, which is atomic anyway, or for commands that name no keys and cannot be in one.
+  // Without WATCH, no atomic step is needed for a single command, which is atomic anyway, or for
+  // commands that name no keys and cannot run in a step.
   if (!watched && (works.length <= 1 || (keys.length === 0 && !canBeAtomic)))
     return works.length > 1 && mayWrite ? space.runNonAtomic('multi', NAMES_NO_KEYS, inOrder) : inOrder();
   let hasRead = false;
@@ -72,7 +74,7 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
     if (!canBeAtomic) throw NAMES_NO_KEYS;
     return await inAtomicBatch(client, keys, onCopies, { isReadOnly: !mayWrite });
   } catch (thrown) {
-    // An atomic step needs the right to read all its keys. For a client that may only write, a step is therefore impossible too.
+    // An atomic step needs permission to read all its keys, so it is also impossible for a write-only client.
     const isImpossible =
       thrown instanceof NotAtomic || thrown === NAMES_NO_KEYS || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
     if (!isImpossible || watched || (await space.namespace()).mode === 'strong') throw thrown;
@@ -83,7 +85,7 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
   }
 }
 
-/** Throws if a command is sure to be refused. Otherwise `DEL live` would run, and the `RENAME new live` behind it would not. */
+/** Throws if a command is certain to be rejected. Otherwise `DEL live` would run, and the following `RENAME new live` would not. */
 async function rejectBetweenStores(client: Client, { keys, needsOneStore, hasScript }: CommandWork): Promise<void> {
   if (!(needsOneStore || hasScript) || keys === ALONE || keys.length < 2) return;
   await inAtomicBatch(client, keys, () => null, { isReadOnly: true }).catch((thrown: unknown) => {

@@ -4,11 +4,11 @@ import { KEY_BYTES_MAX } from '../../admission/check-key.ts';
 import { rejection } from '../protocol/replies.ts';
 import { utf8StartOf } from '../protocol/values.ts';
 
-/** A pattern of `SCAN` and `KEYS`. Patterns and names are binary text. */
+/** A glob pattern of `SCAN` and `KEYS`. Patterns and names are binary strings. */
 export interface Glob {
-  /** The text that all matching keys begin with. */
+  /** The prefix that all matching keys share. */
   readonly prefix: string;
-  /** Those of the names that match. */
+  /** Returns the names that match. */
   readonly matching: (names: readonly string[]) => Coroutine<readonly string[]>;
 }
 
@@ -25,7 +25,10 @@ export function globOf(pattern: string): Glob {
   return { prefix: utf8StartOf(startOf(parts)), matching: (names) => new Matcher(parts).matching(names) };
 }
 
-/** For names that come one by one, such as those of channels. `start` is binary text. @throws RedisError */
+/**
+ * A matcher for names that arrive one at a time, such as channel names. `start` is a binary string.
+ * @throws RedisError
+ */
 export function nameMatcherOf(pattern: string): { start: string; matches: (name: string) => boolean } {
   const parts = partsOf(checkPattern(pattern));
   let matcher: Matcher | undefined;

@@ -1,3 +1,5 @@
+// The Redis hash commands, and helpers that the set commands share.
+
 import { type Coroutine, eachWithPauses, mapWithPauses, stepsOf } from '@meridian/core/base/coroutine';
 import { amountOfWhole, amountText } from '@meridian/core/record/values/amount';
 import type { Collection } from '@meridian/core/record/values/object-types';
@@ -58,7 +60,7 @@ export const HASHES: Commands = {
   hlen: readingFields('hash', 2, (fields) => fields.size),
   hexists: readingFields('hash', 3, (fields, [name]) => Number(fields.has(name))),
   hstrlen: readingFields('hash', 3, (fields, [name]) => fields.get(name)?.length ?? 0),
-  // One answer has all entries, as Redis does for small hashes.
+  // Returns all entries in one reply, as Redis does for small hashes.
   hscan: readingFields('hash', -3, function* (fields, [cursor, ...words]) {
     const { pattern, hasValues } = scanOptionsOf(cursor, words, 'novalues');
     const all = yield* fields.all();
@@ -105,7 +107,7 @@ export function removing(type: Collection): Command {
   return onKey('write', -3, (space, key, names) => changing(space, key, (copy) => removeFields(copy, type, names)));
 }
 
-/** Returns how many were there. */
+/** Removes fields, and returns how many existed. */
 export function* removeFields(copy: WorkingCopy, type: Collection, names: readonly string[]): Coroutine<number> {
   const fields = copy.fields(type);
   let count = 0;

@@ -11,8 +11,8 @@ const EVERY_SECTION: readonly string[] = ['all', 'default', 'everything'];
 type Fields = Readonly<Record<string, string | number>>;
 
 /**
- * The sections of `INFO`. They have only those fields of Redis for which Meridian can give a truthful value. Fields that reveal the
- * activity of other clients are left out unless the client has the right `monitor`.
+ * The sections of `INFO`. They have only the Redis fields for which Meridian can give an accurate value. Fields that
+ * reveal other clients' activity are omitted unless the client has the `monitor` permission.
  */
 const SECTIONS: Readonly<Record<string, (client: Client, usage: StoreUsage) => Fields>> = {
   Server: (client, { mayMonitor }) => {
@@ -56,7 +56,10 @@ const SECTIONS: Readonly<Record<string, (client: Client, usage: StoreUsage) => F
   Keyspace: keyspace,
 };
 
-/** Answers `INFO` without reading from the store. `wanted` has the names of the sections to include. If it is empty, all are included. */
+/**
+ * Builds the reply to `INFO` without reading from the store. `wanted` has the names of the sections to
+ * include. If it is empty, all are included.
+ */
 export function info(wanted: readonly string[], client: Client): string {
   const { service, options } = client.keyspace();
   const usage = service.status.usage(databasesOf(client), options);

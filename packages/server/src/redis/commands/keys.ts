@@ -1,3 +1,5 @@
+// The Redis commands that apply to keys of any type, such as `DEL`, `EXISTS` and `TYPE`.
+
 import { DELETE } from '@meridian/core/record/mutation';
 import { type CommandWork, changing, type PlainCommand, reading, together } from '../execution/work.ts';
 import type { Keyspace } from '../keyspace.ts';
@@ -28,7 +30,7 @@ export const KEYS: Commands = {
   ...MOVES,
 };
 
-/** A command on any number of keys, which answers for how many it was so. */
+/** A command on any number of keys that replies with the number of keys found or deleted. */
 function counting(verb: 'read' | 'delete', workOf: (space: Keyspace, key: string) => CommandWork): Command {
   const combine = (counts: readonly (Reply | boolean)[]): number => counts.filter(Boolean).length;
   return onKeys(verb === 'read' ? 'readonly' : 'write', (keys, client) => {

@@ -1,3 +1,5 @@
+// The Redis commands that iterate over a database: `SCAN`, `KEYS`, `DBSIZE`, `FLUSHDB` and `FLUSHALL`.
+
 import { randomInt } from 'node:crypto';
 import type { ListItem } from '../../node/service/key-values.ts';
 import { type Client, DATABASES, namespaceOf } from '../client.ts';
@@ -12,7 +14,7 @@ import { integerOf } from './numbers.ts';
 
 const PAGE_KEYS = 1_000;
 const COUNT_DEFAULT = 10;
-/** Clients in JavaScript read a cursor as a number. */
+/** JavaScript clients parse a cursor as a number, so it must be a safe integer. */
 const CURSOR_MAX = 2 ** 48 - 1;
 
 export const LISTINGS: Commands = {
@@ -53,7 +55,7 @@ export interface ScanOptions {
   hasValues: boolean;
 }
 
-/** `more`: the option that this command has besides `MATCH` and `COUNT`. */
+/** `more` is the option that this command accepts besides `MATCH` and `COUNT`. */
 export function scanOptionsOf(cursor: string, words: readonly string[], more?: 'type' | 'novalues'): ScanOptions {
   if (!/^\d{1,20}$/.test(cursor)) throw new RedisError('ERR invalid cursor');
   const options: ScanOptions = { pattern: '*', count: COUNT_DEFAULT, hasValues: true };
@@ -79,7 +81,7 @@ function typeNamed(word: string): string {
   return word.toLowerCase();
 }
 
-/** Keys are sorted, and a number has no room for one. So the node remembers where each cursor goes on. */
+/** Keys are listed in sorted order, and a numeric cursor cannot hold a key. So the node remembers where each cursor resumes. */
 async function scan(space: Keyspace, cursor: string, { pattern, count, type }: ScanOptions): Promise<Reply> {
   const glob = globOf(pattern);
   const { frontEnd, service, name, options } = space;
@@ -97,7 +99,7 @@ async function scan(space: Keyspace, cursor: string, { pattern, count, type }: S
     withConflicts: false,
   };
   let page = await service.listing.list(name, range, options);
-  // Its time has run out among deleted keys.
+  // The listing ran out of time while skipping deleted keys.
   while (page.items.length === 0 && page.cursor !== undefined)
     page = await service.listing.list(name, { ...range, cursor: page.cursor }, options);
   const ofType = page.items.filter(({ values: [winner] }) => type === undefined || (winner && typeOf(winner) === type));
@@ -112,7 +114,7 @@ function namesOf(items: readonly ListItem[]): readonly string[] {
   return items.map(({ key }) => binaryOfKey(key));
 }
 
-/** `isWanted` gets each key with the type of its value. */
+/** `isWanted` filters the keys by the type of their value. */
 export async function allKeys(
   client: Client,
   glob: Glob,
@@ -151,7 +153,10 @@ async function* pagesOf(client: Client, prefix: string): AsyncGenerator<readonly
   } while (cursor !== undefined);
 }
 
-/** For work of many pages: gives other clients a turn, and ends the work if the client has gone, or its token. */
+/**
+ * For work that spans many pages: yields to other clients, and aborts the work if the client has
+ * disconnected or its token is no longer valid.
+ */
 async function yieldAndRecheckClient(client: Client): Promise<Keyspace> {
   await new Promise(setImmediate);
   await client.identify();
@@ -159,7 +164,7 @@ async function yieldAndRecheckClient(client: Client): Promise<Keyspace> {
   return client.keyspace();
 }
 
-/** The namespaces that `SELECT` reaches. */
+/** The namespaces that `SELECT` can reach. */
 function databasesOf(client: Client): readonly string[] {
   const known = client
     .keyspace()
@@ -169,7 +174,7 @@ function databasesOf(client: Client): readonly string[] {
   return all.filter((name) => name === client.user || known.includes(name));
 }
 
-/** With `ASYNC` too, the answer comes when the keys are gone. */
+/** Even with `ASYNC`, the reply is sent only after the keys are deleted. */
 function flushing(args: readonly string[], client: Client, namespaces: () => readonly string[]) {
   if (args.length > 1 || !/^a?sync$/i.test(args[0] ?? 'sync')) throw syntaxError();
   return alone(async () => {

@@ -9,7 +9,7 @@ import { OK, RedisError, type Reply, unsupported } from '../protocol/replies.ts'
 import { type Commands, onTwoKeys, syntaxError } from './command.ts';
 import { integerOf } from './numbers.ts';
 
-/** The commands that give one key the value of another. */
+/** The commands that move or copy a value to another key. */
 export const MOVES: Commands = {
   rename: onTwoKeys(3, renaming),
   renamenx: onTwoKeys(3, (client, from, to) =>
@@ -59,8 +59,8 @@ function move(copies: WorkingCopies, from: string, to: string): void {
 }
 
 /**
- * A rename that is not atomic, for values that are too large for one step. The new key is written first, so that a failure loses no data.
- * If another client writes the old key meanwhile, that write is kept.
+ * A non-atomic rename, for values that are too large for one atomic step. The new key is written first, so that a
+ * failure loses no data. If another client writes the old key meanwhile, that write is kept.
  */
 async function copyAndDelete(space: Keyspace, from: string, to: string, reserve: Reserve): Promise<Reply> {
   const { value, context } = await space.load(from, reserve, (copy, head) => {

@@ -2,7 +2,7 @@ import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { type Amount, amountOfDigits } from '@meridian/core/record/values/amount';
 import { RedisError } from '../protocol/replies.ts';
 
-/** Numbers in arguments and values, read as strictly as Redis does. */
+/** Parses numbers in arguments and values, as strictly as Redis does. */
 
 const INTEGER = /^(?:0|-?[1-9]\d{0,18})$/;
 
@@ -26,8 +26,9 @@ export function sumOf(number: bigint, by: bigint): bigint {
 const DECIMAL = /^([-+]?)(?=\.?\d)(\d{0,400})(?:\.(\d{0,400}))?(?:e([-+]?\d{1,3}))?$/i;
 
 /**
- * Reads a number that may have a fraction. Sums are made in decimal, because Redis has more digits than JavaScript: 0.1 and 0.2 make 0.3
- * there. @throws RedisError
+ * Parses a number that may have a fraction. Sums use decimal arithmetic, because Redis has more
+ * precision than JavaScript: in Redis, 0.1 + 0.2 is 0.3.
+ * @throws RedisError
  */
 export function decimalOf(
   text: string,
@@ -39,20 +40,23 @@ export function decimalOf(
   return amountOfDigits(sign === '-', `${whole}${fraction}`, Number(exponent) - fraction.length);
 }
 
-/** When a value expires: after a time, or at one. */
+/** When a value expires: a relative TTL, or an absolute time. */
 export interface Expiry {
   readonly ms: number;
   readonly isAbsolute: boolean;
 }
 
-/** The options of `SET` that name an expiry, with how many milliseconds their unit has. */
+/** The expiry options of `SET`, with their unit in milliseconds. */
 export const EXPIRY_UNITS = { ex: 1_000n, px: 1n, exat: 1_000n, pxat: 1n } as const;
 export type ExpiryUnit = keyof typeof EXPIRY_UNITS;
 
-/** Thousands of years. Later times count as this one, which leaves room to add the present. */
+/** Thousands of years. Later times are clamped to this, which leaves room to add the current time. */
 const EXPIRY_MS_MAX = BigInt(TIME_MS_MAX) / 2n;
 
-/** With `mayBePast`, it may be 0 or less. @throws RedisError */
+/**
+ * With `mayBePast`, the expiry may be 0 or negative.
+ * @throws RedisError
+ */
 export function expiryOf(command: string, unit: ExpiryUnit, text: string, mayBePast = false): Expiry {
   const ms = integerOf(text) * EXPIRY_UNITS[unit];
   const isAbsolute = unit.endsWith('at');

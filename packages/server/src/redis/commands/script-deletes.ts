@@ -7,44 +7,45 @@ import { type CommandWork, runAll } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import { type CommandReply, OK, RedisError, type Reply, rejection } from '../protocol/replies.ts';
 
-/** What it takes to remember a key, besides its name. */
+/** The memory overhead per remembered key, excluding its name. */
 const KEY_BYTES = 128;
 
 /**
- * The keys that a script deletes, but neither names in `KEYS` nor uses otherwise. Caches invalidate in this way, often more than a step can
- * hold.
- *
- * One attempt finds all these keys, because it guesses that they are empty. The step is then repeated with them, and is atomic as usual. If
- * that step is too large, the keys are looked up one by one, and the script runs again with true replies. Its step is committed without
- * them, and they are deleted afterwards, as by a `DEL` that goes key by key.
- *
- * They must not go before the commit. The script might decide otherwise in its next attempt, and a value that is cached again in between
- * would outlive its tag.
+ * Handles the keys that a script deletes, but neither names in `KEYS` nor uses otherwise. Caches
+ * invalidate in this way, often with more keys than one atomic step can hold.
+ * A single attempt finds all these keys, because it assumes that they are empty. The step is then retried with them, and is
+ * atomic as usual. If that step is too large, the keys are looked up one by one, and the script runs again with accurate replies.
+ * Its step is committed without these keys, and they are deleted afterwards, key by key, as in a non-atomic `DEL`.
+ * The keys must not be deleted before the commit. The script might decide differently in its next
+ * attempt, and a value that is cached again in between would outlive its tag.
  */
 export class ScriptDeletes {
   /** The keys that the current attempt deletes and its step has not read. */
   readonly unread = new Set<string>();
   readonly #client: Client;
-  /** The deleted keys that the step was told to read. */
+  /** The deleted keys that were added to the step's read set. */
   #included: string[] = [];
-  /** The number of deleted keys from which a step is too large. */
+  /** The number of deleted keys at which a step becomes too large. */
   #tooMany = Number.POSITIVE_INFINITY;
-  /** Whether each deleted key had a value. Replies are guessed until this is set. */
+  /** Whether each deleted key had a value. Until this is set, replies assume that the keys are empty. */
   #existed: Map<string, boolean> | undefined;
-  /** The messages of the present attempt, if they have to wait for its deletes. */
+  /** The pub/sub messages of the current attempt, if they must wait for its deletes. */
   #effects: WorkingCopies['effects'] = [];
-  /** Why the step was too large, until the namespace has allowed deletes outside of it. */
+  /** Why the step was too large. Cleared once the namespace has allowed deletes outside the step. */
   #obstacle: NotAtomic | undefined;
 
   constructor(client: Client) {
     this.#client = client;
   }
 
-  /** Runs a script that shares its step with no other command. @throws the same as `inAtomicBatch`. Nothing is written then. */
+  /**
+   * Runs a script that shares its step with no other command.
+   * @throws the same as `inAtomicBatch`. Nothing is written then.
+   */
   async run(named: readonly string[], script: (copies: WorkingCopies) => Promise<Reply>): Promise<Reply> {
     const onCopies = async (copies: WorkingCopies): Promise<Reply> => {
       this.unread.clear();
-      // The node discards an attempt on outdated values, together with the keys that it has asked for.
+      // The node discards an attempt that ran on stale values, together with the keys that the attempt requested.
       if (this.#included.length > 0) this.#included = this.#included.filter((key) => copies.byKey.has(key));
       try {
         return await script(copies);
@@ -69,7 +70,7 @@ export class ScriptDeletes {
     }
   }
 
-  /** Does a `DEL` of the script, and returns how many of its keys had a value. */
+  /** Runs one of the script's `DEL` commands, and returns how many of its keys had a value. */
   delete(keys: readonly string[], copies: WorkingCopies): number | Promise<number> {
     let count = 0;
     const unknown: string[] = [];
@@ -84,14 +85,17 @@ export class ScriptDeletes {
     return unknown.length === 0 ? count : this.#countNow(unknown).then((more) => count + more);
   }
 
-  /** Decides at the end of an attempt whether its step is repeated with the unread keys, or is committed without them. @throws FORBIDDEN, NotAtomic */
+  /**
+   * Decides at the end of an attempt whether its step is retried with the unread keys, or committed without them.
+   * @throws FORBIDDEN, NotAtomic
+   */
   #place({ missing, effects }: WorkingCopies): void | Promise<void> {
     if (this.#existed && missing.length > 0) return;
     for (const key of missing) this.unread.delete(key);
     if (this.#included.length + this.unread.size < this.#tooMany) {
       const keys = [...this.unread];
       this.#included = this.#included.concat(keys);
-      // The node refuses a step with one key too many as it would one with all.
+      // One key over the limit is enough for the node to reject the step, so the rest need not be added.
       missing.push(...keys.slice(0, LARGE_STEP_KEYS_MAX + 1));
       return;
     }
@@ -104,7 +108,10 @@ export class ScriptDeletes {
     return this.#obstacle ? space.runNonAtomic('eval', this.#obstacle, checkPermissions) : checkPermissions();
   }
 
-  /** Takes the keys out of the step. With true replies, the script may delete fewer than it did with guesses, so those get one more try. */
+  /**
+   * Takes the deleted keys out of the step. With accurate replies, the script may delete fewer keys than it
+   * did with assumed ones, so a smaller set gets one more attempt at being atomic.
+   */
   async #exclude(names: ReplyGathering): Promise<void> {
     const [space, keys] = [this.#client.keyspace(), this.#included];
     this.#included = [];
@@ -119,8 +126,8 @@ export class ScriptDeletes {
   }
 
   /**
-   * Looks up keys that the earlier attempts have not met. To begin again for them would never end while others keep adding such keys. The
-   * step holds memory and locks, so this must not wait for memory as other reads do.
+   * Looks up keys that earlier attempts did not encounter. Restarting for them would never end while other clients keep
+   * adding such keys. The step holds memory and locks, so this must not wait for memory as other reads do.
    */
   async #countNow(keys: readonly string[]): Promise<number> {
     const [space, value] = [this.#client.keyspace(), new ReplyGathering(this.#client)];
@@ -135,7 +142,7 @@ export class ScriptDeletes {
     return count;
   }
 
-  /** It goes on if the client leaves, because no repetition of the script would find these keys again. */
+  /** Continues even if the client disconnects, because rerunning the script would not find these keys again. */
   async #deleteUnread(reply: Reply): Promise<Reply> {
     const space = this.#client.keyspace();
     const failure = await this.#forEach(this.unread, (key) => space.delete(key).then(Number));

@@ -6,8 +6,9 @@ import { checkPattern, globOf } from './glob.ts';
 import { allKeys, scanOptionsOf } from './listings.ts';
 
 /**
- * `KEYS` and `SCAN` in a script. They list what the namespace has, with the step's own changes applied. The listing is no part of the
- * step, so it may miss keys that others create meanwhile. `SCAN` returns all at once, because a cursor would differ between the attempts of the step.
+ * `KEYS` and `SCAN` in a script. They list the namespace's keys, with the atomic step's own changes applied. The
+ * listing is not part of the step, so it may miss keys that other clients create meanwhile. `SCAN` returns
+ * everything in one reply, because a cursor would differ between the step's attempts.
  */
 export async function listInScript(
   client: Client,
@@ -25,7 +26,7 @@ export async function listInScript(
   const known = new Set([...byKey.keys(), ...deleted].map(binaryOfKey));
   const stored = listed.filter((key) => !known.has(key));
   const own = [...byKey].flatMap(([key, copy]) => (isWanted(copy.type) ? binaryOfKey(key) : []));
-  // Each attempt must go through them in the same order, whichever it has read by then.
+  // Each attempt must iterate over the keys in the same order, regardless of which it has already read.
   const keys = [...stored, ...(await client.budget.queue.run(glob.matching(own)))].sort();
   return name === 'scan' ? ['0', keys] : keys;
 }

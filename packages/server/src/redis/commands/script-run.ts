@@ -1,3 +1,5 @@
+// Compiles and runs a Lua script, and executes the commands that it sends within an atomic step.
+
 import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import { OptimisticReadDeclined } from '../../node/service/several-keys.ts';
 import type { Script, ScriptEnd, ScriptHost, ScriptLimit } from '../../ports/scripts.ts';
@@ -26,7 +28,7 @@ import { listInScript } from './script-listing.ts';
 /** A loaded script. */
 export interface Program {
   readonly sha: string;
-  /** The key of the script in the node's cache of scripts. */
+  /** The script's key in the node's script cache. */
   readonly name: string;
   readonly source: string;
   readonly hasShebang: boolean;
@@ -51,7 +53,10 @@ const KEYLESS: ReadonlySet<string> = new Set([
 /** Commands that Redis allows in scripts, but Meridian does not, because they go beyond the keys of the script's step. */
 const WHOLE_NAMESPACE: ReadonlySet<string> = new Set(['dbsize', 'flushall', 'flushdb']);
 
-/** A script may never end on an outdated value, and would hold a thread for its whole time. Nearly all scripts need far less than this. */
+/**
+ * The time limit for a script that runs on an optimistic read. With a stale value it may never end, and would
+ * hold a thread for its full time limit. Nearly all scripts need far less than this.
+ */
 const OPTIMISTIC_MS_MAX = 250;
 
 /** Compiles a script without running it. The reply is the script's hash, or the compiler's error. */
@@ -62,9 +67,9 @@ export async function compile(client: Client, program: Program): Promise<Reply> 
 }
 
 /**
- * Runs a script against the in-memory keys in `copies`. If the script raises an error, that error becomes its reply, and the writes that it
- * made before the error are kept. Without `deletes`, it reads each key that it deletes.
- * @throws EndOfAttempt, or a refusal. In both cases, the caller must discard the script's writes.
+ * Runs a script against the in-memory keys in `copies`. If the script raises an error, that error becomes its reply, and the
+ * writes that it made before the error are kept. Without `deletes`, it reads each key that it deletes.
+ * @throws EndOfAttempt, or a rejection. In both cases, the caller must discard the script's writes.
  */
 export function runScript(
   client: Client,
@@ -149,8 +154,8 @@ function lookUpCommand(client: Client, find: FindCommand, words: readonly string
 
 /**
  * Encodes the reply to a script's command in RESP.
- * @throws Refusal if Meridian refused a command that Redis would have run. That aborts the script, because scripts do not expect such
- * errors, and a script that continued could silently do only half of its work.
+ * @throws `Rejection` if Meridian rejected a command that Redis would have run. That aborts the script, because scripts
+ * do not expect such errors, and a script that continued could silently do only half of its work.
  */
 function* respOf(reply: Reply, protocol: Protocol, bytesMax: number): Coroutine<string> {
   if (reply instanceof Rejection) throw reply;
@@ -185,7 +190,7 @@ async function replyOf(
       call,
     },
   );
-  // The wait for a thread is shorter on a guess too.
+  // On an optimistic read, the wait for a thread is also shorter.
   if (isOptimistic && end.kind === 'stopped' && (end.limit === 'time' || end.limit === 'busy'))
     throw new EndOfAttempt(undefined, { cause: new OptimisticReadDeclined() });
   if (end.kind === 'stopped') throw stopped(end.limit, client);
@@ -204,7 +209,7 @@ async function replyOf(
   return output;
 }
 
-/** The error for a stopped script. No message begins with `ERR`, because phpredis hides such errors. Only `busy` is worth a retry. */
+/** The error for a stopped script. No message starts with `ERR`, because phpredis hides such errors. Only `busy` is worth a retry. */
 function stopped(limit: ScriptLimit, { frontEnd: { limits } }: Client): Rejection {
   if (limit === 'busy')
     return rejection('RATE_LIMITED', 'Too many long scripts are running. Nothing was written. Try again later.');

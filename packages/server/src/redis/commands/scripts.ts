@@ -1,3 +1,5 @@
+// The Redis scripting commands: `EVAL`, `EVALSHA`, `SCRIPT` and `FUNCTION`.
+
 import { createHash } from 'node:crypto';
 import { type Coroutine, mapWithPauses } from '@meridian/core/base/coroutine';
 import { orUndefined } from '@meridian/core/base/or-undefined';
@@ -14,7 +16,7 @@ import { ScriptDeletes } from './script-deletes.ts';
 import { compile, type FindCommand, type Program, runScript } from './script-run.ts';
 import { withSubcommands } from './unsupported.ts';
 
-/** The others are about states that a node is never in. */
+/** The accepted shebang flags. Only `no-writes` has an effect: the others concern states that a node is never in. */
 const FLAGS: ReadonlySet<string> = new Set([
   'no-writes',
   'allow-oom',
@@ -83,7 +85,7 @@ const IMMEDIATE_SUBCOMMANDS = withSubcommands('script', {
     frontEnd.scripts.deleteAll(`${name} `);
     return OK;
   },
-  // No script keeps the node busy, and each ends by itself.
+  // No script blocks the node, and every script ends without being killed.
   kill: () => new RedisError('NOTBUSY No scripts in execution right now.'),
 });
 const SCRIPT: Command = {
@@ -105,12 +107,15 @@ function countOfKeys(sent: string, words: number): number {
   return count;
 }
 
-/** Libraries pass other things than keys in `KEYS` too. Such a word is refused only if a command uses it as a key. */
+/** Libraries also pass arguments in `KEYS` that are not keys. Such an argument is rejected only if a command uses it as a key. */
 function validKey(word: string): readonly string[] {
   return orUndefined(() => [keyOf(word)]) ?? [];
 }
 
-/** Any client can name any namespace when it logs in. @throws FORBIDDEN unless it has a right there */
+/**
+ * Any client can name any namespace when it logs in, so access is checked here.
+ * @throws FORBIDDEN unless the client has some permission in the namespace
+ */
 function allowed(client: Client): Keyspace {
   const space = client.keyspace();
   space.service.checkAhead({ somewhereIn: space.name }, space.options);
@@ -123,21 +128,24 @@ function loaded(client: Client, sha: string): Program | undefined {
   return text === undefined ? undefined : { sha, name, ...parsed(text) };
 }
 
-/** Returns the hash by which the client can name it from now on. It is forgotten again if it does not compile. */
+/** Caches a script, and returns the hash by which the client can refer to it. The script is evicted again if it does not compile. */
 function load(client: Client, text: string, isLoaded = false): string {
   const { frontEnd, name, service } = allowed(client);
   if (text.length > frontEnd.limits.scriptBytesMax) throw tooLarge('A script', frontEnd.limits.scriptBytesMax);
   const sha = createHash('sha1').update(text, 'latin1').digest('hex');
   if (frontEnd.scripts.get(`${name} ${sha}`) !== undefined && !isLoaded) return sha;
   parsed(text);
-  // With an owner for each of its namespaces, a client could push out the scripts of others.
+  // The cache owner is the client. With a separate owner per namespace, one client could evict the scripts of others.
   const owner = service.client?.name ?? name;
-  // Texts of `EVAL` have an owner of their own, so that a flood of them pushes out no script of `SCRIPT LOAD`.
+  // `EVAL` scripts have their own owner, so that a flood of them evicts no script loaded with `SCRIPT LOAD`.
   frontEnd.scripts.set(isLoaded ? owner : `${owner} EVAL`, `${name} ${sha}`, copyOf(text));
   return sha;
 }
 
-/** Takes off a first line like `#!lua flags=no-writes`. Its line break stays, for the line numbers in errors. @throws RedisError */
+/**
+ * Strips a first line such as `#!lua flags=no-writes`. Its line break is kept, so that line numbers in errors stay correct.
+ * @throws RedisError
+ */
 function parsed(text: string): Omit<Program, 'sha' | 'name'> {
   if (!text.startsWith('#!')) return { source: text, hasShebang: false, isReadOnly: false };
   const end = text.indexOf('\n');

@@ -1,3 +1,5 @@
+// The Redis server commands, such as `INFO`, `TIME`, `CONFIG` and `COMMAND`.
+
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import { checkKeyEventFlags, KEY_EVENT_FLAGS } from '../channels/key-events.ts';
 import { DATABASES } from '../client.ts';
@@ -8,7 +10,7 @@ import { checkPattern, globOf } from './glob.ts';
 import { info } from './info.ts';
 import { reject, withSubcommands } from './unsupported.ts';
 
-/** Settings of Redis that clients ask for, with the values that describe Meridian. */
+/** The Redis settings that clients query, with values that describe Meridian. */
 const CONFIG: Readonly<Record<string, string>> = {
   appendfsync: 'always',
   appendonly: 'yes',
@@ -20,10 +22,10 @@ const CONFIG: Readonly<Record<string, string>> = {
   timeout: '0',
 };
 
-/** `all`: the commands that `COMMAND` describes. */
+/** `all` returns the commands that `COMMAND` describes. */
 export function serverCommands(all: () => ReadonlyMap<string, Command>): Commands {
   let descriptions: ReadonlyMap<string, Reply> | undefined;
-  // A transaction can ask for them thousands of times.
+  // Cached, because a transaction can request the descriptions thousands of times.
   const described = (): ReadonlyMap<string, Reply> => {
     descriptions ??= new Map([...all()].map(([name, command]) => [name, descriptionOf(name, command)]));
     return descriptions;

@@ -14,7 +14,7 @@ import { integerOf } from './numbers.ts';
 
 const NOT_POSITIVE = 'value is out of range, must be positive';
 
-/** The commands treat a set as a hash whose fields have no values. */
+/** The Redis set commands. They treat a set as a hash whose fields have no values. */
 export const SETS: Commands = {
   sadd: onKey('write', -3, (space, key, members) => changing(space, key, (copy) => addFields(copy, 'set', members))),
   srem: removing('set'),
@@ -50,7 +50,7 @@ export const SETS: Commands = {
   ...COMBINATIONS,
 };
 
-/** The work of a command that picks members at random. In a script or a transaction, it uses the random numbers of that step. */
+/** The work of a command that picks members at random. In a script or a transaction, it uses that atomic step's random numbers. */
 function drawing(
   workOf: typeof reading,
   space: Keyspace,
@@ -79,7 +79,10 @@ function someOf(members: readonly string[], count: number, random: Draws): Corou
   });
 }
 
-/** What a negative count asks for: exactly so many members, which may repeat. @throws RedisError if they are too many */
+/**
+ * Handles a negative count: exactly this many members, which may repeat.
+ * @throws RedisError if the count is too large
+ */
 function withRepeats(
   members: readonly string[],
   count: number,

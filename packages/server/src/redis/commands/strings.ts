@@ -1,3 +1,5 @@
+// The Redis string commands, such as `GET`, `SET` and `MSET`.
+
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import type { KeyReadResult, PutValue, UpdateMutation } from '../../node/service/key-values.ts';
 import type { Client } from '../client.ts';
@@ -99,7 +101,10 @@ async function setAll(space: Keyspace, keys: readonly string[], texts: readonly 
   return OK;
 }
 
-/** Unless it `isStrict`, a hash or set counts as no value. This is a class because closures would take a tenth of the time of a `GET`. */
+/**
+ * The work of a `GET`. Unless `isStrict`, a hash or set counts as no value. This is a class because
+ * closures would take a tenth of the time of a `GET`.
+ */
 class GetWork implements CommandWork, PlainCommand {
   readonly keys: readonly [string];
   readonly reads: Keyspace;
@@ -137,16 +142,16 @@ class GetWork implements CommandWork, PlainCommand {
 interface SetOptions {
   only?: 'nx' | 'xx';
   returnsOld?: boolean;
-  /** `SETNX` answers with 0 or 1. */
+  /** `SETNX` replies with 0 or 1. */
   returnsCount?: boolean;
   keepsTtl?: boolean;
-  /** Without it or `keepsTtl`, the value gets the default TTL of its namespace. */
+  /** Without this or `keepsTtl`, the value gets its namespace's default TTL. */
   expiry?: Expiry;
 }
 
 const NO_OPTIONS: Readonly<SetOptions> = {};
 
-/** `words` begin with the value. */
+/** `words` starts with the value. */
 function setOptionsOf(words: readonly string[]): SetOptions {
   if (words.length === 1) return NO_OPTIONS;
   const options: SetOptions = {};
@@ -162,11 +167,11 @@ function setOptionsOf(words: readonly string[]): SetOptions {
   return options;
 }
 
-/** An option that names a TTL. `KEEPTTL` and `PERSIST` have no unit. */
+/** An option that specifies a TTL. `KEEPTTL` and `PERSIST` have no unit. */
 type Ttl = { readonly unit: ExpiryUnit; readonly time: string } | { readonly unit: undefined };
 
 /**
- * As in Redis, an option may be repeated, and only its last time is read. `time` is `null` for an option that takes none.
+ * As in Redis, an option may be repeated, and only its last occurrence counts. `time` is `null` for an option without an argument.
  * @throws RedisError
  */
 function ttlOf(before: Ttl | undefined, word: string, time: string | null | undefined): Ttl {
@@ -183,7 +188,7 @@ function checkLength({ frontEnd }: Keyspace, text: string): void {
   if (text.length > frontEnd.limits.valueBytesMax) throw tooLarge('A value', frontEnd.limits.valueBytesMax);
 }
 
-/** A `SET` in any of its forms. It is a class for the same reason as `Getting`. */
+/** A `SET` in any of its forms. It is a class for the same reason as `GetWork`. */
 class SetWork implements CommandWork, PlainCommand {
   readonly keys: readonly [string];
   readonly plain: PlainCommand | undefined;
@@ -203,7 +208,7 @@ class SetWork implements CommandWork, PlainCommand {
   run(): CommandReply {
     const space = this.#space;
     const { expiry } = this.#options;
-    // The node refuses a value whose time has passed, and it may pass while the write waits.
+    // The node rejects a value that has already expired, and the expiry may pass while the write waits.
     const endsSoon = expiry?.isAbsolute && expiry.ms <= space.nowMs() + space.options.timeoutMs;
     if (this.#needsRead || endsSoon) return space.update(this.keys[0], (copy) => this.#onCopy(copy));
     if (this.#text.length < LARGE_BYTES) return this.#write();
@@ -282,7 +287,7 @@ function replaceText(copy: WorkingCopy, text: string): number {
   return text.length;
 }
 
-/** Both ends count, and negative ones count from the end. */
+/** Both ends are inclusive, and negative offsets count from the end. */
 function getRange(...[space, key, [start, end]]: Parameters<KeyWork>): CommandWork {
   const [first, last] = [Number(integerOf(start)), Number(integerOf(end))];
   return reading(space, key, (copy) => {

@@ -15,7 +15,7 @@ import { transactions } from './transactions.ts';
 import { TTLS } from './ttls.ts';
 import { checkSubcommand, NO_MODULES, reject, whyUnsupported } from './unsupported.ts';
 
-/** All commands. `COMMAND`, `meridian redis-check` and the test of docs/guide/redis.md read this too. */
+/** All commands, by group. `COMMAND`, `meridian redis-check` and the test of docs/guide/redis.md also read this table. */
 export const GROUPS: Readonly<Record<string, Commands>> = {
   strings: STRINGS,
   counters: COUNTERS,
@@ -34,14 +34,17 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map(
   Object.values(GROUPS).flatMap((group) => Object.entries(group)),
 );
 
-/** The commands by the two spellings that clients use. */
+/** The commands by their lower-case and upper-case names, the two spellings that clients use. */
 const USUAL_NAMES = new KeyMap<readonly [name: string, command: Command]>();
 for (const named of COMMANDS) for (const sent of [named[0], named[0].toUpperCase()]) USUAL_NAMES.set(sent, named);
 
 /** Longer than the name of any command. */
 const NAME_LENGTH_MAX = 64;
 
-/** The command with its name in lower case, if the client is logged in and has sent enough arguments. @throws RedisError, MeridianError */
+/**
+ * Looks up a command and its lower-case name, and checks that the client is logged in and has sent enough arguments.
+ * @throws RedisError, MeridianError
+ */
 export function commandOf(client: Client, words: readonly string[]): readonly [name: string, command: Command] {
   const sent = (words[0] as string).slice(0, NAME_LENGTH_MAX);
   const usual = USUAL_NAMES.get(sent);
@@ -54,7 +57,7 @@ export function commandOf(client: Client, words: readonly string[]): readonly [n
     throw reject(client, reason ? counted : 'other', reason ?? 'Meridian does not know it', sent);
   }
   if (command.arity < 0 ? words.length < -command.arity : words.length !== command.arity) throw wrongArity(name);
-  // Checked here, so that a transaction is refused while it is queued.
+  // Checked here, so that a transaction is rejected while its commands are being queued.
   if (command.subcommands && words.length > 1) checkSubcommand(client, name, command.subcommands, words[1] as string);
   return usual ?? [name, command];
 }

@@ -1,3 +1,5 @@
+// The Redis transaction commands (`MULTI`, `EXEC`, `DISCARD`, `WATCH`, `UNWATCH`), and the queueing of commands in a transaction.
+
 import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import type { Verb } from '@meridian/core/cluster/access/grants';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
@@ -15,21 +17,21 @@ import { executing } from './exec.ts';
 
 const QUEUED = new StatusReply('QUEUED');
 const REPLY_QUEUED = replying(QUEUED);
-/** They do not wait for `EXEC`. */
+/** Commands that run immediately inside `MULTI`, without waiting for `EXEC`. */
 const RUN_IMMEDIATELY: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
-/** They would change the namespace, the protocol or the kind of replies in the middle of a transaction. */
+/** These commands would change the namespace, the protocol or the kind of replies in the middle of a transaction. */
 const NEVER_QUEUED: ReadonlySet<string> = new Set(
   'auth hello select subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe'.split(' '),
 );
 
-/** The commands that write, but need another right on their first key. */
+/** The write commands that need a permission other than `write` on their first key. */
 const FIRST_VERBS: ReadonlyMap<string, Verb> = new Map([
   ...['del', 'unlink', 'getdel'].map((name) => [name, 'delete'] as const),
   ...['getex', 'rename', 'renamenx', 'copy'].map((name) => [name, 'read'] as const),
 ]);
 
 const SLICED_LENGTH_MIN = 13;
-/** What the work of a command takes in memory, about. */
+/** The approximate memory used by one command's work. */
 const WORK_BYTES = 512;
 
 const WATCH = onKeys('none', (keys, client) => {
@@ -71,7 +73,7 @@ export function transactions(
       ...WATCH,
       work: (args, client) => {
         if (client.transaction) return replying(new RedisError('ERR WATCH inside MULTI is not allowed'));
-        // It is counted before it can be refused: for a key, or for a limit on requests.
+        // The `WATCH` is counted before it can be rejected, whether for a key or by a rate limit.
         client.watched ??= { namespace: client.keyspace().name, versions: new Map(), unconfirmed: 0 };
         client.watched.unconfirmed += 1;
         return WATCH.work(args, client);
@@ -84,7 +86,10 @@ export function transactions(
   };
 }
 
-/** Adds a command to the transaction. `undefined` if it is one that runs at once. @throws RedisError */
+/**
+ * Adds a command to the transaction. Returns `undefined` for a command that runs immediately.
+ * @throws RedisError
+ */
 export function queued(
   client: Client,
   transaction: MultiTransaction,
@@ -110,7 +115,10 @@ export function queued(
   return passesKeyLimit(transaction, known, words) ? alone(() => rejectIfStrong(client, transaction)) : REPLY_QUEUED;
 }
 
-/** Redis takes any key, so clients do not look for this error among the replies of `EXEC`. To check more keys would hold up others. */
+/**
+ * Validates keys at queue time. Redis accepts any key, so clients do not expect this error among the replies of
+ * `EXEC`. Only a bounded number of keys is checked, because more would delay other clients.
+ */
 function checkKeys({ keys: [first, last, step] }: Command, words: readonly string[]): void {
   if (first === 0) return;
   const end = Math.min(last < 0 ? words.length : last + 1, first + step * TRANSACTION_KEYS_MAX);
@@ -118,8 +126,9 @@ function checkKeys({ keys: [first, last, step] }: Command, words: readonly strin
 }
 
 /**
- * Refuses a command while it is queued, as Redis does, if the client lacks the right that it needs on its first key in any case. `EXEC`
- * checks all rights. @throws FORBIDDEN
+ * Rejects a command at queue time, as Redis does, if the client lacks the permission that the command
+ * always needs on its first key. `EXEC` checks all permissions.
+ * @throws FORBIDDEN
  */
 function checkFirstKey(client: Client, [name, known]: readonly [string, Command], words: readonly string[]): void {
   if (known.keys[0] === 0 || known.effect === 'none') return;
@@ -128,7 +137,7 @@ function checkFirstKey(client: Client, [name, known]: readonly [string, Command]
   if (key !== undefined) client.keyspace().checkAhead(verb, key);
 }
 
-/** Notes the keys of a command, and returns whether the transaction has just come to name more than a strong namespace allows. */
+/** Records a command's keys, and returns whether the transaction has just exceeded the key limit of a strong namespace. */
 function passesKeyLimit({ keys }: MultiTransaction, known: Command, words: readonly string[]): boolean {
   const [first, last, step] = known.keys;
   if (first === 0 || keys.size > TRANSACTION_KEYS_MAX) return false;
@@ -137,9 +146,9 @@ function passesKeyLimit({ keys }: MultiTransaction, known: Command, words: reado
   return keys.size > TRANSACTION_KEYS_MAX;
 }
 
-/** Clients expect a refusal while they queue commands. phpredis hangs if it comes only as the answer to `EXEC`. */
+/** Clients expect a rejection while they queue commands. phpredis hangs if it comes only as the reply to `EXEC`. */
 async function rejectIfStrong(client: Client, transaction: MultiTransaction): Promise<Reply> {
-  // If the namespace cannot be found, `EXEC` says so.
+  // If the namespace cannot be found, `EXEC` reports that.
   const namespace = await client
     .keyspace()
     .namespace()
@@ -152,12 +161,15 @@ async function rejectIfStrong(client: Client, transaction: MultiTransaction): Pr
   );
 }
 
-/** A short slice of the input would keep far more in memory than is counted. V8 copies the shortest ones by itself. */
+/**
+ * Copies an argument, because a short slice of the input would retain far more memory than is counted.
+ * V8 copies the shortest slices itself.
+ */
 function kept(word: string): string {
   return word.length < SLICED_LENGTH_MIN || word.length >= LARGE_BYTES ? word : copyOf(word);
 }
 
-/** A refused command spoils its transaction. A refused `EXEC` still ends it, because the client takes it as ended. */
+/** A rejected command aborts its transaction. A rejected `EXEC` still ends the transaction, because the client considers it ended. */
 export function onRejected(client: Client, name: string): void {
   if (!client.transaction) return;
   client.transaction.isAborted = true;

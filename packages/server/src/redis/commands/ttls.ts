@@ -4,7 +4,7 @@ import { RedisError, type Reply } from '../protocol/replies.ts';
 import { type Command, type Commands, onKey } from './command.ts';
 import { type ExpiryUnit, endOf, expiryOf } from './numbers.ts';
 
-/** They change only the TTL, so they bring no old value back that another region has replaced meanwhile. */
+/** The Redis TTL commands. They change only the TTL, so they never restore an old value that another region has replaced meanwhile. */
 export const TTLS: Commands = {
   expire: expiring('expire', 'ex'),
   pexpire: expiring('pexpire', 'px'),
@@ -33,7 +33,7 @@ function ttlIn({ type, expiresAtMs, nowMs }: WorkingCopy, unitMs: number, isAbso
   return Math.round(Math.max(0, isAbsolute ? expiresAtMs : expiresAtMs - nowMs) / unitMs);
 }
 
-/** Whether a key may get a new expiry. One that never expires has `Infinity`. */
+/** The conditions under which a key may get a new expiry. A key that never expires has `Infinity`. */
 const CONDITIONS: ReadonlyMap<string, (nowAtMs: number, newAtMs: number) => boolean> = new Map([
   ['nx', (nowAtMs: number) => nowAtMs === Infinity],
   ['xx', (nowAtMs: number) => nowAtMs !== Infinity],

@@ -4,7 +4,7 @@ import { replying } from '../execution/work.ts';
 import { RedisError, Rejection, type Reply, unsupported } from '../protocol/replies.ts';
 import { type Command, quoted, withoutKey } from './command.ts';
 
-/** The commands of Redis that Meridian refuses, by the reason. A test compares docs/guide/redis.md with this. */
+/** The Redis commands that Meridian rejects, grouped by reason. A test compares docs/guide/redis.md with this table. */
 export const UNSUPPORTED: Readonly<Record<string, string>> = {
   'Meridian has no lists':
     'blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx lrange lrem lset ltrim rpop rpoplpush rpush rpushx sort sort_ro',
@@ -31,18 +31,21 @@ const REASONS: ReadonlyMap<string, string> = new Map(
   Object.entries(UNSUPPORTED).flatMap(([reason, names]) => names.split(' ').map((name) => [name, reason] as const)),
 );
 
-/** `undefined` for a name that Redis does not have either, as far as Meridian knows. */
+/** `undefined` for a name that is not a Redis command either, as far as Meridian knows. */
 export function whyUnsupported(name: string): string | undefined {
-  // The commands of modules are named like JSON.SET.
+  // Module commands have names such as JSON.SET.
   return name.includes('.') ? NO_MODULES : REASONS.get(name);
 }
 
-/** Clients try these to find out what kind of server they have, and expect the error of Redis. `other` is what Redis lacks too. */
+/**
+ * Clients probe with these commands to detect the kind of server, and expect Redis's error. `other`
+ * stands for commands that Redis also lacks.
+ */
 const PROBES: ReadonlySet<string> = new Set(['asking', 'cluster', 'sentinel', 'other']);
 
 /**
- * Counts the refusal, and returns its error. That says "unknown command" as in Redis, because clients look for these words. `counted`: a
- * name from the code, so that clients cannot make the metric grow without end.
+ * Counts the rejection, and returns its error. The message says "unknown command" as in Redis, because clients match on these
+ * words. `counted` must be a name from the code, so that clients cannot make the metric's cardinality grow without bound.
  */
 export function reject(
   { frontEnd }: Client,
@@ -55,7 +58,7 @@ export function reject(
   return PROBES.has(counted) ? new Rejection(counted, `ERR ${detail}`) : unsupported(counted, detail);
 }
 
-/** Clients try these subcommands of `CLIENT` with each connection, and do without them. So they are not counted. */
+/** Clients try these subcommands of `CLIENT` on each connection, and work without them. So their rejections are not counted. */
 const OPTIONAL_SUBCOMMANDS: readonly string[] = ['capa', 'maint_notifications'];
 
 /** @throws RedisError unless `sent` is one of the `subcommands` of the command `name` */
@@ -73,7 +76,7 @@ export function checkSubcommand(client: Client, name: string, subcommands: reado
 
 type Subcommand = (args: readonly string[], client: Client) => Reply | Coroutine<Reply>;
 
-/** A command like `CLIENT`, whose first argument says what to do. */
+/** A command such as `CLIENT`, whose first argument is a subcommand. */
 export function withSubcommands(name: string, subcommands: Readonly<Record<string, Subcommand>>): Command {
   const names = Object.keys(subcommands);
   return {

@@ -1,3 +1,6 @@
+// Runs a Redis transaction, script or multi-key command as one atomic step: read the keys, compute on
+// working copies, commit, and retry on conflict.
+
 import { type Coroutine, isCoroutine } from '@meridian/core/base/coroutine';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
@@ -18,13 +21,16 @@ import { SeededRandom } from './seeded-random.ts';
 import { EndOfAttempt, MissingKey, WorkingCopies } from './working-copies.ts';
 import type { WorkingCopy } from './working-copy.ts';
 
-/** Works on keys in memory. It is called again for each attempt, so it must change nothing else (see `WorkingCopies.afterCommit`). */
+/**
+ * Operates on in-memory working copies of keys. It is called again for each attempt, so it must have
+ * no other side effects (see `WorkingCopies.afterCommit`).
+ */
 export type OnCopies = (copies: WorkingCopies) => Reply | Coroutine<Reply> | Promise<Reply>;
 
 export interface StepOptions {
-  /** Promises that no working copy is changed. The keys are then neither locked nor reserved. */
+  /** Guarantees that no working copy is changed. The keys are then neither locked nor reserved. */
   readonly isReadOnly?: boolean | undefined;
-  /** Further keys, which are replaced without being read, and so need no right to read. Their working copies begin empty. */
+  /** Further keys, which are replaced without being read, and so need no read permission. Their working copies start empty. */
   readonly replaced?: readonly string[] | undefined;
   /** See `UpdatedKeys.unlocked`. */
   readonly unlocked?: readonly string[] | undefined;
@@ -32,14 +38,14 @@ export interface StepOptions {
   readonly isTentative?: boolean | undefined;
 }
 
-/** How often a step is repeated to find keys that it has not named. */
+/** The most times that a step is retried to discover keys that it did not name. */
 export const SEARCHES_MAX = 100;
 
 /**
- * Runs a transaction, a script or a command on several keys: a function from the values of some keys to changes and a reply. The node
- * reads the keys, makes all changes together, and calls the function again if a value has changed meanwhile
- * (`node/service/several-keys.ts`).
- * @throws NotAtomic; also what `onCopies` throws. Nothing is written then.
+ * Runs a transaction, a script or a multi-key command: a function from the values of some keys to
+ * changes and a reply. The node reads the keys, applies all changes atomically, and calls the function
+ * again if a value has changed meanwhile (`node/service/several-keys.ts`).
+ * @throws NotAtomic, or any error that `onCopies` throws. Nothing is written then.
  */
 export async function inAtomicBatch(
   client: Client,
@@ -66,8 +72,8 @@ export async function inAtomicBatch(
 }
 
 /**
- * The node's locks are released between attempts. So scripts that name a key after a counter would keep taking the number that another has
- * just found, unless they take turns.
+ * Serializes the searches on the same keys. The node's locks are released between attempts, so scripts that name a key
+ * after a counter would otherwise keep taking the number that another script has just found.
  */
 async function searchSerialized(step: AtomicBatch): Promise<Reply> {
   const { frontEnd, budget, name, options, service } = step.space;
@@ -85,7 +91,7 @@ const QUEUE_TIMEOUT = rejection(
   'Too many scripts are waiting for the same keys. Nothing was written. Try again later.',
 );
 
-/** Repeats a step until it has read all keys that it uses. */
+/** Retries a step until it has read all keys that it uses. */
 async function search(step: AtomicBatch): Promise<Reply> {
   const repeated = { ...step, listings: new KeptListings() };
   for (let count = 0; count < SEARCHES_MAX; count++) {
@@ -102,8 +108,9 @@ async function search(step: AtomicBatch): Promise<Reply> {
 }
 
 /**
- * Adds the keys that an attempt has missed. The attempt must not do that itself, because the node may discard it and call again with the
- * same keys. @throws any other failure
+ * Adds the keys that an attempt was missing. The attempt must not do that itself, because the node may
+ * discard it and call again with the same keys.
+ * @throws any other failure
  */
 function addMissing({ read }: AtomicBatch, thrown: unknown): void {
   if (!(thrown instanceof MissingKey)) throw thrown;
@@ -119,8 +126,8 @@ async function committed(step: AtomicBatch): Promise<Reply> {
 }
 
 /**
- * Whether a step has done nothing, for a reason that need not stop its keys from being used one by one. Commands that decide nothing by
- * what they read, such as `MSET`, then go on in that way.
+ * Whether a step did nothing, for a reason that need not prevent processing its keys one by one. Commands
+ * whose writes do not depend on what they read, such as `MSET`, then fall back to that.
  */
 export function mayGoKeyByKey(thrown: unknown): boolean {
   return thrown instanceof NotAtomic || hasCode(thrown, 'STORE_UNAVAILABLE', 'STORE_FULL');
@@ -128,7 +135,7 @@ export function mayGoKeyByKey(thrown: unknown): boolean {
 
 interface AtomicBatch {
   readonly space: Keyspace;
-  /** The named keys. Each attempt adds those that it has missed. */
+  /** The named keys. Each attempt adds the keys that it was missing. */
   readonly read: string[];
   /** How many keys were named. */
   readonly named: number;
@@ -182,7 +189,8 @@ async function run(
   if (options.isReadOnly) for (const { values } of found) space.frontEnd.statistics.countRead(values.length > 0);
   // All keys of a step see the same time, as in Redis.
   const nowMs = space.nowMs();
-  // Each attempt may find as many new keys as all before it, so few are read in vain. Those few must not take it past a limit.
+  // Each attempt may discover as many new keys as all previous attempts together, so few keys are read
+  // needlessly. Those few must not push the step past a limit.
   const room = (read.length < TRANSACTION_KEYS_MAX ? TRANSACTION_KEYS_MAX : LARGE_STEP_KEYS_MAX) - read.length;
   const missingMax = Math.max(1, Math.min(read.length - named, room));
   const assumeEmpty = (missing: number): WorkingCopy | undefined =>
@@ -200,7 +208,7 @@ async function run(
     const reply = await (work instanceof Promise || !isCoroutine(work) ? work : space.budget.queue.run(work));
     if (copies.missing.length === 0) return { reply, copies };
   } catch (thrown) {
-    // After a wrong guess, any failure may be due to that.
+    // After a missing key was assumed to be empty, any failure may be due to that assumption.
     if (copies.missing.length === 0) throw thrown instanceof EndOfAttempt ? thrown.cause : thrown;
   }
   throw new MissingKey(copies.missing);

@@ -6,19 +6,19 @@ import { type CommandRunOutcome, runLengthOf, runTogether } from './command-run.
 import { KeyOrder } from './key-order.ts';
 import { attempt, type CommandWork, type EncodedReply } from './work.ts';
 
-/** A command that waits for earlier ones, or for later ones to share a run with. */
+/** A command that waits for earlier commands, or for later commands with which to share a run. */
 export interface WaitingCommand {
   readonly work: CommandWork;
-  /** Set once a run with the commands before it has been refused. */
+  /** Set once a run that combined this command with the preceding ones has been rejected. */
   beginsRun: boolean;
-  /** Counted by `CommandOrder.watch`. */
+  /** Advanced by `CommandOrder.watch`. */
   waitedMs: number;
 }
 
 export interface ReplyReceiver<Command> {
-  /** Gives a command that has waited its reply. */
+  /** Delivers the reply to a command that has waited. */
   answer(command: Command, reply: SingleReply): void;
-  /** Called after one or more calls of `answer`, unless `CommandOrder.begin` has made them. */
+  /** Called after one or more calls of `answer`, unless `CommandOrder.begin` made those calls. */
   onReplied(): void;
 }
 
@@ -26,22 +26,22 @@ export interface ReplyReceiver<Command> {
 const READ_RUN = { keysMax: 16, bytesMax: 4 * 1024 * 1024 };
 
 /**
- * Makes the commands of one connection take effect in their order. One command or one run of commands is under way at a time. Those that
- * arrive meanwhile form the next run, which is one atomic step (`command-run.ts`). So they still share a sync of the disk, or a round trip.
- *
- * Where keys cannot be used in one step, only the commands of each key or hash tag keep their order. Otherwise a connection in a region without the
- * namespace could send only one command for each round trip.
+ * Makes one connection's commands take effect in order. One command, or one run (a batch of consecutive
+ * commands), is in progress at a time. Commands that arrive meanwhile form the next run, which is one atomic
+ * step (`command-run.ts`), so they still share a disk sync or a round trip.
+ * Where keys cannot be used in one step, order is kept only per key or hash tag. Otherwise a connection
+ * in a region without the namespace could send only one command per round trip.
  */
 export class CommandOrder<Command extends WaitingCommand> {
   readonly #client: Client;
   readonly #receiver: ReplyReceiver<Command>;
   readonly #waiting: Command[] = [];
-  /** How many commands or runs are under way. It exceeds 1 only with `#byKey`. */
+  /** The number of commands or runs in progress. It exceeds 1 only with `#byKey`. */
   #running = 0;
-  /** How many of `#waiting`, from the first, are under way. */
+  /** The number of commands at the front of `#waiting` that are in progress. */
   #runLength = 0;
   #byKey: KeyOrder | undefined;
-  /** Whether the last reads at the front were not answered at once. Those behind them then share a step with whatever follows. */
+  /** Whether the last reads at the front did not complete synchronously. The reads behind them then share a step with whatever follows. */
   #hasWaitedForRead = false;
 
   constructor(client: Client, receiver: ReplyReceiver<Command>) {
@@ -49,7 +49,9 @@ export class CommandOrder<Command extends WaitingCommand> {
     this.#receiver = receiver;
   }
 
-  /** Whether a command must go to `enqueue`, not to `start`. If more commands may follow at once, it waits for them until `begin`. */
+  /**
+   * Whether a command must go to `enqueue` instead of `start`. If more commands may follow immediately, it waits for them until `begin`.
+   */
   mustWait(work: CommandWork, mayFollow: boolean): boolean {
     if ((work.keys as readonly string[]).length === 0 || this.#byKey) return false;
     return (
@@ -79,7 +81,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     return started;
   }
 
-  /** Runs the waiting commands, until some of them take time. */
+  /** Runs the waiting commands, until a command or run does not complete synchronously. */
   begin(): void {
     const { queue } = this.#client.budget;
     while (this.#running === 0 && this.#waiting.length > 0) {
@@ -97,7 +99,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     }
   }
 
-  /** Called regularly, with the time since the call before. Returns whether a command that has not begun is overdue. */
+  /** Called periodically, with the time since the previous call. Returns whether a command that has not started is overdue. */
   watch(sinceMs: number): boolean {
     for (const command of this.#waiting) command.waitedMs += sinceMs;
     return this.#overdueCount > 0;
@@ -111,7 +113,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     this.#receiver.onReplied();
   }
 
-  /** The first command always stays, because a run may be about to begin with it. */
+  /** The first command is never rejected, because a run may be about to start with it. */
   get #firstRefusable(): number {
     return Math.max(1, this.#runLength);
   }
@@ -132,7 +134,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     return outcome;
   };
 
-  /** Reads at the front do not join later writes, because most of them are answered at once. */
+  /** Reads at the front are not batched with later writes, because most reads complete synchronously. */
   #nextWorks(): readonly CommandWork[] {
     const works: CommandWork[] = [];
     for (const { work, beginsRun } of this.#waiting) {
@@ -173,7 +175,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     else this.#receiver.answer(command, reply);
   }
 
-  /** A client that has gone may have sent the same to another node. */
+  /** Skips the work of a disconnected client, which may have resent the command to another node. */
   #attempt(work: CommandWork): EncodedReply {
     return this.#client.budget.isGone ? null : attempt(this.#client, work);
   }

@@ -1,5 +1,6 @@
-// A run is some consecutive commands of one connection, done in one atomic step. Unlike a transaction, it must look as if each had run by
-// itself. So if the step is refused, it is cut into parts, until each command has the outcome that it would have had alone.
+// The outcome of a run: consecutive commands of one connection, executed as one atomic step. Unlike a
+// transaction, a run must behave as if each command had run separately. So if the step is rejected, the run
+// is split until each command has the outcome that it would have had alone.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { KeyMap } from '@meridian/core/base/key-map';
@@ -15,12 +16,14 @@ import type { WorkingCopies } from './working-copies.ts';
 
 export type CommandRunOutcome =
   | { readonly kind: 'answered'; readonly replies: readonly SingleReply[] }
-  /** Nothing was done. The run has to end before each of these commands. */
+  /** Nothing was done. The run must be split before each of these commands. */
   | { readonly kind: 'cut'; readonly before: readonly number[] }
-  /** Nothing was done, and no part would fare better. */
+  /** Nothing was done, and a shorter run would not succeed either. */
   | { readonly kind: 'no-steps' };
 
-/** How often a run is tried while other writes keep coming between its read and its commit, before it takes a safer way. */
+/**
+ * The most attempts of a run while other writes keep intervening between its read and its commit. It then falls back to a safer strategy.
+ */
 const ATTEMPTS_MAX = 3;
 const CONTENDED = new RedisError('ERR There is too much contention on these keys.');
 const UNREAD = rejection(
@@ -41,7 +44,7 @@ const keysOf = ({ keys }: CommandWork): readonly string[] => keys as readonly st
 
 const onlyKeyOf = (work: CommandWork): string => keysOf(work)[0] as string;
 
-/** How many of these commands, from the first, can form a run. */
+/** The number of leading commands that can form a run. */
 export function runLengthOf(works: readonly CommandWork[]): number {
   let keys = 0;
   for (let at = 0; at < works.length; at++) {
@@ -69,7 +72,7 @@ export function runTogether(
   }
 }
 
-/** Fills `replies`. If a command is refused, they end before it. */
+/** Fills `replies`. If a command is rejected, `replies` ends before that command. */
 function run(client: Client, works: readonly CommandWork[], replies: SingleReply[]): void | Promise<void> {
   if (!works.every(({ plain }) => plain)) return readAndWrite(client, works, replies);
   const space = client.keyspace();
@@ -81,14 +84,14 @@ function run(client: Client, works: readonly CommandWork[], replies: SingleReply
         replies.push(client.failed(thrown));
       }
     });
-  // In a strong namespace, it pays to look for keys that are read several times.
+  // In a strong namespace, it is worth deduplicating keys that are read several times.
   if (!space.seemsStrong && works.every(({ reads }) => reads)) return space.getAll(works.map(onlyKeyOf), addReplies);
   const plain = plainRunOf(works);
   if (!plain) return readAndWrite(client, works, replies);
   return space.commit(plain.operations, (outcomes) => addReplies(outcomes, plain.places));
 }
 
-/** `failedAt` is how many commands had their reply when the run ended. */
+/** `failedAt` is the number of commands that had a reply when the run ended. */
 function afterFailure(
   client: Client,
   works: readonly CommandWork[],
@@ -103,7 +106,7 @@ function afterFailure(
   const isUntouched =
     thrown instanceof RedisError ||
     (thrown instanceof MeridianError && !hasCode(thrown, 'OUTCOME_UNKNOWN', 'INTERNAL'));
-  // Each part would wait as long again for the replicas that are missing.
+  // After a split, each shorter run would wait just as long for the missing replicas.
   const hasWaited =
     hasCode(thrown, 'QUORUM_UNAVAILABLE', 'REPLICA_UNAVAILABLE', 'STORE_UNAVAILABLE') &&
     client.frontEnd.clock.wallMs() - beganAtMs > client.options.timeoutMs / works.length;
@@ -115,13 +118,13 @@ function afterFailure(
   };
 }
 
-/** A run in which no command depends on another: one operation for each key, and for each command the place of its operation. */
+/** A run in which no command depends on another: one operation per key, and per command the index of its operation. */
 interface PlainRun {
   readonly operations: readonly StepOperation[];
   readonly places: readonly number[];
 }
 
-/** A key may come again only if it is read each time, or set each time. Of several puts, the last counts. */
+/** A key may repeat only if it is read each time, or set each time. Of several puts, the last wins. */
 function plainRunOf(works: readonly CommandWork[]): PlainRun | undefined {
   const operations: StepOperation[] = [];
   const places: number[] = [];
@@ -150,7 +153,7 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
   const written = new Set<string>();
   for (const work of works)
     for (const key of work.reads ? [] : keysOf(work)) {
-      // The node checks only what the run writes in the end.
+      // Check each command's permission here, because the node checks only the run's final writes.
       space.checkAhead(work.deletes ? 'delete' : 'write', key);
       written.add(key);
     }
@@ -158,7 +161,7 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
   const replaced = onlySetIn(works);
   const read = keys.filter((key) => !replaced.has(key));
   const step = async (unlocked: readonly string[]): Promise<void> => {
-    // A single key gets no turn among its rivals, as a transaction does.
+    // Unlike a transaction, a single key gets no reservation under contention.
     let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
     let gathering = new ReplyGathering(client);
     const onCopies = (copies: WorkingCopies) => {
@@ -177,7 +180,7 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
       isTentative: true,
     }).finally(() => gathering.end());
   };
-  // With a lock on a key that all connections read, their runs would wait for each other's syncs.
+  // Read-only keys stay unlocked at first. With a lock on a key that all connections read, their runs would wait for each other's syncs.
   const onlyRead = keys.filter((key) => !written.has(key));
   await step(onlyRead).catch((thrown: unknown) =>
     thrown === CONTENDED && onlyRead.length > 0 ? step([]) : Promise.reject(thrown),
@@ -194,7 +197,8 @@ function onlySetIn(works: readonly CommandWork[]): ReadonlySet<string> {
 }
 
 /**
- * A step writes only the result. If it created a key and deleted it again, or the reverse, `WATCH` and other regions would miss the delete.
+ * A step writes only the net result. If it created a key and deleted it again, or the reverse, `WATCH`
+ * and other regions would miss the delete.
  * @throws MustCut if the commands do that
  */
 async function runChanging(

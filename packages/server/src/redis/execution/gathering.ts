@@ -3,7 +3,7 @@ import type { Client } from '../client.ts';
 import { ReplyOutput } from '../protocol/output.ts';
 import { encodeList, isList, type RedisError, type Reply, rejection, type SingleReply } from '../protocol/replies.ts';
 
-/** Counts what one answer holds while it is put together: for the limit on answers, and for that on the memory of all connections. */
+/** Counts the bytes of one reply while it is assembled, for the reply size limit and for the memory limit across all connections. */
 export class ReplyGathering {
   readonly #client: Client;
   #bytes = 0;
@@ -13,12 +13,12 @@ export class ReplyGathering {
     this.#client = client;
   }
 
-  /** Set once the answer has become too long. */
+  /** Set once the reply has become too long. */
   get rejection(): RedisError | undefined {
     return this.#rejection;
   }
 
-  /** @throws RedisError if the answer would become too long */
+  /** @throws RedisError if the reply would become too long */
   readonly count = (bytes: number): void => {
     const { answerBytesMax: replyBytesMax } = this.#client.frontEnd.limits;
     if (this.#bytes + bytes > replyBytesMax)
@@ -31,14 +31,17 @@ export class ReplyGathering {
     this.#client.budget.gather(bytes);
   };
 
-  /** Must be called once the answer is passed on or given up. */
+  /** Must be called once the reply is handed on or abandoned. */
   end(): void {
     this.#client.budget.gather(-this.#bytes);
     this.#bytes = 0;
   }
 }
 
-/** Encodes a list, which then takes no more memory than its bytes. @throws RedisError if it is too long */
+/**
+ * Encodes a list, which then takes no more memory than its bytes.
+ * @throws RedisError if it is too long
+ */
 export function* encoded(client: Client, reply: Reply): Coroutine<SingleReply> {
   if (!isList(reply)) return reply;
   const [output, gathering] = [new ReplyOutput(), new ReplyGathering(client)];

@@ -1,12 +1,12 @@
 import { LARGE_STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 
 /**
- * What a script has listed in earlier attempts. If each attempt listed anew, a script that uses all matching keys would never finish while
- * others create such keys.
+ * Caches the key listings from a script's earlier attempts. If each attempt listed the keys again, a script
+ * that uses all matching keys would never finish while other clients create such keys.
  */
 export class KeptListings {
   readonly #kept = new Map<string, readonly string[]>();
-  /** A listing counts as one more than its keys. */
+  /** The remaining capacity. A listing costs its number of keys plus one. */
   #room = 2 * LARGE_STEP_KEYS_MAX;
 
   async of(query: string, list: () => Promise<readonly string[]>): Promise<readonly string[]> {

@@ -1,6 +1,6 @@
 import type { WorkQueue } from '../../admission/time-slices.ts';
 
-/** Runs tasks on the same key one after another, and all others side by side. */
+/** Runs tasks on the same key serially, and all others concurrently. */
 export class KeyOrder {
   readonly #last = new Map<string, Promise<unknown>>();
 
@@ -12,7 +12,7 @@ export class KeyOrder {
   ): Result | Promise<Result> {
     const last = this.#last;
     const isFree = last.size === 0 || !keys.some((key) => last.has(key));
-    // Without the queue, all reads that have waited for a write would follow it in one turn of the event loop.
+    // Without the queue, all reads that waited for a write would run right after it, in a single turn of the event loop.
     const result = isFree
       ? start()
       : Promise.all(keys.flatMap((key) => last.get(key) ?? [])).then(() => queue.call(start));

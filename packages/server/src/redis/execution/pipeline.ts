@@ -5,33 +5,33 @@ import { bytesOf, encodeReply, type SingleReply } from '../protocol/replies.ts';
 import { CommandOrder, type WaitingCommand } from './command-order.ts';
 import { attempt, type CommandWork, type EncodedReply, isAlone } from './work.ts';
 
-/** The place of a command among the answers. */
+/** A command's slot in the sequence of replies. */
 interface ReplySlot extends WaitingCommand {
   reply: SingleReply | undefined;
-  /** What the command holds in memory until it is answered. */
+  /** The memory that the command holds until it has a reply. */
   readonly bytes: number;
 }
 
-/** The commands of a connection that wait for its earlier ones. */
+/** A connection's commands that are waiting for its earlier commands. */
 export type Backlog = Pick<CommandOrder<WaitingCommand>, 'watch' | 'rejectOverdue'>;
 
-/** The commands of one connection that have been read. They are answered in the order in which they came. */
+/** The commands that have been read from one connection. Their replies are sent in arrival order. */
 export class Pipeline {
-  /** Answers that can be sent. */
+  /** Replies that are ready to send. */
   readonly ready = new ReplyOutput();
   readonly #client: Client;
   readonly #onProgress: () => void;
   readonly #order: CommandOrder<ReplySlot>;
   #slots: ReplySlot[] = [];
-  /** Of running commands, and of answers that wait for earlier ones. */
+  /** The memory held by running commands, and by replies that wait for earlier replies. */
   #bytes = 0;
   #isAlone = false;
-  /** Begins work that has waited to be alone. */
+  /** Starts work that has been waiting to run alone. */
   #onIdle: (() => void) | undefined;
   #onEmpty: (() => void) | undefined;
   readonly #onFailure: (thrown: unknown) => void;
 
-  /** `onProgress` is called when a command ends that had to wait, and `onFailure` if its answer cannot be given. */
+  /** `onProgress` is called when a command that had to wait ends, and `onFailure` if its reply cannot be delivered. */
   constructor(client: Client, onProgress: () => void, onFailure: (thrown: unknown) => void) {
     this.#client = client;
     this.#order = new CommandOrder(client, {
@@ -50,7 +50,7 @@ export class Pipeline {
     return this.#slots.length === 0;
   }
 
-  /** For a pipeline that is not idle, and gets no further commands meanwhile. */
+  /** Call this only if the pipeline is not idle, and add no further commands meanwhile. */
   untilIdle(): Promise<void> {
     return new Promise((resolve) => {
       this.#onEmpty = resolve;
@@ -61,7 +61,7 @@ export class Pipeline {
     return this.#bytes + this.ready.bytes + this.#client.budget.gatheredBytes;
   }
 
-  /** Whether another command may begin. */
+  /** Whether another command may start. */
   get hasRoom(): boolean {
     const { length } = this.#slots;
     const { frontEnd, budget, expectedBytes } = this.#client;
@@ -69,7 +69,9 @@ export class Pipeline {
     return this.heldBytes + length * expectedBytes < frontEnd.limits.connectionBytesMax;
   }
 
-  /** `argumentBytes`: what the arguments of its command take in memory. If more commands `mayFollow` at once, call `begin` after the last. */
+  /**
+   * `argumentBytes` is the memory used by the command's arguments. If more commands `mayFollow` immediately, call `begin` after the last.
+   */
   add(work: CommandWork, argumentBytes: number, mayFollow = false): void {
     const client = this.#client;
     const bytes = argumentBytes + (work.bytes ?? 0);
@@ -78,7 +80,7 @@ export class Pipeline {
       this.#order.enqueue(this.#slotFor(work, bytes));
       return;
     }
-    // A client that has gone may have sent the same to another node.
+    // Skip the work of a disconnected client, which may have resent the command to another node.
     const reply = mustBeAlone
       ? this.#alone(() => (client.budget.isGone ? null : attempt(client, work)))
       : this.#order.start(work);
@@ -134,7 +136,7 @@ export class Pipeline {
     });
   }
 
-  /** Encodes the answers that no longer wait for an earlier one. */
+  /** Encodes the replies that no longer wait for an earlier reply. */
   #advance(): void {
     const slots = this.#slots;
     let count = 0;
@@ -158,7 +160,7 @@ export class Pipeline {
     }
   }
 
-  /** Lets go of the answers, once nobody can get them. */
+  /** Releases the replies, once the client can no longer receive them. */
   clear(): void {
     this.#slots.length = 0;
     this.#onIdle = undefined;

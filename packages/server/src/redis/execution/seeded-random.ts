@@ -3,7 +3,10 @@ import type { Random } from '../../ports/random.ts';
 
 export type Draws = Pick<Random, 'uint32'>;
 
-/** The random numbers of one step. Each attempt gets the same ones, so that a script that names a key after them finds that key again. */
+/**
+ * The random numbers of one atomic step. Each attempt gets the same numbers, so that a script that
+ * derives a key name from them finds that key again.
+ */
 export class SeededRandom {
   readonly #random: Draws;
   /** Drawn on first use, because most steps need none. */

@@ -1,3 +1,5 @@
+// The planned work of a Redis command (`CommandWork`), and helpers that build it and run it, atomically or key by key.
+
 import { type Coroutine, eachWithPauses, stepsOf } from '@meridian/core/base/coroutine';
 import type { KeyReadResult, KeyWriteResult } from '../../node/service/key-values.ts';
 import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../../node/service/several-keys.ts';
@@ -21,38 +23,41 @@ import { KeyOrder } from './key-order.ts';
 import { EndOfAttempt, type WorkingCopies } from './working-copies.ts';
 import type { WorkingCopy } from './working-copy.ts';
 
-/** Waits for all commands before it, and all behind it wait. */
+/** Marks work that runs alone: it waits for all earlier commands, and all later commands wait for it. */
 export const ALONE = Symbol('alone');
 
-/** Work that can be long is done in steps. */
+/** Work on one working copy. Potentially long work is a coroutine, so that it can yield. */
 export type CopyWork = (copy: WorkingCopy) => Reply | Coroutine<Reply>;
 
 /** What a command does, once its arguments are checked. */
 export interface CommandWork {
-  /** Without any, it does not wait for earlier commands. */
+  /** Work without keys does not wait for earlier commands. */
   readonly keys: readonly string[] | typeof ALONE;
   readonly run: () => CommandReply;
-  /** The same on keys in memory. Without it, the command cannot be part of a script, or of a transaction that is one step. */
+  /**
+   * The equivalent of `run` on in-memory working copies. Without it, the command cannot be part of a
+   * script, or of a transaction that is one atomic step.
+   */
   readonly onCopies?: OnCopies | undefined;
-  /** Where its keys are, if it only reads them. */
+  /** The command's keyspace, if the command only reads. */
   readonly reads?: Keyspace | undefined;
-  /** Whether it is refused if its keys lie on different stores, as a script is. */
+  /** Whether the command is rejected if its keys are on different stores, as a script is. */
   readonly needsOneStore?: boolean | undefined;
-  /** Whether it only deletes its keys. */
+  /** Whether the command only deletes its keys. */
   readonly deletes?: boolean | undefined;
   /** Set for an `MSET`, which replaces its keys whatever they hold. */
   readonly replaces?: boolean | undefined;
   /** Set for a `GET`, a `SET` without a condition, and a `DEL` of one key. */
   readonly plain?: PlainCommand | undefined;
-  /** Whether it may also use keys that it has not named. */
+  /** Whether the work may also use keys that it has not named. */
   readonly hasScript?: boolean | undefined;
-  /** It names keys, but runs alone like `PUBLISH`, so that its messages follow the commands before it. */
+  /** The work names keys, but runs alone like `PUBLISH`, so that its messages follow the earlier commands. */
   readonly mayPublish?: boolean;
-  /** What it keeps in memory besides the arguments of its command. */
+  /** The memory that the work holds besides its command's arguments. */
   readonly bytes?: number;
 }
 
-/** A command that is one operation of the node on its only key. A run of such commands needs no working copies, and is never repeated. */
+/** A command that maps to a single node operation on its only key. A run of such commands needs no working copies, and is never retried. */
 export interface PlainCommand {
   action(): StepOperation['action'];
   /** @throws RedisError */
@@ -69,7 +74,7 @@ export function alone(run: () => CommandReply): CommandWork {
   return { keys: ALONE, run };
 }
 
-/** Looks at one key. */
+/** The work of a command that reads one key. */
 export function reading(space: Keyspace, key: string, onCopy: CopyWork): CommandWork {
   return {
     keys: [key],
@@ -79,7 +84,10 @@ export function reading(space: Keyspace, key: string, onCopy: CopyWork): Command
   };
 }
 
-/** Changes one key. `withoutRead` does the same in one call of the node, which is faster, and needs no other region to agree. */
+/**
+ * The work of a command that changes one key. `withoutRead` does the same in one call to the node,
+ * which is faster, and needs no agreement from other regions.
+ */
 export function changing(
   space: Keyspace,
   key: string,
@@ -91,12 +99,15 @@ export function changing(
   return { keys: [key], run, onCopies: (copies) => onCopy(copies.of(key)), plain };
 }
 
-/** Changes several keys in one step. */
+/** The work of a command that changes several keys atomically. */
 export function changingAll(client: Client, keys: readonly string[], onCopies: OnCopies): CommandWork {
   return { keys, run: () => inAtomicBatch(client, keys, onCopies), onCopies, needsOneStore: true };
 }
 
-/** Runs work on keys in memory. @throws EndOfAttempt; RedisError if the work cannot run there */
+/**
+ * Runs work on in-memory working copies.
+ * @throws EndOfAttempt; RedisError if the work cannot run on working copies
+ */
 export function runOn(work: CommandWork, copies: WorkingCopies): ReturnType<OnCopies> {
   if (work.onCopies) return work.onCopies(copies);
   throw unsupported('command in script', 'This command does not name its keys, so it cannot be part of a script.');
@@ -108,18 +119,18 @@ const TOO_MANY_KEYS = new NotAtomic(
   `One atomic operation may use at most ${STEP_KEYS_MAX} keys. Nothing was done.`,
 );
 
-/** A command that does the same to each of several keys, and decides nothing by what it reads. */
+/** A command that does the same to each of several keys, and whose writes do not depend on what it reads. */
 export interface ForEachKey {
   readonly verb: keyof typeof COUNTED_AS;
   readonly keys: readonly string[];
-  /** Called when a key has its turn. It must not throw, and its work must not wait on working copies. */
+  /** Called when a key is about to be processed. It must not throw, and its work must not wait when it runs on working copies. */
   readonly workOf: (key: string, at: number) => CommandWork;
   readonly combine: (replies: readonly Reply[]) => Reply;
-  /** Does it all in one step. A command that only reads needs none. */
+  /** Processes all keys in one atomic step. A read-only command does not need this. */
   readonly atOnce?: (() => Promise<Reply>) | undefined;
 }
 
-/** Runs such a command in one step if the node can do that, and otherwise key by key. */
+/** Runs a `ForEachKey` command as one atomic step if the node can, and otherwise key by key. */
 export function together(client: Client, command: ForEachKey): CommandWork {
   const { keys, combine, workOf } = command;
   function* onCopies(copies: WorkingCopies): Coroutine<Reply> {
@@ -151,7 +162,7 @@ export function together(client: Client, command: ForEachKey): CommandWork {
   };
 }
 
-/** Calls `atOnce`, and `otherwise` if that cannot be done in one step. A single key needs no such step. */
+/** Calls `atOnce`, and falls back to `otherwise` if one atomic step is impossible. A single key needs no such step. */
 export function atomicallyOr(
   keys: readonly string[],
   atOnce: () => Promise<Reply>,
@@ -162,7 +173,7 @@ export function atomicallyOr(
   return atOnce().catch((thrown: unknown) => (mayGoKeyByKey(thrown) ? otherwise(thrown) : Promise.reject(thrown)));
 }
 
-/** It does nothing unless the client has the right on all keys. If one fails later, that is the answer. */
+/** Does nothing unless the client has permission on all keys. If a key fails later, that failure is the reply. */
 export async function keyByKey(
   client: Client,
   { verb, keys, workOf, combine }: ForEachKey,
@@ -182,18 +193,18 @@ export async function keyByKey(
   return verb === 'read' || replies.every(isUntouched) ? failure : partlyDone(failure);
 }
 
-/** To track more keys of one command would hold up other clients. */
+/** Tracking more keys for one command would delay other clients. */
 const ORDERED_KEYS_MAX = 1_000;
 
-/** Whether no other work of its client may run beside it. */
+/** Whether the work must not run concurrently with any other work of its client. */
 export function isAlone({ keys, mayPublish }: CommandWork): boolean {
   return keys === ALONE || mayPublish === true || keys.length > ORDERED_KEYS_MAX;
 }
 
-/** An answer whose lists are encoded. */
+/** A reply whose lists are encoded. */
 export type EncodedReply = SingleReply | Promise<SingleReply>;
 
-/** Runs work, encodes its answer if that is a list, and turns its failure into a reply. */
+/** Runs work, encodes its reply if that is a list, and converts a failure into an error reply. */
 export function attempt(client: Client, work: CommandWork): EncodedReply {
   try {
     const result = work.run();
@@ -214,18 +225,18 @@ function finished(client: Client, reply: Reply): EncodedReply {
   }
 }
 
-/** So many parts of one command run at once. */
+/** The most parts of one command that run concurrently. */
 const CONCURRENCY_MAX = 64;
 
 /**
- * Runs the parts of a command or a transaction side by side, but those of each key in order.
- * Once their answers are too long, the others do not begin.
+ * Runs the parts of a command or a transaction concurrently, but in order per key. Once their replies
+ * are too long, the remaining parts do not start.
  */
 export async function runAll(client: Client, works: Iterable<CommandWork>): Promise<readonly SingleReply[]> {
   const { budget } = client;
   const gathering = new ReplyGathering(client);
   const counted = (reply: SingleReply): SingleReply => {
-    // Nobody counts the memory of a closed connection.
+    // The memory of a closed connection is not accounted for, so drop the reply.
     if (budget.isGone) return null;
     try {
       gathering.count(bytesOf(reply));
@@ -260,10 +271,10 @@ export async function runAll(client: Client, works: Iterable<CommandWork>): Prom
 }
 
 /**
- * Runs commands one after the other on keys in memory, and adds their replies to `replies`.
- *
- * An error that Redis also has is one of the replies, and the other commands take effect. No program expects that of Meridian's own
- * refusals, so they end the whole step. @throws EndOfAttempt, Refusal. Nothing is written then.
+ * Runs commands serially on in-memory working copies, and adds their replies to `replies`.
+ * An error that Redis also has becomes one of the replies, and the other commands take effect. No application
+ * expects that behavior for Meridian's own rejections, so they abort the whole step.
+ * @throws EndOfAttempt, `Rejection`. Nothing is written then.
  */
 export async function runEach(
   client: Client,

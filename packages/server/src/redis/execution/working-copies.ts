@@ -3,7 +3,10 @@ import type { KeptListings } from './kept-listings.ts';
 import type { Draws } from './seeded-random.ts';
 import type { WorkingCopy } from './working-copy.ts';
 
-/** Ends an attempt in the middle of a command, for the reason in its `cause`. Only `inAtomicBatch` handles it, and all others rethrow it. */
+/**
+ * Aborts an attempt in the middle of a command, for the reason in its `cause`. Only `inAtomicBatch`
+ * handles it; all other code rethrows it.
+ */
 export class EndOfAttempt extends Error {}
 
 /** The attempt needs keys which were not read, so the step is retried with those keys added. */
@@ -26,20 +29,20 @@ export class WorkingCopies {
   readonly missing: string[] = [];
   /** Gives the same numbers in each attempt of the step. */
   readonly random: Draws;
-  /** Set if the step has been repeated several times. */
+  /** Set if the step has been retried several times. */
   listings: KeptListings | undefined;
-  /** Set if the values are the node's guess, and not those of a linearizable read. */
+  /** Set if the values come from an optimistic read, and not from a linearizable read. */
   mayBeOutdated = false;
   readonly #assumeEmpty: (missing: number) => WorkingCopy | undefined;
   readonly #onGrowth: (madeBytes: number) => void;
   #madeBytes = 0;
-  /** The working copy that a command has asked for last, and what it had made by then. */
+  /** The working copy that a command requested last, and its `madeBytes` at that time. */
   #last: { readonly copy: WorkingCopy; readonly madeBytes: number } | undefined;
 
   /**
-   * `guess` may return an empty working copy for a key that was not read. The attempt then continues speculatively, and reveals more of the keys
-   * that it needs before the retry. The argument of `guess` is the number of missing keys so far. `onGrowth` is told the size of the
-   * strings that commands have made, and may end the attempt by throwing.
+   * `assumeEmpty` may return an empty working copy for a key that was not read. The attempt then continues speculatively, and
+   * reveals more of the keys that it needs before the retry. The argument of `assumeEmpty` is the number of missing keys so far.
+   * `onGrowth` receives the size of the strings that commands have built, and may abort the attempt by throwing.
    */
   constructor(
     assumeEmpty: (missing: number) => WorkingCopy | undefined,
@@ -67,7 +70,7 @@ export class WorkingCopies {
     return copy;
   }
 
-  /** A short command can make a string of the largest size, so each is counted before the next command begins. */
+  /** A short command can build a maximum-size string, so each string is counted before the next command starts. */
   #countLast(): void {
     const growth = this.#last ? this.#last.copy.madeBytes - this.#last.madeBytes : 0;
     this.#last = undefined;
@@ -92,7 +95,7 @@ export class WorkingCopies {
   }
 }
 
-/** A text that changes whenever the key is written, and when its value expires. */
+/** A string that changes whenever the key is written, and when its value expires. */
 export function versionOf({
   head,
   values,

@@ -12,24 +12,24 @@ import { binaryOf, copyOf, replyOf, storedForm, typeOf, type ValueType, wrongTyp
 import { canCount, WorkingFields } from './working-fields.ts';
 
 /**
- * A shorter TTL that a command names counts from the write. The node refuses a time of expiry that has passed, and runs the commands
- * again. So a step that takes longer than its TTL would never be written.
+ * A TTL shorter than this, when set by a command, counts from the time of the write. The node rejects an expiry time that has
+ * passed, and reruns the commands, so a step that takes longer than its TTL would otherwise never be written.
  */
 const SHORT_TTL_MS = 1000;
 
-/** What the commands have done to a string. */
+/** The changes that commands have made to a string. */
 interface ChangedText {
   readonly text: string;
   /** The text that was last set as a whole, if any was. */
   readonly written?: string | undefined;
-  /** What has been added since. */
+  /** The sum of the increments since then. */
   readonly step?: Amount | undefined;
   readonly isDecimal?: boolean | undefined;
 }
 
 /**
- * A key as it was read, in memory. Commands look at it and change it without asking the node. Afterwards `writes` translates what they did
- * into a put or a delete, and edits. How those meet the writes of other regions is the node's business.
+ * An in-memory copy of a key as it was read. Commands read and change it without calling the node. Afterwards `writes` translates
+ * their changes into a put or a delete, plus edits. The node is responsible for merging those with other regions' writes.
  */
 export class WorkingCopy {
   readonly nowMs: number;
@@ -41,12 +41,12 @@ export class WorkingCopy {
   readonly #limits: Pick<RespLimits, 'valueBytesMax' | 'fieldsMax'>;
   /** `undefined` if the key has no value. */
   #type: ValueType | undefined;
-  /** Whether the value that was read is gone, so that the key's present value is a new one. */
+  /** Whether the value that was read has been deleted, so that the key's current value is a new one. */
   #isNew = false;
   #expiresAtMs: number | null;
-  /** When the key would expire if no command had named a TTL. */
+  /** When the key would expire if no command had set a TTL. */
   #ownExpiresAtMs: number | null;
-  /** Such an end never moves. If it passes during the step, the next attempt deletes the key. */
+  /** An absolute expiry never moves. If it passes during the step, the next attempt deletes the key. */
   #isEndAbsolute = false;
   #changed: ChangedText | undefined;
   #fields: WorkingFields | undefined;
@@ -84,21 +84,27 @@ export class WorkingCopy {
     return this.#changed?.text ?? binaryOf(this.#read as SeenValue);
   }
 
-  /** The length of the string, without a copy of it. @throws WRONGTYPE */
+  /**
+   * The length of the string, without copying it.
+   * @throws WRONGTYPE
+   */
   get length(): number {
     if (!this.type) return 0;
     if (this.#type !== 'string') throw wrongType();
     return (this.#changed?.text ?? (this.#read as SeenValue).body).length;
   }
 
-  /** A part of the string, which does not keep the rest in memory. @throws WRONGTYPE */
+  /**
+   * A substring that does not retain the rest of the string in memory.
+   * @throws WRONGTYPE
+   */
   range(start: number, end: number): string | Uint8Array {
     if (this.length === 0) return '';
     if (this.#changed) return copyOf(this.#changed.text.slice(start, end));
     return replyOf((this.#read as SeenValue).body.subarray(start, end));
   }
 
-  /** The length of the string that commands have set. It takes this memory only once it is written. */
+  /** The length of the string that commands have set. The string takes this memory only once it is written. */
   get madeBytes(): number {
     return this.#changed?.text.length ?? 0;
   }
@@ -132,7 +138,10 @@ export class WorkingCopy {
     if (bytes > this.#limits.valueBytesMax) throw tooLarge('A value', this.#limits.valueBytesMax);
   }
 
-  /** The entries of a hash or set. What is changed in them is written. Without a value there are none. @throws WRONGTYPE */
+  /**
+   * The entries of a hash or set. Changes to them are written. A key without a value has no entries.
+   * @throws WRONGTYPE
+   */
   fields(type: Collection): WorkingFields {
     if (this.type && this.type !== type) throw wrongType();
     if (!this.type) {
@@ -155,7 +164,10 @@ export class WorkingCopy {
     this.#ownExpiresAtMs = this.#expiresAtMs;
   }
 
-  /** `null` means never. A time that has passed deletes the key. If the client has named the time itself, it `isAbsolute`. */
+  /**
+   * Sets the expiry. `null` means never, and a past time deletes the key. `isAbsolute` is set if the
+   * client specified the time itself, and not a TTL.
+   */
   expire(atMs: number | null, isAbsolute = false): void {
     this.#isEndAbsolute = isAbsolute;
     if (atMs !== null && atMs <= this.nowMs) this.delete();
@@ -184,7 +196,8 @@ export class WorkingCopy {
   }
 
   /**
-   * What the node has to write. `writtenAtMs` is the time after the commands, which a script can make much later than `nowMs`.
+   * The writes that the node must apply. `writtenAtMs` is the time after the commands have run, which
+   * for a script can be much later than `nowMs`.
    * @throws RedisError if the value has become too large
    */
   *writes(writtenAtMs = this.nowMs): Coroutine<Omit<Updated<unknown>, 'result'>> {
@@ -204,7 +217,7 @@ export class WorkingCopy {
     return { mutation: this.#isNew ? deletion : undefined, edits };
   }
 
-  /** The value as it was read, whole and with its TTL. There must be one. */
+  /** The whole value as it was read, with its TTL. The value must exist. */
   value(): PutValue {
     const read = this.#read as SeenValue;
     if (this.#type !== 'string') this.fields(this.#type as Collection);
@@ -220,7 +233,10 @@ export class WorkingCopy {
       : { body, contentType, expiresAtMs: this.#expiresAtMs };
   }
 
-  /** Must be called before fields are added. Regions that add at the same time can leave more, and these can still be changed. */
+  /**
+   * Must be called before fields are added. Concurrent additions in several regions can exceed the
+   * limit, and the existing fields can then still be changed.
+   */
   *ensureRoomForFields(type: Collection, names: readonly string[]): Coroutine<void> {
     const fields = this.fields(type);
     const { fieldsMax } = this.#limits;

@@ -7,11 +7,11 @@ import { JSON_NULL, objectOfMembers } from '@meridian/core/record/values/json-me
 import type { Collection } from '@meridian/core/record/values/object-types';
 import { tooLarge } from '../protocol/parser.ts';
 
-/** What the commands have made of one entry. */
+/** The changes that commands have made to one entry. */
 interface Entry {
-  /** `undefined` if it was removed. */
+  /** `undefined` if the entry was removed. */
   readonly value: string | undefined;
-  /** What they have set it to, before they added `step`. */
+  /** The value that commands set, before `step` was added. */
   readonly set?: string | undefined;
   readonly step?: Amount | undefined;
 }
@@ -29,7 +29,7 @@ export class WorkingFields {
     this.#read = read;
   }
 
-  /** Returns the same entries, which can then be changed apart from these. */
+  /** Returns an independent copy of the entries. */
   copy(): WorkingFields {
     const copy = new WorkingFields(this.#type, this.#read);
     for (const [name, entry] of this.#changed) copy.#changed.set(name, entry);
@@ -41,7 +41,7 @@ export class WorkingFields {
     return (this.#read?.size ?? 0) + this.#growth;
   }
 
-  /** Faster than asking for `size`. */
+  /** Faster than computing `size`. */
   hasMoreThan(count: number): boolean {
     return count < this.#growth || (this.#read?.hasMoreThan(count - this.#growth) ?? false);
   }
@@ -89,12 +89,12 @@ export class WorkingFields {
     this.#change(name, canCount(this.get(name), by, step) ? { value: sum, set, step } : { value: sum, set: sum });
   }
 
-  /** Returns whether the entry was there. */
+  /** Returns whether the entry existed. */
   delete(name: string): boolean {
     return this.has(name) && this.#change(name, { value: undefined }) < 0;
   }
 
-  /** Returns by how much the number of entries has grown. */
+  /** Returns the change in the number of entries. */
   #change(name: string, entry: Entry): number {
     const growth = Number(entry.value !== undefined) - Number(this.has(name));
     this.#growth += growth;
@@ -103,8 +103,8 @@ export class WorkingFields {
   }
 
   /**
-   * The edits that make these changes. Removals come last, so that the collection is never empty in between, which would end its TTL.
-   * @throws RedisError if it would grow beyond `bytesMax`
+   * The edits that apply these changes. Removals come last, so that the collection is never empty in between, which would clear its TTL.
+   * @throws RedisError if the collection would grow beyond `bytesMax`
    */
   *edits(bytesMax: number): Coroutine<readonly Edit[]> {
     const type = this.#type;
@@ -143,8 +143,8 @@ export class WorkingFields {
 type Member = readonly [quotedName: string, json: Uint8Array];
 
 /**
- * Whether the node's counters can add `by` to this text, and take `step` in all. Redis also reads numbers such as `+.5` and `1e300`. The
- * sum is then written in place of the text.
+ * Whether the node's counters can add `by` to this text, with a total increment of `step`. Redis also accepts
+ * numbers such as `+.5` and `1e300`. For those, the sum is written in place of the text.
  */
 export function canCount(text: string | null | undefined, by: Amount, step: Amount): boolean {
   const before = amountOf(text ?? '0');

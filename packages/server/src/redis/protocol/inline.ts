@@ -1,8 +1,8 @@
-/** A word, a text in double quotes with escapes, or one in single quotes. */
+/** A bare word, a double-quoted string with escapes, or a single-quoted string. */
 const ARGUMENT = /(?:([^ \t\r"'][^ \t\r]*)|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)')(?:[ \t\r]+|$)/sy;
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', a: '\x07' };
 
-/** The arguments of a command as people type it, with `nc` for example. `undefined` if a quote is not closed. */
+/** Parses the arguments of an inline command, as typed with `nc` for example. `undefined` if a quote is not closed. */
 export function lineArguments(line: string): readonly string[] | undefined {
   const found: string[] = [];
   ARGUMENT.lastIndex = line.search(/[^ \t\r]|$/);

@@ -1,6 +1,6 @@
 import { LARGE_BYTES } from '../limits.ts';
 
-/** Short values are copied here to be decoded, which is cheaper than a `Buffer` for each. */
+/** Short values are copied here to be decoded, which is cheaper than creating a `Buffer` for each. */
 const scratch = Buffer.alloc(1024);
 
 export function binaryOfBytes(bytes: Uint8Array): string {
@@ -10,24 +10,24 @@ export function binaryOfBytes(bytes: Uint8Array): string {
   return scratch.toString('latin1', 0, bytes.length);
 }
 
-/** Binary text, or bytes. */
+/** A binary string, or bytes. */
 export type OutputPart = string | Uint8Array;
 
 /**
- * Encoded answers. They are kept in parts, because one long string would have to be copied whole before its first byte is sent, and would
- * stay in memory until its last one is.
+ * A buffer of encoded replies. They are kept in parts, because one long string would have to be copied whole
+ * before its first byte is sent, and would stay in memory until its last byte is sent.
  */
 export class ReplyOutput {
   bytes = 0;
   readonly #parts: OutputPart[] = [];
-  /** Short texts are joined. */
+  /** Short strings are concatenated here. */
   #text = '';
 
   add(part: OutputPart): void {
     this.bytes += part.length;
     if (part.length < LARGE_BYTES) {
       this.#text += typeof part === 'string' ? part : binaryOfBytes(part);
-      // A string that was joined from many takes several times its length.
+      // A string concatenated from many pieces takes several times its length in memory.
       if (this.#text.length >= LARGE_BYTES) this.#seal();
       return;
     }
@@ -40,14 +40,14 @@ export class ReplyOutput {
     this.add(other.#text);
   }
 
-  /** Takes the first part. There must be one. */
+  /** Removes and returns the first part, which must exist. */
   take(): OutputPart {
     const part = this.#parts.shift() ?? this.#takeText();
     this.bytes -= part.length;
     return part;
   }
 
-  /** For an answer that has to wait for others. */
+  /** Reduces the memory of a reply that has to wait for other replies. */
   compact(): this {
     this.#seal();
     return this;

@@ -1,16 +1,18 @@
+// Incremental parser for Redis commands, in RESP and inline form.
+
 import { unitAt } from '@meridian/core/base/key-map';
 import type { RespLimits } from '../limits.ts';
 import { lineArguments } from './inline.ts';
 import { RedisError, rejection } from './replies.ts';
 
-/** Input after which nobody can tell where the next command begins. The connection must end. */
+/** Input after which the start of the next command cannot be determined. The connection must be closed. */
 export class ProtocolError extends RedisError {
   constructor(detail: string) {
     super(`ERR Protocol error: ${detail}`);
   }
 }
 
-/** Nothing of it may run: a web page can make a browser send a request whose body consists of commands. */
+/** HTTP input on the Redis port. None of it may run: a web page can make a browser send a request whose body consists of commands. */
 export class HttpInput extends ProtocolError {}
 
 type ParserLimits = Pick<
@@ -19,36 +21,36 @@ type ParserLimits = Pick<
 >;
 
 const [CR, LF, STAR, DOLLAR, ZERO, TLS_HANDSHAKE] = [13, 10, 42, 36, 48, 22];
-/** Far more digits than any length has. */
+/** Far more digits than any valid length has. */
 const HEADER_BYTES_MAX = 32;
 const HTTP_LINE = /^(?:[A-Z]+ \S+ HTTP\/\d|host:)/i;
-/** What an argument takes in memory besides its bytes, about. */
+/** The approximate memory overhead per argument. */
 const ARGUMENT_BYTES = 40;
-/** Room for so many arguments is made before they arrive. An empty list would grow to 17 places at once. */
+/** The most argument slots that are preallocated. An empty array would grow to 17 slots on its first element. */
 const ARGUMENTS_AHEAD_MAX = 16;
 const NO_ARGUMENTS: string[] = [];
 
-/** What a command takes in memory, about. */
+/** The approximate memory that a command takes. */
 export function bytesOfCommand(words: readonly string[]): number {
   let bytes = ARGUMENT_BYTES * words.length;
   for (const word of words) bytes += word.length;
   return bytes;
 }
 
-/** Reads commands from input that arrives in pieces. Input and arguments are binary text. */
+/** Parses commands from input that arrives in pieces. Input and arguments are binary strings. */
 export class CommandParser {
   readonly #limits: ParserLimits;
   #text = '';
   #at = 0;
-  /** Joined only when they are needed, so that a long value is copied once. */
+  /** Joined only when needed, so that a long value is copied once. */
   readonly #pieces: string[] = [];
   #piecesLength = 0;
-  /** Of the command that has begun. */
+  /** The arguments of the command being parsed. */
   #arguments = NO_ARGUMENTS;
   #argumentsRead = 0;
   #argumentsLeft = 0;
   #commandBytes = 0;
-  /** Of the argument whose header was read. -1 before a header. */
+  /** The length of the argument whose header was read. -1 before a header. */
   #length = -1;
   /** Set while the rest of a command is skipped. */
   #rejection: RedisError | undefined;
@@ -71,19 +73,20 @@ export class CommandParser {
     return this.#text.length - this.#at + this.#piecesLength;
   }
 
-  /** What it keeps in memory. */
+  /** The bytes that the parser holds in memory. */
   get heldBytes(): number {
     return this.unreadBytes + this.#commandBytes + ARGUMENT_BYTES * (this.#argumentsRead + this.#pieces.length);
   }
 
-  /** Whether it has input that is no whole command yet, or was not asked for. */
+  /** Whether the parser has input that is not yet a complete command, or that `next` has not consumed. */
   get hasInput(): boolean {
     return this.#argumentsLeft > 0 || this.unreadBytes > 0;
   }
 
   /**
-   * The next command, or why it is too large. `undefined` if it has not arrived. Clients that are not `isLoggedIn` may send only short ones.
-   * An empty line is a command without words, so that the caller can pause between millions of them.
+   * Returns the next command, or an error if it is too large, or `undefined` if it has not fully
+   * arrived. Unless `isLoggedIn`, only short commands are accepted.
+   * An empty line is a command without arguments, so that the caller can yield between millions of them.
    * @throws ProtocolError
    */
   next(isLoggedIn: boolean): readonly string[] | RedisError | undefined {
@@ -98,7 +101,7 @@ export class CommandParser {
     this.#argumentsRead = 0;
     this.#commandBytes = 0;
     this.#rejection = undefined;
-    // It may be long, and the client may be silent for days.
+    // Release the consumed input: it may be long, and the client may stay idle for days.
     if (this.#at === this.#text.length) {
       this.#text = '';
       this.#at = 0;
@@ -171,7 +174,7 @@ export class CommandParser {
     throw new ProtocolError(`invalid ${kind} length`);
   }
 
-  /** A command in one line. An empty line has no arguments. */
+  /** Parses an inline command. An empty line has no arguments. */
   #inlineCommand(): readonly string[] | undefined {
     if (unitAt(this.#text, this.#at) === TLS_HANDSHAKE) throw new ProtocolError('this port does not accept TLS');
     const { lineBytesMax } = this.#limits;
@@ -188,7 +191,7 @@ export class CommandParser {
     return typed;
   }
 
-  /** Whether so many bytes are unread. If so, they are in `#text`. */
+  /** Whether this many bytes are unread. If so, they are in `#text`. */
   #has(bytes: number): boolean {
     const missing = bytes - (this.#text.length - this.#at);
     if (missing > 0 && missing <= this.#piecesLength) this.#join(missing);

@@ -1,10 +1,12 @@
+// Redis reply types, their RESP encoding, and the mapping of Meridian's errors to Redis errors.
+
 import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
 import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import { NotAtomic } from '../../node/service/several-keys.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { ReplyOutput } from './output.ts';
 
-/** A short word of the server, such as `OK`. */
+/** A simple string reply, such as `OK`. */
 export class StatusReply {
   readonly text: string;
   readonly encoded: string;
@@ -15,18 +17,18 @@ export class StatusReply {
   }
 }
 
-/** An error as a client gets it. Clients tell errors apart by their first word, such as `ERR` or `WRONGTYPE`. */
+/** An error reply. Clients distinguish errors by their first word, such as `ERR` or `WRONGTYPE`. */
 export class RedisError extends Error {
   override readonly name = 'RedisError';
 }
 
 export const OK = new StatusReply('OK');
-/** RESP2 has another null for lists. */
+/** The null array, which RESP2 encodes differently from the null string. */
 export const NO_LIST = Symbol('no list');
 
 /**
- * A string is *binary text*, with one character for each byte, as are the arguments of commands. Bytes stand for a string too,
- * and a `ReplyOutput` for a list that is encoded already. Numbers are whole.
+ * A string is a *binary string*, with one character per byte, as are command arguments. Bytes also represent a
+ * string, and a `ReplyOutput` represents an already encoded list. Numbers are integers.
  */
 export type Reply =
   | string
@@ -60,7 +62,7 @@ export function isList(reply: Reply): reply is List {
 /** A reply that can be encoded in one step. */
 export type SingleReply = Exclude<Reply, List>;
 
-/** What a reply counts for the limit on answers. */
+/** The bytes that a reply counts toward the reply size limit. */
 export function bytesOf(reply: SingleReply): number {
   if (typeof reply === 'string' || reply instanceof Uint8Array) return reply.length;
   return reply instanceof ReplyOutput ? reply.bytes : 0;
@@ -72,13 +74,13 @@ export function encodeReply(reply: SingleReply, protocol: Protocol, output: Repl
   else if (typeof reply === 'number' || typeof reply === 'bigint') output.add(`:${reply}\r\n`);
   else if (reply === null) output.add(protocol === 3 ? '_\r\n' : '$-1\r\n');
   else if (reply === NO_LIST) output.add(protocol === 3 ? '_\r\n' : '*-1\r\n');
-  // An error may quote the client, and a line break would end it.
+  // An error may quote client input, in which a line break would end the reply early.
   else if (reply instanceof RedisError) output.add(`-${reply.message.replace(/[^\x20-\x7e]/g, '?')}\r\n`);
   else if (reply instanceof ReplyOutput) output.addAll(reply);
   else for (const part of [`$${reply.length}\r\n`, reply, '\r\n']) output.add(part);
 }
 
-/** Encodes a list into `output`. `count` gets the `bytesOf` of each item first, and may end the work by throwing. */
+/** Encodes a list into `output`. `count` first receives the `bytesOf` of each item, and may abort the work by throwing. */
 export function* encodeList(
   list: List,
   protocol: Protocol,
@@ -110,11 +112,11 @@ function* flattened(map: ReadonlyMap<string, Reply>): Iterable<Reply> {
 }
 
 /**
- * An error that Redis would not have given. It never begins with `ERR`: phpredis turns such a reply into `false`, which also means that
- * there is no such key.
+ * An error that Redis would not have returned. It never starts with `ERR`: phpredis turns such a reply
+ * into `false`, which also means that there is no such key.
  */
 export class Rejection extends RedisError {
-  /** A name from the code, never from a client. The node logs the first refusal of each kind. */
+  /** A name from the code, never from a client. The node logs the first rejection of each kind. */
   readonly kind: string;
 
   constructor(kind: string, message: string) {
@@ -123,12 +125,12 @@ export class Rejection extends RedisError {
   }
 }
 
-/** The first words that Redis has for the same causes. */
+/** Redis's error prefixes for the same causes. */
 const WORDS: Partial<Record<ErrorCode, string>> = { FORBIDDEN: 'NOPERM', QUOTA_EXCEEDED: 'OOM', STORE_FULL: 'OOM' };
 
 /**
- * Begins with the word of Redis for this cause, or else with the code. go-redis sends a command again by itself after `TRYAGAIN`, so
- * only codes that promise that nothing was written get that word.
+ * Builds an error that starts with Redis's prefix for this cause, or else with the code. go-redis automatically retries a
+ * command after `TRYAGAIN`, so only codes that guarantee that nothing was written get that prefix.
  */
 export function rejection(code: ErrorCode, detail: string): Rejection {
   const { retry } = ERRORS[code];
@@ -136,12 +138,12 @@ export function rejection(code: ErrorCode, detail: string): Rejection {
   return new Rejection(code, word ? `${word} ${code}: ${detail}` : `${code} ${detail}`);
 }
 
-/** For what Meridian never does. `kind`: a short name of that, for the log. */
+/** The error for an unsupported feature. `kind` is a short name of the feature, for the log. */
 export function unsupported(kind: string, detail: string): Rejection {
   return new Rejection(kind, `UNSUPPORTED ${detail}`);
 }
 
-/** The error of a command that has failed after it may have written something. No client repeats it by itself. */
+/** The error for a command that failed after it may have written something. No client retries it automatically. */
 export function partlyDone(failure: RedisError): RedisError {
   const detail = `${failure.message} (The command may have run for some of its keys.)`;
   return detail.startsWith('TRYAGAIN ')
@@ -149,7 +151,7 @@ export function partlyDone(failure: RedisError): RedisError {
     : new RedisError(detail);
 }
 
-/** `undefined` for what no client may see. */
+/** `undefined` for an error that clients must not see. */
 export function redisErrorOf(thrown: unknown): RedisError | undefined {
   if (thrown instanceof RedisError) return thrown;
   if (!(thrown instanceof MeridianError)) return undefined;

@@ -6,7 +6,7 @@ import { LARGE_BYTES } from '../limits.ts';
 import { binaryOfBytes } from './output.ts';
 import { RedisError, rejection } from './replies.ts';
 
-/** How the keys and values of Redis are those of Meridian. */
+/** Maps Redis keys and values to Meridian's. */
 
 export type ValueType = 'string' | Collection;
 
@@ -38,7 +38,7 @@ export function utf8TextOf(binary: string): string | undefined {
   return isUtf8(bytes) ? bytes.toString('utf8') : undefined;
 }
 
-/** The longest beginning of these bytes that is UTF-8, and that a key can have. */
+/** The longest prefix of these bytes that is valid UTF-8, and that fits in a key. */
 export function utf8StartOf(binary: string): string {
   let start = binary.slice(0, KEY_BYTES_MAX);
   while (utf8TextOf(start) === undefined) start = start.slice(0, -1);
@@ -53,18 +53,20 @@ export function binaryOf({ body }: Pick<SeenValue, 'body'>): string {
   return binaryOfBytes(body);
 }
 
-/** A value, or a part of one, as a reply. A large one is not copied, unless it would keep much more than itself in memory. */
+/**
+ * Converts a value, or a part of one, to a reply. A large value is not copied, unless it would retain much more memory than its own size.
+ */
 export function replyOf(bytes: Uint8Array): string | Uint8Array {
   const isShared = bytes.length >= LARGE_BYTES && bytes.buffer.byteLength - bytes.length < bytes.length / 8;
   return isShared ? bytes : binaryOfBytes(bytes);
 }
 
-/** For binary text that is kept for long. A slice of a string keeps all of that string in memory. */
+/** Copies a binary string that will be kept for long. A slice of a string retains the whole string in memory. */
 export function copyOf(binary: string): string {
   return Buffer.from(binary, 'latin1').toString('latin1');
 }
 
-/** A string gets a type with which HTTP and the console show it as text, if it is text. */
+/** A string that is valid UTF-8 gets a content type with which HTTP and the console show it as text. */
 export function storedForm(binary: string): Pick<SeenValue, 'body' | 'contentType'> {
   const body = Buffer.from(binary, 'latin1');
   return { body, contentType: isUtf8(body) ? 'text/plain;charset=utf-8' : 'application/octet-stream' };

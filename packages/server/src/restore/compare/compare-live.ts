@@ -5,9 +5,9 @@ import { areSame, type ComparedBackup } from './compare-reads.ts';
 import { type Difference, type DifferenceFinding, judgeDifferences } from './judge-differences.ts';
 import type { RunningCluster } from './running-cluster.ts';
 
-/** Values that expire within this time are left out on both sides, because the clock of the cluster may differ from this one. */
+/** Values that expire within this time are ignored on both sides, because the cluster's clock may differ from the local clock. */
 export const EXPIRING_MS = 60_000;
-/** Differences are judged as soon as they take about this much memory. */
+/** Pending differences are classified as soon as they take about this much memory. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 const DIFFERENCE_BYTES = 500;
 const EXAMPLES_MAX = 3;
@@ -15,19 +15,19 @@ const EXAMPLES_MAX = 3;
 export interface ComparedNamespace {
   readonly namespace: string;
   readonly counts: Record<DifferenceFinding, number>;
-  /** The first few keys of each finding. */
+  /** The first few keys per finding. */
   readonly examples: Partial<Record<DifferenceFinding, string[]>>;
 }
 
 export interface LiveComparison {
   readonly namespaces: readonly ComparedNamespace[];
-  /** The namespaces that were dropped or replaced since, and those that the target is not meant to get. */
+  /** The namespaces that were dropped or replaced since the backup, and those that the backup target is not meant to include. */
   readonly notCompared: readonly string[];
 }
 
 /**
- * Compares all keys of a backup with those of the running cluster, while clients go on writing. It changes neither.
- * `judge-differences.ts` tells a key that the backup has wrong from one that has changed since.
+ * Compares all keys of a backup with those of the running cluster, while clients continue writing. It changes neither.
+ * `judge-differences.ts` distinguishes a key that is wrong in the backup from a key that has changed since.
  */
 export async function compareLive(
   plan: ComparedBackup,
@@ -44,7 +44,7 @@ export async function compareLive(
   try {
     for (const name of new Set([...planned.keys(), ...(await cluster.namespaceNames())])) {
       const from = planned.get(name);
-      // A namespace that the backup has never heard of counts as empty there, because it may be missing by mistake.
+      // A namespace unknown to the backup counts as empty there, because it may be missing by mistake.
       const id = from?.id ?? ((await plan.rows.hasDefinition(name)) ? undefined : await cluster.namespaceId(name));
       const isLive = async (): Promise<boolean> => id !== undefined && id === (await cluster.namespaceId(name));
       const compared = await whileTrue(isLive, () => compareNamespace(name, from, plan.rows, cluster, onKey));
@@ -121,7 +121,7 @@ function differenceOf({ key, backed, live }: Pair, copiedMs: number, nowMs: numb
   return { key, kind, values, writtenMs, bytes: DIFFERENCE_BYTES + key.length + JSON.stringify(values).length };
 }
 
-/** Walks through both lists, which are in the order of the keys' UTF-8 bytes. */
+/** Merge-joins both lists, which are sorted by the keys' UTF-8 bytes. */
 export async function* paired(
   backed: AsyncGenerator<BackupKey> | undefined,
   listed: AsyncIterable<LiveKey>,

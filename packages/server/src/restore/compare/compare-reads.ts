@@ -6,9 +6,9 @@ import type { ReturnedValue } from '../contract/live-key.ts';
 import type { BackupKey, BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 
 const BATCH_KEYS_MAX = 500;
-/** A batch is sent once its values have reached this size, so that its answer stays within the limit. */
+/** A batch is sent once its values have reached this size, so that its response stays within the limit. */
 const BATCH_BYTES_MAX = 1024 * 1024;
-/** A value that ends within this time of a read may be there or not. */
+/** A value that expires within this time of a read may or may not be present. */
 const SLACK_MS = 1_000;
 
 export type ReadComparison =

@@ -5,15 +5,16 @@ import { batchesOf } from './compare-reads.ts';
 import type { RunningCluster, RunningStore } from './running-cluster.ts';
 
 /*
- * A key that differs between a backup and the cluster has either changed since, or the backup is wrong. The dates of values cannot decide
- * that: a deleted key has none, and a write may reach a replica long after its date. So each store is asked what it has changed after the
- * sequence at which its copy ends. The backup is wrong if all stores show the same, and a replica has had that state since before its copy.
+ * If a key differs between a backup and the cluster, either the key has changed since, or the backup is wrong. Value
+ * timestamps cannot decide which: a deleted key has none, and a write may reach a replica long after its timestamp. So
+ * each store is queried for its changes after the sequence at which its backup ends. The backup is wrong if all stores
+ * show the same state, and a replica has had that state since before its backup.
  */
 
-/** The change feed shows a new strong key only some seconds after its write, once the store has noted that the value was chosen. */
+/** The change feed shows a new strong key only some seconds after its write, once the store has recorded that the value was chosen. */
 const UNLISTED_MS = 5_000;
 
-/** A key that the backup has otherwise, with what the cluster shows. */
+/** A key that differs in the backup, with the values that the cluster shows. */
 export interface Difference extends LiveKey {
   readonly kind: 'missing' | 'extra' | 'different';
   readonly bytes: number;
@@ -25,7 +26,7 @@ export type DifferenceFinding =
   | 'changed'
   /** Only the backup has the key, and its replicas no longer know which keys they have deleted since. */
   | 'perhapsDeleted'
-  /** No change explains the difference. But a replica does not answer, or the replicas are not those that were copied. */
+  /** No change explains the difference, but a replica does not respond, or the replicas are not those that were backed up. */
   | 'undecided';
 
 interface Copied {
@@ -35,11 +36,11 @@ interface Copied {
   readonly layoutVersion: number | undefined;
 }
 
-/** What a store says about a key since its copy. */
+/** What a store reports about a key since its backup. */
 type Report = 'written' | 'removed' | 'unchanged' | 'forgotten' | 'not-copied' | 'no-answer';
 type Reporter = (difference: Difference) => Report;
 
-/** Yields each key with its finding. The values must have been read before this call, or a change could slip between. */
+/** Yields each key with its finding. The values must have been read before this call, or a change in between could be missed. */
 export async function* judgeDifferences(
   differences: readonly Difference[],
   copied: Copied,
@@ -51,7 +52,7 @@ export async function* judgeDifferences(
   const keys = new Set(differences.map(({ key }) => key));
   const reporters = new Map<string, Reporter>();
   for (const [name, store] of stores) reporters.set(name, await reporterOf(store, keys, copied));
-  // A new cluster stores its first layout only after some seconds, and may be copied before.
+  // A new cluster stores its first layout only after some seconds, and may be backed up before that.
   const isSameLayout = (await cluster.layoutVersion()) === (copied.layoutVersion ?? 1);
   const findingOf = async (difference: Difference): Promise<DifferenceFinding> => {
     const reportsOf = (names: Iterable<string>) =>
@@ -65,15 +66,15 @@ export async function* judgeDifferences(
 }
 
 function findingBy(reports: ReadonlySet<Report>, { kind }: Difference, isSameLayout: boolean): DifferenceFinding {
-  // A row is removed only when all replicas know of its end. So a removal at one does not excuse another that had it before its copy.
-  // But a store that has become a replica later may never have seen the key.
+  // A row is removed only when all replicas know that it is dead. So a removal at one replica does not explain the difference if
+  // another replica had the same state before its backup. But a store that became a replica later may never have seen the key.
   if (reports.has('unchanged') && (isSameLayout || kind !== 'extra'))
     return reports.has('no-answer') ? 'undecided' : kind;
   if (reports.has('removed')) return 'changed';
   return reports.has('forgotten') ? 'perhapsDeleted' : 'undecided';
 }
 
-/** The keys that some store shows otherwise than the listing did, because a write is still on its way. */
+/** The keys for which some store disagrees with the listing, because a write is still in flight. */
 async function unsettledAmong(
   differences: readonly Difference[],
   namespace: string,
@@ -108,7 +109,7 @@ async function reporterOf(
     }
     return false;
   };
-  // From 0, the feed lists the present rows, and forgets removals without saying so.
+  // When read from 0, the feed lists the current rows, and silently omits removals.
   const knowsRemovals = copiedUpTo > 0 && (await readFrom(copiedUpTo));
   if (!knowsRemovals && !(await readFrom(0))) return ({ key }) => changed.get(key) ?? 'no-answer';
   const newestMs = Math.max(...point.map(({ atMs }) => atMs));

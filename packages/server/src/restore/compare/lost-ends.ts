@@ -1,6 +1,6 @@
 import type { StorePoint } from '../points/restore-point.ts';
 
-/** What a running store says about its latest copy to the target. */
+/** A running store's report on its latest backup to the target. */
 interface ReportedCopy {
   readonly store: string;
   readonly state: string;
@@ -9,8 +9,8 @@ interface ReportedCopy {
 }
 
 /**
- * The stores that have copied records after the end of what was read. A copy that has lost its newest segments has no gap, so only its
- * store can tell. The reports must be from before the backup was listed.
+ * The stores that have backed up records beyond the end of what was read. A backup that has lost its newest segments has no
+ * gap, so only its store can reveal the loss. The reports must predate the listing of the backup.
  */
 export function storesWithLostEnd(
   reports: readonly ReportedCopy[],

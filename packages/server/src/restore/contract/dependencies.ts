@@ -12,20 +12,21 @@ import type { CandidateRestorePoints, RestoreAlternative } from './restore-error
 import type { RestoreRisk } from './restore-risk.ts';
 
 /*
- * What the code in `restore/` needs from its caller. It opens no connection, reads no clock and prints nothing itself,
- * so the command line and a test on simulated time run the same code.
+ * The dependencies that `restore/` gets from its caller. It opens no connection, reads no clock and prints
+ * nothing itself, so the command line and tests on simulated time run the same code.
+ * A "copy" is the backup of one store, and a "cut" is a transaction-consistent snapshot across stores.
  */
 
-/** The settings of a namespace, the last generation that its name had in the cluster that was backed up, and where its versions began. */
+/** A namespace's settings, the last generation of its name in the backed-up cluster, and the base of its version numbers. */
 export type RestoredSettings = NamespaceSettings & {
   readonly formerGeneration: number;
   readonly formerVersionBase?: number;
   readonly formerIds?: readonly string[];
 };
 
-/** What a restore has to reckon with, as the node that is asked sees it. */
+/** The cluster conditions that affect a restore, as seen by the queried node. */
 export interface ClusterCondition {
-  /** The regions that cannot be reached, and such nodes of the other regions. */
+  /** The unreachable regions, and the unreachable nodes of the other regions. */
   readonly away: readonly string[];
   /** The nodes whose release restores only values. */
   readonly earlierNodes: readonly string[];
@@ -37,8 +38,8 @@ export interface QuickListing {
 }
 
 /**
- * The calls of the cluster that a restore makes. They fail with the errors of the client package, which tell whether a
- * retry can help. `cli/backup/backup-cluster.ts` makes them over HTTP.
+ * The cluster calls that a restore makes. They fail with the client package's errors, which indicate
+ * whether a retry can help. `cli/backup/backup-cluster.ts` implements them over HTTP.
  */
 export interface RestoreCluster {
   namespaceNames(): Promise<readonly string[]>;
@@ -47,14 +48,14 @@ export interface RestoreCluster {
   namespaceId(name: string): Promise<string>;
   hasKeys(namespace: string): Promise<boolean>;
   hasKeysWithTtl(namespace: string, prefix: string): Promise<boolean>;
-  /** Lists the keys in order, as a quorum shows them. With `quickly`, it fails at the first error, or when the signal aborts. */
+  /** Lists the keys in order, at level `quorum`. With `quickly`, it fails at the first error, or when the signal aborts. */
   list(namespace: string, quickly?: QuickListing): AsyncIterable<LiveKey>;
-  /** How many stores each region has. */
+  /** The number of stores per region. */
   regions(): Promise<ReadonlyMap<string, number>>;
   condition(): Promise<ClusterCondition>;
-  /** Whether an upgrade has brought `localReads: home`, or none was needed. */
+  /** Whether the cluster supports `localReads: home`, after an upgrade or from the start. */
   canReadAtHome(): Promise<boolean>;
-  /** The store of the node that is asked. `bytesFree` is unknown if that store is a database. */
+  /** The store of the queried node. `bytesFree` is unknown if that store is an external database. */
   store(): Promise<{ readonly name: string; readonly bytesFree: number | undefined }>;
   /** Creates a namespace that no client sees yet, and returns its id. */
   prepare(name: string, settings: RestoredSettings): Promise<string>;
@@ -67,30 +68,33 @@ export interface RestoreCluster {
     records: readonly RestoredRecord[],
     how: { readonly replace: boolean; readonly repeated: boolean },
   ): Promise<RestoreCounts>;
-  /** Makes a prepared namespace the live one of this name. If there was a live one, it is dropped in the same step. */
+  /** Makes a prepared namespace the live namespace of this name. Any previous live namespace is dropped in the same step. */
   swap(name: string, id: string): Promise<void>;
   droppedNamespaces(): Promise<readonly Pick<DroppedNamespace, 'name' | 'id' | 'droppedAt' | 'restorableUntil'>[]>;
   /** The names of all roles. `undefined` if the cluster has no access control. */
   roleNames(): Promise<readonly string[] | undefined>;
   /** Adds roles and tokens, and returns how many were new. */
   addAccess(access: RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }>;
-  /** Has each store check its backups for a second writer, and record one there. It never fails. */
+  /** Makes each store check its backups for a second writer, and record any that it finds in the backup. It never fails. */
   checkWriters?(): Promise<void>;
-  /** Asks the cluster to go on with each backup of its cluster file. Returns what has kept it from that. */
+  /** Asks the cluster to resume each backup in its cluster file. Returns the problems that prevented that. */
   continueBackups(): Promise<readonly string[]>;
 }
 
 export interface Time {
-  /** Milliseconds since some start. They never go back. */
+  /** Milliseconds since an arbitrary origin. Never decreases. */
   monotonicMs(): number;
   readonly pause: Pause;
 }
 
-/** What a loss has done to a namespace that is restored all the same. */
+/** The effect of a data loss on a namespace that is restored anyway. */
 export type Caveat =
-  /** The namespace has had transactions, and is restored with what a loss has left of them. */
+  /** The namespace has had transactions, and is restored with the parts of them that survived a loss. */
   | { readonly kind: 'went-on'; readonly namespace: string }
-  /** The backup has writes that do not belong to the restored state. `plan/alternatives.ts` follows the `leads` to the `ways` that give them. */
+  /**
+   * The backup has writes that are not part of the restored state. `plan/alternatives.ts` tries the
+   * candidates in `leads` to find the restores (`ways`) that include them.
+   */
   | {
       readonly kind: 'left-out';
       readonly namespace: string;
@@ -102,71 +106,71 @@ export type Caveat =
 /** Something that the operator should know, but that does not stop the work. */
 export type Warning =
   | Caveat
-  /** The store has no complete copy from the day before `atMs`, so it is left out. */
+  /** The store has no complete copy from the day before `atMs`, so it is omitted. */
   | { readonly kind: 'store-absent'; readonly store: StoreName; readonly atMs: number }
   /** The copy of the store is older than the newest copy of another store. */
   | { readonly kind: 'store-behind'; readonly store: StoreName; readonly behindMs: number }
-  /** A disk had damaged these records before they were copied, so they are left out. */
+  /** These records were corrupt on a disk before they were backed up, so they are omitted. */
   | { readonly kind: 'records-damaged'; readonly records: number }
-  /** An object of the store is missing or damaged. Its other objects were read. */
+  /** One of the store's backup objects is missing or corrupt. Its other objects were read. */
   | { readonly kind: 'store-broken'; readonly store: StoreName }
   /** The store has silently lost rows, so a key that its copy lacks does not count as deleted. */
   | { readonly kind: 'store-incomplete'; readonly store: StoreId }
   /** These stores have lost rows, and the other copies do not have every key of the namespace. */
   | { readonly kind: 'rows-lost'; readonly namespace: string; readonly stores: readonly StoreName[] }
-  /** The cluster had retired the store, so it is left out. */
+  /** The cluster had retired the store, so it is omitted. */
   | { readonly kind: 'store-retired'; readonly store: StoreName }
-  /** The store was last copied before the cluster was put back to an earlier time, so it is left out. */
+  /** The store was last backed up before the cluster was rolled back to an earlier time, so it is omitted. */
   | { readonly kind: 'store-undone'; readonly store: StoreName }
   /** Writes that the cluster lost with these disks are taken from their last copies. */
   | { readonly kind: 'disks-lost'; readonly stores: readonly StoreId[] }
-  /** The last copy of this replaced disk needs another key, so it was not searched for unreplicated writes. */
+  /** The last copy of this replaced disk needs a different decryption key, so it was not searched for unreplicated writes. */
   | { readonly kind: 'disk-locked'; readonly store: StoreId }
-  /** The credentials may not list the log of writers. */
+  /** The credentials do not permit listing the log of writers. */
   | { readonly kind: 'writers-denied' }
-  /** An operator has excluded these second writers, so their copies are left out. */
+  /** An operator has excluded these second writers, so their copies are omitted. */
   | { readonly kind: 'writers-excluded'; readonly writers: readonly string[] }
-  /** Only some keys are restored of a namespace that has had transactions. */
-  /** With `isOnlyLater`, the namespace had had no transaction at the restored moment. */
+  /** Only some keys are restored from a namespace that has had transactions. */
+  /** With `isOnlyLater`, the namespace had had no transaction at the restore point. */
   | { readonly kind: 'may-split'; readonly namespace: string; readonly isOnlyLater?: boolean }
-  /** The restore is refused, and the backup is read again to find one that works. */
+  /** The restore is rejected, and the backup is being read again to find a restore that works. */
   | { readonly kind: 'searching' }
-  /** The user has accepted these doubts. */
+  /** The user has accepted these risks. */
   | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly RestoreRisk[] }
   /** The store has an object that is dated in the future. */
   | { readonly kind: 'dated-ahead'; readonly store: StoreName; readonly atMs: number }
-  /** The namespace has had transactions, and no cut has enough of its stores. So a transaction may show in part. */
+  /** The namespace has had transactions, and no cut covers enough of its stores. So a transaction may be restored only partially. */
   | { readonly kind: 'no-cut'; readonly namespace: string }
   /** The namespace has had transactions, and its latest cut is much older than the copies of the stores. */
   | { readonly kind: 'cut-behind'; readonly namespace: string; readonly atMs: number }
-  /** The backup has no key with this prefix at the wanted moment. */
+  /** The backup has no key with this prefix at the requested restore point. */
   | { readonly kind: 'no-match'; readonly namespace: string; readonly prefix: string }
-  /** Several clusters have written to the place, and the one with this number is read. */
+  /** Several clusters have written to the backup location, and the cluster with this number is read. */
   | { readonly kind: 'one-of-several'; readonly number: number }
-  /** These regions or nodes go on with what they have, and learn of the restore when they are back. */
+  /** These unreachable regions or nodes continue with their current data, and learn of the restore when they return. */
   | {
       readonly kind: 'away';
       readonly away: readonly string[];
       readonly namespaces: readonly string[];
       readonly isReplaced: boolean;
     }
-  /** These strong namespaces have keys with a TTL, as locks are. Those that are `held` now are replaced, and `former` ones come back. */
+  /** These strong namespaces have keys with a TTL, such as locks. Currently `held` locks are replaced, and `former` locks reappear. */
   | { readonly kind: 'locks'; readonly which: 'held' | 'former'; readonly namespaces: readonly string[] }
-  /** These nodes neither bring idempotency keys back, nor wait for the increments that a value includes. */
+  /** These nodes neither restore idempotency keys, nor wait for the increments that a value includes. */
   | { readonly kind: 'earlier-nodes'; readonly nodes: readonly string[] }
-  /** The restored cluster could not go on with a backup of its cluster file. */
+  /** The restored cluster could not resume a backup in its cluster file. */
   | { readonly kind: 'not-continued'; readonly problem: string };
 
 export interface RestoreProgress {
   /** `done` is in the unit of the total, and `rows` counts the rows so far. */
   update(done: number, rows: number): void;
-  /** Is called once, whether the work has succeeded or failed. */
+  /** Called once, whether the work has succeeded or failed. */
   stop(): void;
 }
 
-/** Learns how the work is going. It decides nothing. */
+/** Receives progress and warnings. It makes no decisions. */
 export interface Observer {
   warn(warning: Warning): Promise<void>;
-  /** Is called when long work begins. The total is in bytes for `read`, thousandths for `backed up`, and else keys or objects. */
+  /** Called when long work starts. The total is in bytes for `read`, thousandths for `backed up`, and otherwise keys or objects. */
   progress(work: 'read' | 'restored' | 'compared' | 'backed up' | 'removed', total: number): RestoreProgress;
 }

@@ -1,6 +1,8 @@
+// A key and its values as read from a running cluster.
+
 import type { BatchResult } from '@meridian/client/types';
 
-/** A value as the JSON of an answer has it. */
+/** A value as it appears in a JSON response. */
 export interface ReturnedValue extends Pick<BatchResult, 'value' | 'contentType' | 'encoding'> {
   readonly expiresAtMs: number | null;
 }

@@ -6,28 +6,29 @@ import { lossesKnownTo } from './lost-disks.ts';
 import { flagLostWrites, flagWritesSinceCut } from './mixed-histories.ts';
 
 /*
- * A loss may leave parts of transactions, and the last copies of the lost disks do not mend them. So until clients go on with what is left,
- * the last whole state from before the loss takes its place. If the backup has none, a restore gives what the cluster has, and says so.
+ * A loss of disks may leave partial transactions, and the last backups of the lost disks do not repair them. So until
+ * clients write on top of the surviving state, a restore uses the last consistent state from before the loss instead.
+ * If the backup has none, the restore uses what the cluster has, and reports that.
  */
 
-/** The stores end their parts of a cut within this time. */
+/** The stores finish their parts of a cut (a transaction-consistent snapshot across stores) within this time. */
 const CUT_MS_MAX = 60_000;
 
 type Point = readonly StorePoint[];
 
-/** Reads other states of one namespace. Each gives `undefined` if it would lack keys. The caller closes the rows. */
+/** Reads other states of one namespace. Each method returns `undefined` if the state would lack keys. The caller closes the rows. */
 export interface OtherStates {
-  /** The latest cut up to `untilMs` that `isChosen`. */
+  /** The latest cut up to `untilMs` for which `isChosen` holds. */
   atCut(isChosen: (cut: Point) => boolean, untilMs: number): Promise<MergedRows | undefined>;
-  /** The last copies up to this time, if they are chosen. */
+  /** The last copies up to this time, if `isChosen` holds for them. */
   at(atMs: number, isChosen: (point: Point) => boolean): Promise<MergedRows | undefined>;
-  /** These copies, to which no lost disk adds its writes. */
+  /** These copies, without any writes added from lost disks. */
   withoutLost(point: Point): Promise<MergedRows | undefined>;
 }
 
 /**
- * Lets `rows`, which have a state from after a loss, take the namespace from another state if they have to. With `maySplit`, they only note
- * their doubts. Returns whether the namespace is restored with what a loss has left.
+ * If necessary, makes `rows`, which hold a state from after a loss, take the namespace from another state. With `maySplit`, only
+ * the risks are recorded. Returns whether the namespace is restored with the state that survived a loss.
  */
 export async function judgeBreak(
   rows: MergedRows,
@@ -59,7 +60,7 @@ export async function judgeBreak(
   }
 }
 
-/** The last cut of the lost disks. Their last copies are as good as a cut if the namespace had had no transaction yet. */
+/** The last cut of the lost disks. Their last copies are equivalent to a cut if the namespace had had no transaction yet. */
 async function consistentStateBefore(
   rows: MergedRows,
   id: NamespaceId,
@@ -70,10 +71,10 @@ async function consistentStateBefore(
     disks.some(({ point, isBootstrapped }) => isBootstrapped && point.id === end.id && end.atMs <= point.atMs);
   const isBefore = (point: Point): boolean => point.some(isOfLostDisk) && point.every(({ atMs }) => atMs < rows.atMs);
   const lostAtMs = Math.max(...disks.map(({ point }) => point.atMs));
-  // Otherwise the packs of the weeks since would use up the search.
+  // Bound the search by time, or the packs from the weeks since the loss would exhaust it.
   const atCut = await states.atCut(isBefore, lostAtMs + CUT_MS_MAX);
   if (atCut) return atCut;
-  // The other stores may have ended their copies a little later.
+  // The other stores may have finished their copies a little later.
   for (const atMs of [lostAtMs + HOLD_MS_MAX, lostAtMs]) {
     const copied = await states.at(atMs, isBefore);
     if (copied && !copied.hasTransactions(id)) return copied;
@@ -82,7 +83,7 @@ async function consistentStateBefore(
   return undefined;
 }
 
-/** Takes the namespace from `before` the loss of `disks`, and notes that the writes since are left out. */
+/** Takes the namespace from the state `before` the loss of `disks`, and records that the later writes are omitted. */
 function useStateBeforeLoss(rows: MergedRows, before: MergedRows, id: NamespaceId, disks: HistoryBreak['disks']): void {
   rows.takeFrom(before, id);
   const { risks, recovered, atMs } = before.sourceOf(id);
@@ -93,7 +94,7 @@ function useStateBeforeLoss(rows: MergedRows, before: MergedRows, id: NamespaceI
   if (rows.recovered.has(id)) recovered.add(id);
 }
 
-/** Takes the namespace from what the loss has `left`, and notes that the writes of the lost disks are left out. */
+/** Takes the namespace from the state that survived the loss (`left`), and records that the lost disks' writes are omitted. */
 async function useSurvivingState(
   rows: MergedRows,
   left: MergedRows,

@@ -18,9 +18,9 @@ import { lastPoints, type StorePoint } from '../points/restore-point.ts';
 import { flagMixedHistories } from './mixed-histories.ts';
 
 /*
- * If the only replica of a key loses its disk, or a majority does, the next copies lack writes that were never deleted. They must not hide
- * the last copies of the lost disks. But the cluster has gone on without those writes, and its history wins: a lost write is added only if
- * nothing that clients have done since can contradict it.
+ * If a key's only replica loses its disk, or a majority does, the next backups lack writes that were never deleted. They
+ * must not hide the last backups of the lost disks. But the cluster has continued without those writes, and its history
+ * wins: a lost write is added only if nothing that clients have done since can contradict it.
  */
 
 export type KnownLoss = StoreSummary['losses'][number];
@@ -29,7 +29,7 @@ export function lossesKnownTo(copies: readonly StoreCopy[]): readonly KnownLoss[
   return copies.flatMap(({ summary }) => summary?.losses ?? []);
 }
 
-/** The store that finds a loss names only its own namespaces, and none that was lost together with its definition. */
+/** The store that detects a loss names only its own namespaces, and no namespace that was lost together with its definition. */
 export const mayHaveLost = ({ stores, namespaces }: KnownLoss, id: NamespaceId): boolean =>
   stores.length > 1 || namespaces.includes(id);
 
@@ -37,7 +37,7 @@ export const mayHaveLost = ({ stores, namespaces }: KnownLoss, id: NamespaceId):
 export const areLostIn = ({ stores }: KnownLoss, replicas: Replicas): boolean =>
   [...replicas.values()].some((count) => quorumOf(count) <= stores.length);
 
-/** The last copies of the stores from before the loss was found. */
+/** The stores' last copies from before the loss was detected. */
 export function pointsLostIn({ stores, mark }: KnownLoss, segments: readonly Segment[]): readonly StorePoint[] {
   const before = segments.filter(
     ({ store, atMs }) => stores.includes(storeNameOf(store)) && versionByClock(atMs) < mark,
@@ -45,7 +45,10 @@ export function pointsLostIn({ stores, mark }: KnownLoss, segments: readonly Seg
   return lastPoints(before, Number.POSITIVE_INFINITY, true);
 }
 
-/** A copy without a summary names no losses. It may have had one if its store has a new id, and nothing old of a namespace with one replica. */
+/**
+ * A copy without a summary names no losses. A loss is suspected if its store has a new id, and has no
+ * old data of a namespace with a single replica.
+ */
 export async function suspectedLosses(
   backup: Backup,
   rows: MergedRows,
@@ -74,8 +77,8 @@ export async function suspectedLosses(
 }
 
 /**
- * Adds to `rows` what only the lost disks had. `later` are the copies since then. Only with `mayMix` does it add writes that may contradict
- * those. Returns the number of rows that this has changed.
+ * Adds to `rows` the writes that only the lost disks had. `later` are the copies made since the loss. Writes that may
+ * contradict those copies are added only with `mayMix`. Returns the number of changed rows.
  */
 export async function recoverLost(
   rows: MergedRows,
@@ -96,7 +99,7 @@ export async function recoverLost(
     const mayHaveDeleted = (copy: StoreCopy): boolean => {
       if (!copy.summary) return true;
       const removed = copy.first && copy.first.atMs > lost.earliestAtMs ? copy.first.removed[id] : undefined;
-      // The new disk has taken the figures of its peers over, which are about other keys.
+      // The new disk has inherited its peers' removal stats, which concern other keys.
       return removed !== undefined && (removed.isOwn || !loss.stores.includes(copy.point.store));
     };
     if (definition.mode === 'strong' && wasThere && before.hasKeyWith(wereLost))
@@ -108,7 +111,7 @@ export async function recoverLost(
       rows.risks.markLeftOut(id, 'written-since-loss');
       continue;
     }
-    // Leaving single keys out could cut a transaction. `read/cut-points.ts` goes back to before the loss instead.
+    // Omitting individual keys could split a transaction. `read/cut-points.ts` goes back to before the loss instead.
     const leavesKeysOut = mayLeaveOut && !rows.hasTransactions(id) && !lost.hasTransactions(id);
     recovered += await recoverIn(id, rows, lost, isLost, (key, row) => {
       if (![...since.of(key).keys()].some(mayHaveDeleted) || !rows.hasValue(row)) return true;
@@ -121,7 +124,10 @@ export async function recoverLost(
   return recovered;
 }
 
-/** Whether `rows` has all that the cluster had, without the lost disks. A copy without a summary may be that of a half-filled disk. */
+/**
+ * Whether `rows` has everything that the cluster had, apart from the lost disks. A copy without a
+ * summary may come from a partly bootstrapped disk.
+ */
 async function showsCluster(rows: MergedRows, id: NamespaceId): Promise<boolean> {
   return rows.copies.every(({ summary }) => summary) && (await rows.hasEveryKey(id, rows.copies));
 }
@@ -153,7 +159,10 @@ async function recoverIn(
   return recovered;
 }
 
-/** An intent has not raised the version yet, so it would lose to a surviving row, while other keys of its transaction come back. */
+/**
+ * Applies a row's intent. An intent has not yet raised the version, so it would lose to a surviving
+ * row, while the other keys of its transaction are restored.
+ */
 export async function withIntentApplied(id: NamespaceId, lost: MergedRows, row: Uint8Array): Promise<Uint8Array> {
   if (!isRegisterBytes(row)) return row;
   const state = decodeRegister(row);
@@ -161,12 +170,12 @@ export async function withIntentApplied(id: NamespaceId, lost: MergedRows, row: 
   return accepted === state.accepted ? row : encodeRegister({ ...state, accepted, committed: undefined });
 }
 
-/** A register that has accepted "nothing" says no more than a missing row. */
+/** A register that has accepted "no value" is equivalent to a missing row. */
 export function unlessEmpty(row: Uint8Array | undefined): Uint8Array | undefined {
   return row && isRegisterBytes(row) && !decodeRegister(row).accepted?.value ? undefined : row;
 }
 
-/** Ballots and version vectors do not order the writes on both sides of a loss. */
+/** Picks the newer row by time first, because ballots and version vectors do not order writes across a loss. */
 export function newestOf(present: Uint8Array, lost: Uint8Array, lostAtMs: number): Uint8Array {
   // A lost namespace may have been created again, in another mode.
   if (isRegisterBytes(present) !== isRegisterBytes(lost)) return present;

@@ -4,11 +4,15 @@ import type { MergedRows } from '../merge/merged-rows.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
 
 /*
- * After a loss, a strong namespace has two histories: that of the lost disks, and the one that the cluster went on with. A restore gives
- * one of them. Writes from both would make a state that never existed, such as an order beside a stock that has not counted it.
+ * After a loss, a strong namespace has two histories: that of the lost disks, and the one with which the
+ * cluster continued. A restore uses one of them. Mixing writes from both would produce a state that never
+ * existed, such as an order that the stock count does not reflect.
  */
 
-/** Notes the break, and a doubt if each history has a write among the wanted keys that the other lacks. Call it before they are merged. */
+/**
+ * Records the break in history, and records a risk if each history has a write to the wanted keys that
+ * the other lacks. Call this before the histories are merged.
+ */
 export async function flagMixedHistories(
   id: NamespaceId,
   rows: MergedRows,
@@ -16,7 +20,7 @@ export async function flagMixedHistories(
   mark: number,
   isLost: (key: RecordKey) => boolean,
 ): Promise<void> {
-  // The new disks may have been copied before the loss was found.
+  // The new disks may have been backed up before the loss was detected.
   const gone = lost.copies.filter(({ point }) => !rows.point.some((present) => present.id === point.id));
   const disks = gone.length > 0 ? gone : lost.copies;
   const isWrittenSinceLoss = rows.breaks.get(id)?.isWrittenSinceLoss || (await isWrittenSince(id, rows, lost, mark));
@@ -28,8 +32,8 @@ export async function flagMixedHistories(
 }
 
 /**
- * The lost disks and the others were last copied at different moments, so the history before a loss is whole only up to its last cut.
- * Notes a doubt for each key that `rows` has in another state.
+ * The lost disks and the others were last backed up at different times, so the history before a loss is consistent only
+ * up to its last cut. Records a risk for each key whose state in `rows` differs from that cut.
  */
 export async function flagWritesSinceCut(
   id: NamespaceId,
@@ -42,7 +46,7 @@ export async function flagWritesSinceCut(
   rows.risks.recordCut(id, 'lost-since-cut', atCut.atMs);
 }
 
-/** Notes a doubt in `left` for each key to which the lost `disks` have added a write in `mixed`. */
+/** Records a risk in `left` for each key to which the lost `disks` have added a write in `mixed`. */
 export async function flagLostWrites(
   id: NamespaceId,
   left: MergedRows,

@@ -9,11 +9,15 @@ import { pointBefore, type StorePoint } from '../points/restore-point.ts';
 import { type KnownLoss, mayHaveLost, newestOf, unlessEmpty, withIntentApplied } from './lost-disks.ts';
 
 /*
- * A write was not lost if a surviving or new disk has had it, or a newer one. If a later copy of that disk lacks the key, it was
- * deleted. The latest copy cannot show that once the tombstone is gone, so the disk's earlier copies are asked.
+ * Keeps a lost disk's backup from resurrecting deleted keys. A write was not lost if a surviving or new disk once
+ * had it, or a newer write. If a later copy of that disk lacks the key, the key was deleted. The latest copy cannot
+ * show that once the tombstone is gone, so the disk's earlier copies are checked.
  */
 
-/** The full copies that the disk of `copy` had made before it, since the lost disks were last copied. A survivor's last one before that counts too. */
+/**
+ * The full copies of the disk of `copy` that precede it, and were made after the lost disks were last
+ * backed up. For a surviving disk, the last copy before that time counts too.
+ */
 export function copiesBetween(
   lost: MergedRows,
   loss: KnownLoss,
@@ -30,13 +34,13 @@ export function copiesBetween(
   return between.filter((one) => !wasRolledBack(one, copy));
 }
 
-/** Whether the disk has lost writes of `earlier` to a rollback. A key that `copy` lacks may then be one of them, and not a deleted one. */
+/** Whether the disk has lost writes of `earlier` to a rollback. A key that `copy` lacks may then have been lost, and not deleted. */
 function wasRolledBack(earlier: StorePoint, { summary }: StoreCopy): boolean {
   const start = summary?.start;
   return start !== undefined && start.atMs > earlier.atMs && earlier.segments.some(({ upTo }) => upTo > start.sequence);
 }
 
-/** Pages of the values that only the lost disks have, among the keys of which `copy` is a replica. */
+/** Pages of the values that only the lost disks have, among the keys for which `copy` is a replica. */
 export async function* onlyInLost(
   rows: MergedRows,
   lost: MergedRows,
@@ -59,7 +63,7 @@ export async function* onlyInLost(
   }
 }
 
-/** Keeps the keys of `page` deleted that `between` has in the same state or a newer one. */
+/** Keeps a key of `page` deleted if `between` has it in the same state or a newer one. */
 export async function keepDeleted(
   [id, page]: readonly [NamespaceId, readonly KeyedRow[]],
   { rows, lost, between }: Readonly<Record<'rows' | 'lost' | 'between', MergedRows>>,
@@ -71,7 +75,7 @@ export async function keepDeleted(
     const copied = unlessEmpty(found[at]);
     const later = copied && (await withIntentApplied(id, between, copied));
     if (!later || newestOf(later, row, lost.atMs) !== later) continue;
-    // A lost register has to stay, because its transaction markers may decide the intent of another.
+    // A lost register must be kept, because its transaction markers may decide another register's intent.
     if (isRegisterBytes(later)) tombstones.set(key, tombstoneAfter(later, mark));
     else dropped.set(key, undefined);
   }
@@ -79,7 +83,7 @@ export async function keepDeleted(
   await lost.table.replace(dropped);
 }
 
-/** If the backup has missed the delete itself, it counts as a write since the loss. */
+/** If the backup missed the delete itself, the delete counts as a write since the loss. */
 function tombstoneAfter(row: Uint8Array, mark: number): Uint8Array {
   const state = decodeRegister(row);
   if (!state.accepted?.value) return row;

@@ -12,8 +12,9 @@ import { readSegments } from '../points/read-segments.ts';
 import { areLostIn, type KnownLoss, mayHaveLost, withIntentApplied } from './lost-disks.ts';
 
 /*
- * A key that was written since a loss does not show whether that write built on the last one of the lost disks, or went without it. Only the
- * segments that the other disks wrote around the loss can tell. If none of them has the write, the restore says that it leaves it out.
+ * A key that was written after a loss does not show whether that write built on the lost disks' last write, or
+ * was made without it. Only the segments that the other disks wrote around the loss can show that. If none of
+ * them has the lost write, the restore reports that it omits the write.
  */
 
 interface Source {
@@ -22,7 +23,7 @@ interface Source {
   readonly scratchDirectory: string;
 }
 
-/** Notes the writes of `lost` that `rows` has replaced without having had them. It changes no row. */
+/** Records a risk for the writes in `lost` that `rows` has overwritten without ever having had them. It changes no row. */
 export async function flagOverwritten(
   { backup, segments, scratchDirectory }: Source,
   rows: MergedRows,
@@ -51,7 +52,7 @@ export async function flagOverwritten(
   }
 }
 
-/** Pages of the rows of the lost disks whose keys were written again. */
+/** Pages of the lost disks' rows whose keys were written again. */
 async function* overwritten(
   id: NamespaceId,
   rows: MergedRows,
@@ -78,13 +79,16 @@ function isWrittenOver(present: Uint8Array, row: Uint8Array, loss: KnownLoss): b
   return isRegisterBytes(row) ? versionsOf(present).last > loss.mark : !includes(present, row, loss);
 }
 
-/** A value that has expired is not missed. A strong delete is, if the key has a value now: that may have built on the deleted one. */
+/**
+ * An expired value does not matter. A strong delete matters if the key currently has a value, because
+ * that value may have built on the deleted one.
+ */
 function matters(row: Uint8Array, present: Uint8Array, rows: MergedRows): boolean {
   const value = isRegisterBytes(row) ? decodeRegister(row).accepted?.value : undefined;
   return rows.hasValue(value?.body === null && value.version > 0 ? present : row);
 }
 
-/** Whether `other` proves that its disk has had the write of `row`. */
+/** Whether `other` proves that its disk once had the write in `row`. */
 function includes(other: Uint8Array, row: Uint8Array, { mark }: KnownLoss): boolean {
   if (isRegisterBytes(other) !== isRegisterBytes(row)) return false;
   if (!isRegisterBytes(row)) return descends(decodeRecord(other).vector, decodeRecord(row).vector);
@@ -97,7 +101,10 @@ function versionsOf(register: Uint8Array): { readonly last: number; readonly int
   return { last: value?.version ?? 0, intended: value?.markers?.intent?.next?.version ?? 0 };
 }
 
-/** For each store, the segments up to its first restore point after the loss, from the copy that it had when the lost disks were copied. */
+/**
+ * Per store, the segments from the copy that was current when the lost disks were last backed up, to
+ * the store's first restore point after the loss.
+ */
 function segmentsAround(loss: KnownLoss, lost: MergedRows, segments: readonly Segment[]): readonly Segment[][] {
   const isSince = ({ atMs }: Segment): boolean => versionByClock(atMs) >= loss.mark;
   const kept = segments.filter((one) => isSince(one) || !loss.stores.includes(storeNameOf(one.store)));
@@ -108,7 +115,7 @@ function segmentsAround(loss: KnownLoss, lost: MergedRows, segments: readonly Se
   });
 }
 
-/** Removes the rows that these segments have had, and returns their number. */
+/** Removes the rows whose writes these segments contain, and returns their number. */
 async function dropSeen(
   unseen: RowTable,
   backup: Backup,
@@ -128,7 +135,7 @@ async function dropSeen(
       count += seen.size;
     }
   } catch (error) {
-    // They may have been encrypted with another key. Without them, more keys are named.
+    // The segments may have been encrypted with a different key. Without them, more keys are reported.
     if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
   }
   return count;

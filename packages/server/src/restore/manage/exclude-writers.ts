@@ -5,15 +5,16 @@ import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';
 import { writerFinder } from '../points/chosen-writers.ts';
 
-/** An excluded writer that has written more recently than the one that was kept, so it may be the running store. */
+/** An excluded writer that has written more recently than the kept writer, and so may be the running store. */
 export interface LaterWriter {
   readonly excluded: string;
   readonly kept: string;
 }
 
 /**
- * Records in the backup that restores must omit these second writers. It deletes nothing, and excluding the other writer of a conflict
- * reverses it. @throws RestoreRefused before any change if a writer is in no conflict or both of one are named, BackupTargetError
+ * Records in the backup that restores must omit these second writers. It deletes nothing, and
+ * excluding the other writer of a conflict reverses it.
+ * @throws RestoreRejected, before any change, if a writer is not in a conflict or both writers of a conflict are named; BackupTargetError
  */
 export async function excludeWriters(place: Backup, writers: readonly string[]): Promise<readonly LaterWriter[]> {
   const targets = (await clusterNumbersIn(place.target)).map((number) => targetOfCluster(place.target, number));
@@ -22,7 +23,7 @@ export async function excludeWriters(place: Backup, writers: readonly string[]):
   const found = new Set(pairs.flat());
   const unknown = writers.find((writer) => !found.has(writer));
   if (unknown !== undefined) throw new RestoreRejected({ kind: 'no-such-writer', writer: unknown, found: [...found] });
-  // Two clones can also conflict with each other, and both may go if each conflicts with a writer that stays.
+  // Two clones can also conflict with each other. Both may be excluded if each conflicts with a writer that is kept.
   const losesToKept = (name: string): boolean =>
     pairs.some((pair) => pair.includes(name) && pair.some((other) => !writers.includes(other)));
   const both = pairs.find((pair) => pair.every((name) => writers.includes(name)) && !pair.every(losesToKept));

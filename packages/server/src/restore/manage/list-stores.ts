@@ -9,7 +9,10 @@ export interface ListedStore extends ReturnType<typeof momentsIn> {
   readonly clusterNumber: number;
 }
 
-/** Says for each disk that a store has had which times can be restored. @throws BackupTargetError */
+/**
+ * Lists the restorable times for each disk that a store has had.
+ * @throws BackupTargetError
+ */
 export async function listStores(place: Backup): Promise<readonly ListedStore[]> {
   return (await listClusters(place)).toReversed().flatMap(({ number, listing }) =>
     [...Map.groupBy(listing.segments, ({ store }) => store)].map(([store, its]) => ({

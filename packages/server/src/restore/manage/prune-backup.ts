@@ -10,7 +10,10 @@ export interface Pruned {
   readonly bytes: number;
 }
 
-/** Removes what is not needed to restore any moment since `fromMs`. `confirm` ends it by throwing. @throws BackupTargetError */
+/**
+ * Removes the objects that no restore point since `fromMs` needs. `confirm` can abort by throwing.
+ * @throws BackupTargetError
+ */
 export async function pruneBackup(
   place: Backup,
   fromMs: number,

@@ -4,17 +4,17 @@ import type { Observer, Time } from '../contract/dependencies.ts';
 
 const POLL_MS = 250;
 
-/** The calls of the cluster that a backup to one target needs. */
+/** The cluster calls needed for a backup to one target. */
 export interface BackupCluster {
-  /** Asks every store that can be reached to copy what the target lacks. It is safe to repeat. */
+  /** Asks every reachable store to back up what the target lacks. Idempotent. */
   start(): Promise<BackupStatus>;
   status(): Promise<BackupStatus>;
 }
 
-/** The copy of each store, which is done or has failed, and the stores that could not be asked. */
+/** Each store's finished or failed backup, and the stores that could not be reached. */
 export type TakenBackup = Pick<BackupStatus, 'stores' | 'missing'>;
 
-/** Has all stores copied to the target, and waits until none is still copying. The nodes do the work, in `node/backup/`. */
+/** Backs up all stores to the target, and waits until all have finished. The nodes do the work, in `node/backup/`. */
 export async function takeBackup(
   target: string,
   cluster: BackupCluster,
@@ -31,7 +31,7 @@ export async function takeBackup(
       status = await withRetries(() => cluster.status(), pause);
       const stores = status.stores.filter((store) => store.target === target);
       const copying = new Set(stores.map(({ store }) => store));
-      // A store knows nothing of this backup if its node was unreachable at the start, or has restarted since.
+      // A store is unaware of this backup if its node was unreachable at the start, or has restarted since.
       const mustAskAgain = status.stores.some(({ store }) => !asked.has(store) || !copying.has(store));
       if (mustAskAgain) status = await withRetries(() => cluster.start(), pause);
       else if (stores.every(({ state }) => state !== 'running')) return { stores, missing: status.missing };

@@ -10,15 +10,18 @@ import { type ListedCluster, listClusters } from '../points/listed-clusters.ts';
 import { readSegments } from '../points/read-segments.ts';
 import { momentsIn } from '../points/restore-point.ts';
 
-/** A copy of a store that is not whole. */
+/** A store's backup copy that is corrupt or incomplete. */
 export interface CorruptCopy {
   readonly store: StoreName;
-  /** The first object that cannot be read. `undefined` if one is missing from the list. */
+  /** The first unreadable object. `undefined` if an object is missing from the listing. */
   readonly object: string | undefined;
-  /** The damage concerns the store's moments from this time on, until a later copy had ended. `undefined` if there is none yet. */
+  /**
+   * The corruption affects the store's restore points from `fromMs` until a later copy was completed
+   * (`untilMs`, which is `undefined` if there is none yet).
+   */
   readonly fromMs: number;
   readonly untilMs: number | undefined;
-  /** Whether the target has taken the note that asks the store's node for a new copy. */
+  /** Whether the target accepted the marker object that asks the store's node for a new copy. */
   readonly isReported: boolean;
 }
 
@@ -29,7 +32,10 @@ export interface Verified {
   readonly damage: readonly CorruptCopy[];
 }
 
-/** Reads all of a backup, and reports each damaged copy to the node that makes it. @throws RestoreRefused, and as `readSegments` */
+/**
+ * Reads a whole backup, and reports each corrupt copy to the node that writes it.
+ * @throws RestoreRejected, and any error of `readSegments`
+ */
 export async function verifyBackup(place: Backup, observer: Observer): Promise<Verified> {
   const clusters = (await listClusters(place)).filter(({ listing }) => listing.segments.some(({ isEnd }) => isEnd));
   if (clusters.length === 0) throw new RestoreRejected({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
@@ -45,7 +51,7 @@ export async function verifyBackup(place: Backup, observer: Observer): Promise<V
   return sum;
 }
 
-/** `ofLater` are the segments of the clusters that have taken the place over since. */
+/** `ofLater` are the segments of the clusters that have since taken over the backup location. */
 async function verifyCluster(
   { backup, listing: { segments } }: ListedCluster,
   ofLater: readonly Segment[],
@@ -54,14 +60,14 @@ async function verifyCluster(
   const broken = new Map<string, { readonly copy: Segment; readonly fromMs: number; readonly object?: string }>();
   for (const copy of copiesOf(segments)) {
     const next = firstAfterGap(copy);
-    // Nothing tells when the missing segments were written, but it was after the one before them.
+    // When the missing segments were written is unknown, but it was after the preceding segment.
     if (next) broken.set(folderOf(next), { copy: next, fromMs: copy[copy.indexOf(next) - 1]?.atMs ?? next.copy });
   }
   const bytes = segments.reduce((sum, { object }) => sum + object.bytes, 0);
   const progress = observer.progress('read', bytes);
   let [done, records, corrupt] = [0, 0, 0];
   try {
-    // A damaged pack is reported even if its originals could stand in, because a rule of the bucket may remove them first.
+    // A corrupt pack is reported even if its original segments could replace it, because a bucket rule may remove them first.
     const alone = segments.map((segment) => ({ ...segment, originals: [] }));
     for await (const { segment, rows, bytes: share } of readSegments(backup, alone)) {
       const fromMs = firstMsOf(segment);
@@ -86,7 +92,7 @@ async function verifyCluster(
   return { objects: segments.length, records, bytes, damage };
 }
 
-/** Whoever verifies a backup may have only the right to read it. */
+/** Writes the corruption marker. This may fail, because whoever verifies a backup may have only read permission. */
 async function report({ target }: Backup, copy: Segment): Promise<boolean> {
   try {
     await target.write(corruptionName(copy), Buffer.from('"meridian backup verify" has found damage in this copy.\n'));

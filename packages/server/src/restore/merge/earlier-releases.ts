@@ -10,18 +10,21 @@ import { readSegments } from '../points/read-segments.ts';
 import { pointBefore } from '../points/restore-point.ts';
 import type { StoreCopy } from './store-copy.ts';
 
-/* Releases up to 0.6.0 wrote no summary of a store. Where a restore needs one, it reads such a copy again, and goes by its rows. */
+/* Releases up to 0.6.0 wrote no store summary. Where a restore needs one, it rereads such a copy and infers the summary from its rows. */
 
 /**
- * Copies that are closer together count as simultaneous, so a key that one of them lacks is taken for a write in transit, and kept. A
- * tombstone is removed sooner only by an erasure, or in a namespace that keeps no deleted keys.
+ * Copies that are closer together than this count as simultaneous, so a key that one of them lacks is treated as a write in
+ * flight, and kept. A tombstone is removed sooner only by an erasure, or in a namespace that retains no deleted keys.
  */
 const REMOVAL_MS_MIN = 1_000;
 
 /** Whether a key that existed at `atMs` may have been deleted without a trace in this copy. */
 export const beganAfter = ({ beganAtMs }: StoreCopy, atMs: number): boolean => beganAtMs > atMs + REMOVAL_MS_MIN;
 
-/** Sets `inferred` for the copies that may have outdated the rows of another. @throws as `readSegments` */
+/**
+ * Sets `inferred` for the copies that may supersede the rows of another copy.
+ * @throws any error of `readSegments`
+ */
 export async function inferSummaries(
   backup: Backup,
   copies: readonly StoreCopy[],
@@ -31,7 +34,7 @@ export async function inferSummaries(
   for (const copy of copies) {
     if (copy.summary || !copy.isComplete || !beganAfter(copy, oldestMs)) continue;
     const { id, store, segments } = copy.point;
-    // Streams keep the order of each origin's writes, so a store that has one of them has had the earlier ones too.
+    // Streams preserve the order of each origin's writes, so a store that has one of them has also had the earlier ones.
     let reached = join(EMPTY_VECTOR, new Map(segments.slice(-1).map(({ upTo }) => [id, upTo])));
     const addVectorsOf = async (read: readonly Segment[]): Promise<void> => {
       for await (const { rows = [] } of readSegments(backup, read))
@@ -40,7 +43,7 @@ export async function inferSummaries(
     };
     await addVectorsOf(segments);
     const before = pointBefore(copy.point, listed);
-    // The copy before may have been encrypted with another key. Without it, more keys are in doubt.
+    // The previous copy may have been encrypted with a different key. Without it, more keys are at risk.
     await addVectorsOf(before?.id === id ? before.segments : []).catch((error: unknown) => {
       if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
     });
@@ -51,7 +54,10 @@ export async function inferSummaries(
   }
 }
 
-/** The namespaces of which a copy has a write from before `atMs`. A store with a new id has not lost these. @throws as `readSegments` */
+/**
+ * The namespaces in which a copy has a write from before `atMs`. A store with a new id has not lost these.
+ * @throws any error of `readSegments`
+ */
 export async function namespacesKeptSince(
   backup: Backup,
   { point }: StoreCopy,

@@ -46,65 +46,68 @@ import { RestoreRisks } from './restore-risks.ts';
 import { BATCH_ROWS_MAX, type CopiedRow, mergedBytes, RowTable } from './row-table.ts';
 import { StoreCopy } from './store-copy.ts';
 
-/** The rows of many small segments are merged in one step. */
+/** The rows of many small segments are buffered up to this size, and merged in one batch. */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 
 export type Wants = (namespace: string, key: string) => boolean;
 
-/** A key as a backup has it. */
+/** A key as stored in a backup. */
 export interface BackupKey {
   readonly key: string;
-  /** Its concurrent values, with the winner first. */
+  /** The key's concurrent values, with the winner first. */
   readonly values: readonly Sibling[];
-  /** Of a strong key. */
+  /** Set for a strong key. */
   readonly past?: RegisterPast | undefined;
-  /** Of an eventual key that was changed in place: the writes that its values include. */
+  /** For an eventual key with partial (CRDT) updates: the writes that its values include. */
   readonly includes?: VersionVector | undefined;
-  /** Set if its ledger has values that lost a conflict. They are not among `values`. */
+  /** Set if the key's ledger has values that lost a conflict. They are not among `values`. */
   readonly hasLedger?: true | undefined;
 }
 
 /** Counts the keys of a namespace that had a value. */
 export interface NamespaceSize {
   readonly keys: number;
-  /** What they and their values take in a store. */
+  /** The size of these keys and their values in a store. */
   readonly bytes: number;
-  /** Those whose TTL has ended since, and those whose TTL still runs. */
+  /** The keys whose TTL has expired since the backup, and the keys whose TTL is still running. */
   readonly expired: number;
   readonly expiring: number;
   readonly withLedger: number;
 }
 
-/** A namespace as it was defined at the moment that was read. */
+/** A namespace as it was defined at the restore point. */
 export interface BackupNamespace {
   readonly name: string;
   readonly id: NamespaceId;
   readonly definition: Definition;
 }
 
-/** A loss of disks that had a majority for some keys of a strong namespace. */
+/** A break in a strong namespace's history: the loss of disks that formed a majority for some of its keys. */
 export interface HistoryBreak {
   readonly disks: readonly StoreCopy[];
   /** Whether clients have written to the namespace since. */
   readonly isWrittenSinceLoss: boolean;
-  /** Whether the namespace shows any transaction without the lost disks. */
+  /** Whether the namespace shows any transaction when the lost disks are ignored. */
   readonly hasTransactionsLeft: boolean;
 }
 
-/** The keys of a cluster at one moment: the rows that its stores had then, merged as replicas merge them. The caller closes it. */
+/**
+ * A cluster's keys at one restore point: the rows from each store's backup (its *copy*), merged as
+ * replicas merge them. The caller closes it.
+ */
 export class MergedRows {
   readonly table: RowTable;
-  /** The table knows each by its place in this list. */
+  /** The table identifies each copy by its index in this list. */
   readonly copies: StoreCopy[] = [];
-  /** The copies of lost disks whose stores were not copied since. */
+  /** The copies of lost disks whose stores have not been backed up since. */
   readonly standIns: StoreCopy[] = [];
-  /** The namespaces of which some rows were taken from lost disks. */
+  /** The namespaces in which some rows were taken from lost disks. */
   readonly recovered = new Set<NamespaceId>();
-  /** The latest one of each namespace. */
+  /** The latest break per namespace. */
   readonly breaks = new Map<NamespaceId, HistoryBreak>();
   readonly risks = new RestoreRisks();
-  /** What a loss has done to the namespaces that were checked. The result of a restore repeats it. */
+  /** The effects of a loss on the namespaces that were checked. The result of a restore repeats them. */
   readonly caveats: Caveat[] = [];
   readonly #rings = new Rings();
   readonly #corruptKeys = new Set<RecordKey>();
@@ -112,13 +115,13 @@ export class MergedRows {
   /** The namespaces in which some key has been in a transaction, and those of which some key is wanted. */
   readonly #transacted = new Set<NamespaceId>();
   readonly #wanted = new Set<NamespaceId>();
-  /** The namespaces whose keys are taken from an earlier cut. */
+  /** The namespaces whose keys are taken from an earlier cut (a transaction-consistent snapshot). */
   readonly #cuts = new Map<NamespaceId, MergedRows>();
-  /** When the last of the stores was copied. What had expired by then is left out. */
+  /** When the last of the stores was backed up. Values that had expired by then are omitted. */
   atMs = 0;
-  /** When the first of the stores was copied. Writes after this time may be missing. */
+  /** When the first of the stores was backed up. Writes after this time may be missing. */
   earliestAtMs = Number.POSITIVE_INFINITY;
-  /** How many rows a disk had damaged before they were copied. They are left out. */
+  /** The number of rows that were corrupt on a disk before they were backed up. They are omitted. */
   corrupt = 0;
 
   private constructor(table: RowTable, wants: Wants) {
@@ -126,7 +129,7 @@ export class MergedRows {
     this.#wants = wants;
   }
 
-  /** It keeps the keys that `wants` selects, and all definitions. */
+  /** The result keeps the keys that `wants` selects, and all definitions. */
   static async open(parentDirectory: string, wants: Wants): Promise<MergedRows> {
     return new MergedRows(await RowTable.open(parentDirectory), wants);
   }
@@ -136,7 +139,7 @@ export class MergedRows {
     return this.copies.map(({ point }) => point);
   }
 
-  /** The stores of which an object is missing or damaged. Their other objects were read. */
+  /** The stores with a missing or corrupt backup object. Their other objects were read. */
   get brokenStores(): ReadonlySet<StoreName> {
     return new Set(this.copies.flatMap(({ corruptUpTo, point }) => (corruptUpTo > 0 ? point.store : [])));
   }
@@ -206,7 +209,7 @@ export class MergedRows {
     return { key, record: undefined, holding: { promised: decodeRegister(record).promised.round } };
   }
 
-  /** Notes a doubt about a key, if it is wanted. One about a `row` that may have been deleted matters only if that has a value. */
+  /** Records a risk for a key, if the key is wanted. A risk that `row` may have been deleted matters only if the row has a value. */
   flagRisk(reason: RiskReason, key: RecordKey, copies: readonly StoreCopy[], row?: Uint8Array): void {
     if (row && !this.hasValue(row)) return;
     if (this.isWanted(key)) this.risks.add(namespaceIdOf(key), reason, copies, plainKeyOf(key));
@@ -220,7 +223,7 @@ export class MergedRows {
     return this.#wants(namespaceNameOf(namespaceIdOf(key)), plainKeyOf(key));
   }
 
-  /** Call it once all copies were read. */
+  /** Call this once all copies have been read. */
   async flagCorruptKeys(): Promise<void> {
     const keys = [...this.#corruptKeys];
     if (keys.length === 0) return;
@@ -234,13 +237,13 @@ export class MergedRows {
     return new ReplicaMap(id, definition, copies, await this.layout(), this.#rings);
   }
 
-  /** Whether each key of a namespace is in a complete copy. Without a layout, nobody can tell which stores hold the same keys. */
+  /** Whether each key of a namespace is in a complete copy. Without a layout, it is unknown which stores hold the same keys. */
   async hasEveryKey(id: NamespaceId, copies = [...this.copies, ...this.standIns]): Promise<boolean> {
     if (!(await this.layout())) return this.brokenStores.size === 0;
     return (await this.replicaMap(id, copies)).hasEveryKey;
   }
 
-  /** A key that has been in a transaction is kept even if it is not wanted, because it may decide the intent of one that is. */
+  /** A key that has been in a transaction is kept even if it is not wanted, because it may decide the intent of a wanted key. */
   keeps({ key, record }: BackupRow): boolean {
     const id = namespaceIdOf(key);
     if (id === CATALOG_NAMESPACE) return true;
@@ -271,7 +274,7 @@ export class MergedRows {
     return this.#cuts.get(id)?.sourceOf(id) ?? this;
   }
 
-  /** The layout that the cluster had agreed on. The first releases have not stored one. */
+  /** The layout that the cluster had agreed on. The earliest releases did not store one. */
   layout(): Promise<LayoutDefinition | undefined> {
     return this.#definition(LAYOUT_NAME);
   }
@@ -286,7 +289,7 @@ export class MergedRows {
     return (await this.#definition(name)) !== undefined;
   }
 
-  /** When the namespace of this name was dropped, if it is. Once its data is gone, the definition tells only a later time. */
+  /** When the namespace of this name was dropped, if it was. Once its data has been purged, the definition gives only a later time. */
   async droppedAtMs(name: string): Promise<number | undefined> {
     const [bytes] = await this.table.get([definitionKey(name)]);
     const definition = this.#parsed<Definition>(bytes);
@@ -305,7 +308,7 @@ export class MergedRows {
     return body ? (JSON.parse(Buffer.from(body).toString('utf8')) as Stored) : undefined;
   }
 
-  /** The namespaces that existed at that moment, without the dropped ones. */
+  /** The namespaces that existed at the restore point, excluding dropped ones. */
   async namespaces(): Promise<readonly BackupNamespace[]> {
     const found = new Map([[DEFAULT_NAMESPACE, DEFAULT_DEFINITION]]);
     for await (const page of this.table.pages(CATALOG_NAMESPACE)) {
@@ -330,7 +333,7 @@ export class MergedRows {
     for await (const key of this.records(namespace)) if (key.values.length > 0) yield key;
   }
 
-  /** Like `keys`, with the keys that had no value but remembered idempotency keys. The idempotency records of transactions are such keys. */
+  /** Like `keys`, but includes keys that had no value and still held idempotency keys, such as the idempotency records of transactions. */
   async *records(namespace: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<BackupKey> {
     for await (const page of this.#pages(namespace))
       for (const key of page) yield { ...key, values: key.values.map((value) => decompressed(value, decompress)) };
@@ -389,7 +392,7 @@ export class MergedRows {
     };
   }
 
-  /** Applies the intent of a register, if it has one and all keys of that attempt have a marker of it. */
+  /** Applies a register's intent, if it has one and all keys of that transaction attempt have the attempt's marker. */
   async decided(id: NamespaceId, accepted: Proposal | undefined): Promise<Proposal | undefined> {
     const attempt = accepted?.value?.markers?.intent?.attempt;
     if (!accepted?.value || !attempt) return accepted;
@@ -399,7 +402,7 @@ export class MergedRows {
     return { ballot: accepted.ballot, value: resolved(accepted.value) };
   }
 
-  /** The values that a read of this row would have returned at that moment. */
+  /** The values that a read of this row would have returned at the restore point. */
   #valuesOf(bytes: Uint8Array): readonly Sibling[] {
     const record = isRegisterBytes(bytes) ? registerRecord(decodeRegister(bytes).accepted) : decodeRecord(bytes);
     return shownValues(record, { nowMs: this.atMs, isLww: false, decompress });

@@ -13,11 +13,11 @@ import type { CopyHolding } from './row-table.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /*
- * Merging alone would bring deleted keys back: an older copy still has the value, and a full copy that was made after the tombstone was
- * removed has nothing. So absence counts as a deletion, as it does between stores (`replication/gc.ts`). It takes a *witness*: a complete
- * copy of a replica that lacks the key, although it has removed tombstones that may have been this key's.
- *
- * A store that has silently lost rows looks like a witness. It is none if the cluster has reported it, or if the backup rules a delete out.
+ * Merging alone would resurrect deleted keys: an older copy still has the value, and a full copy made after the tombstone was
+ * removed has nothing. So absence counts as a deletion, as it does between stores (`replication/gc.ts`). That requires a
+ * *witness*: a complete copy of a replica that lacks the key, and that has removed tombstones which may have included this key's.
+ * A store that has silently lost rows looks like a witness. It does not count as one if the cluster
+ * has reported the loss, or if the backup rules out a delete.
  */
 
 interface Evidence {
@@ -31,14 +31,14 @@ interface Evidence {
 }
 
 interface Verdict {
-  /** What is left of the row. */
+  /** What remains of the row. */
   readonly left: Uint8Array | undefined;
   readonly isInDoubt: boolean;
   /** The copy whose store must have lost the row. */
   readonly lostBy?: StoreCopy | undefined;
 }
 
-/** Takes out of `rows` what had been deleted, and notes the keys of which the backup cannot tell. */
+/** Removes deleted data from `rows`, and records a risk for the keys where the backup is inconclusive. */
 export async function dropOutdated(rows: MergedRows): Promise<void> {
   const { copies, table } = rows;
   if (copies.length < 2) return;
@@ -82,14 +82,14 @@ function heldAtMsOf(replicas: Replicas, holdings: Evidence['holdings']): number 
   let heldAtMs = 0;
   for (const copy of replicas.keys()) {
     const holding = holdings.get(copy);
-    // The missing part of a damaged copy, or a lost row, may have the tombstone.
+    // The tombstone may be in the missing part of a corrupt copy, or in a lost row.
     if (holding && 'atMs' in holding && copy.isBootstrapped)
       heldAtMs = Math.max(heldAtMs, copy.corruptUpTo > 0 || copy.mayLackRows ? holding.atMs : copy.point.atMs);
   }
   return heldAtMs;
 }
 
-/** A read can leave a promise where a register was removed. A promise of `round` or below may be that for the value itself. */
+/** A read can leave a Paxos promise where a register was removed. A promise of `round` or below may be the promise for the value itself. */
 function lackingCopies({ replicas, holdings, heldAtMs }: Evidence, round = 0): readonly StoreCopy[] {
   return [...replicas.keys()].filter((copy) => {
     const holding = holdings.get(copy);
@@ -98,11 +98,11 @@ function lackingCopies({ replicas, holdings, heldAtMs }: Evidence, round = 0): r
   });
 }
 
-/** Without a summary, a disk that is newer than the row may have been copied before it was bootstrapped. */
+/** Without a summary, a disk that is newer than the row may have been backed up before it was bootstrapped. */
 const isTrusted = ({ summary, inferred, mayLackRows }: StoreCopy, { heldAtMs }: Evidence): boolean =>
   !mayLackRows && (summary !== undefined || (inferred !== undefined && inferred.sinceMs <= heldAtMs));
 
-/** A write that no witness had merged has never left its store, and is kept. */
+/** A write that no witness had merged never left its store, and is kept. */
 function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
   const lacking = lackingCopies(evidence);
   if (lacking.length === 0) return { left: row, isInDoubt: false };
@@ -111,7 +111,7 @@ function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
   const trusted = lacking.filter((copy) => isTrusted(copy, evidence));
   const record = decodeRecord(row);
   const left = withoutRemoved(record, trusted.map(seenBy).reduce(join, EMPTY_VECTOR));
-  // Two witnesses outweigh a holder, because a rolled-back store can claim deletes that it never saw.
+  // Two witnesses outweigh a replica that has the row, because a rolled-back store can claim deletes that it never saw.
   const [only] = trusted.length === 1 && left !== record ? trusted : [];
   if (
     only?.summary?.removed[evidence.id]?.coversDeletes &&
@@ -142,7 +142,7 @@ function hasCurrentHolder(deletes: VersionVector, { replicas, holdings }: Eviden
   );
 }
 
-/** A chosen value is on a majority. So fewer witnesses may only have missed it. */
+/** A chosen value is on a majority. So witnesses that do not intersect every majority may simply have missed it. */
 function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
   const { id, key, replicas, heldAtMs } = evidence;
   const round = decodeBallots(row).accepted?.round ?? 0;
@@ -152,18 +152,18 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
   const trusted = witnesses.filter((copy) => isTrusted(copy, evidence));
   const mayLackTombstone = ({ first }: StoreCopy): boolean =>
     !first || (first.atMs > heldAtMs && mayHaveRemoved(first.removed[id], key, round));
-  // Of two replicas, one witness would be enough. A store that gains keys in a layout change never gets their earlier tombstones.
+  // With two replicas, one witness would be enough. A store that gains keys in a layout change never receives their earlier tombstones.
   const isRefuted = (copy: StoreCopy): boolean =>
     replicas.get(copy) === 2 && !mayLackTombstone(copy) && !copy.spansLayoutChange && evidence.isLive();
   if (meetEveryMajority(trusted, replicas) && !(trusted.length === 1 && trusted.every(isRefuted))) {
-    // A tombstone stays, so that the copy of a lost disk does not bring the key back.
+    // A tombstone is kept, so that the copy of a lost disk does not resurrect the key.
     const value = decodeRegister(row).accepted?.value;
     return { left: value?.body === null && !value.markers?.intent ? row : undefined, isInDoubt: false };
   }
   return { left: row, isInDoubt: witnesses.some(mayLackTombstone) };
 }
 
-/** Whether a store may have removed a tombstone that came after the value of this round. Otherwise it has only missed the value. */
+/** Whether a store may have removed a tombstone that came after the value of this round. Otherwise the store has only missed the value. */
 function mayHaveRemoved(removals: Removals | undefined, key: RecordKey, round: number): boolean {
   if (!removals || round > removals.round) return false;
   const { latest } = removals;

@@ -9,10 +9,10 @@ import { PlacementTable } from '@meridian/core/cluster/placement/placement-table
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import type { StoreCopy } from './store-copy.ts';
 
-/** The copies of the stores that served a key, each with the number of replicas that the key had then. */
+/** The backup copies of the stores that served a key, each with the number of replicas that the key had then. */
 export type Replicas = ReadonlyMap<StoreCopy, number>;
 
-/** Whether each majority of a key's replicas has one of these copies. */
+/** Whether every majority of a key's replicas includes one of these copies. */
 export function meetEveryMajority(copies: readonly StoreCopy[], replicas: Replicas): boolean {
   return copies.some((copy) => {
     const count = replicas.get(copy) ?? 0;
@@ -20,7 +20,7 @@ export function meetEveryMajority(copies: readonly StoreCopy[], replicas: Replic
   });
 }
 
-/** The rings of layouts, which are slow to compute. */
+/** Caches the hash rings of layouts, which are slow to compute. */
 export class Rings {
   readonly #byFingerprint = new Map<string, PlacementTable>();
 
@@ -36,11 +36,13 @@ export class Rings {
 
 type Side = readonly [PlacementTable, Placement];
 
-/** Says which copies are replicas of the keys of one namespace. Each goes by the layout that its store knew, which may be an earlier one. */
+/**
+ * Determines which copies are replicas of a namespace's keys. Each copy uses the layout that its store knew, which may be an earlier one.
+ */
 export class ReplicaMap {
   readonly #definition: Definition;
   readonly #sides: readonly (readonly [StoreCopy, readonly Side[]])[];
-  /** One partition stands for all if no region has several stores. */
+  /** One partition represents all if no region has several stores. */
   readonly #partitions: readonly Partition[];
   readonly #byPartition: Replicas[] = [];
 
@@ -54,7 +56,7 @@ export class ReplicaMap {
   ) {
     this.#definition = definition;
     this.#sides = copies.map((copy) => {
-      // A store may have been copied before the first layout was agreed.
+      // A store may have been backed up before the first layout was agreed.
       const layout = copy.layout ?? (latest?.running ? undefined : latest);
       return [copy, layout ? servingSides(layout, id, definition.placement, rings) : []];
     });
@@ -98,7 +100,10 @@ export class ReplicaMap {
   }
 }
 
-/** During a change, the old replicas have all keys until they clean up, and the new ones from when they form quorums. */
+/**
+ * During a layout change, the old replicas have all keys until they clean up, and the new replicas
+ * have them once they take part in quorums.
+ */
 function servingSides(
   { regions, running }: LayoutDefinition,
   id: NamespaceId,
@@ -110,7 +115,7 @@ function servingSides(
   if (running.phase === 'stable') return [[rings.of(regions), placement]];
   const { stored, deciding } = PHASE_RULES[running.phase];
   const sides: Side[] = [];
-  // After a cancellation, `before` is the layout that was given up, whose stores may never have got their keys.
+  // After a cancellation, `before` is the abandoned layout, whose stores may never have received their keys.
   if (stored !== 'after' && !(running.isCancelled && deciding === 'after'))
     sides.push([rings.of(running.before), movingFrom]);
   if (deciding !== 'before') sides.push([rings.of(running.after), placement]);

@@ -3,10 +3,12 @@ import type { RestoreRisk, RiskReason } from '../contract/restore-risk.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 const EXAMPLES_MAX = 3;
-/** Several losses can concern the same key. A doubt remembers this many keys to count them once. Further ones may count again. */
+/**
+ * Several losses can affect the same key. A risk remembers this many keys in order to count each once. Further keys may be counted twice.
+ */
 const REMEMBERED_MAX = 10_000;
 
-/** The doubts about each namespace of a backup. */
+/** The restore risks for each namespace of a backup. */
 export class RestoreRisks {
   readonly #byNamespace = new Map<NamespaceId, RestoreRisk[]>();
   readonly #counted = new Map<RestoreRisk, Set<string>>();
@@ -51,7 +53,7 @@ export class RestoreRisks {
     for (const risk of this.about(id)) if (risk.reason === reason) risk.isLeftOut = true;
   }
 
-  /** With a `reason`, it takes only those doubts. */
+  /** Adopts the risks that `other` has for this namespace, or only those with the given `reason`. */
   takeOver(other: RestoreRisks, id: NamespaceId, reason?: RiskReason): void {
     const taken = other.about(id).filter((risk) => !reason || risk.reason === reason);
     this.#byNamespace.set(id, [...this.about(id), ...taken]);

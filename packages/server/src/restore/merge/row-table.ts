@@ -13,12 +13,12 @@ import { mergeRecords } from '@meridian/core/record/merge/merge';
 import { LevelHandle } from '../../adapters/leveldb/level-handle.ts';
 
 export const BATCH_ROWS_MAX = 2_000;
-/** With larger buffers and files than by default, LevelDB writes each row fewer times. */
+/** With larger buffers and files than the defaults, LevelDB has less write amplification. */
 const LEVEL_OPTIONS = { writeBufferSize: 32 * 1024 * 1024, maxFileSize: 16 * 1024 * 1024 };
 
 export type KeyedRow = readonly [RecordKey, Uint8Array];
 
-/** What one copy has of a key: a row in the segment of this time, only a promise of this round, or a row that cannot be read. */
+/** What one copy holds for a key: a row in the segment of this time, only a Paxos promise of this round, or an unreadable row. */
 export type CopyHolding = { readonly atMs: number } | { readonly promised: number } | { readonly isCorrupt: true };
 
 export interface CopiedRow {
@@ -27,7 +27,7 @@ export interface CopiedRow {
   readonly holding: CopyHolding;
 }
 
-/** No namespace id has this first character. */
+/** No namespace id starts with this character. */
 const holdingKey = (copy: number, key: RecordKey): string => `\u0001${copy} ${key}`;
 
 /** Rows in a temporary LevelDB, so that a large backup takes no more memory than a small one. `close` removes it. */
@@ -59,7 +59,7 @@ export class RowTable {
       for (const [at, { key, record, holding }] of rows.entries()) {
         const before = changed.get(key) ?? found[at];
         const merged = record ? mergedBytes(before, record) : before;
-        // Replicas mostly hold the same rows, so most rows of a further store need not be written again.
+        // Replicas mostly hold the same rows, so most rows of an additional store need not be rewritten.
         if (merged !== before) changed.set(key, merged);
         if (!encoded.has(holding)) encoded.set(holding, Buffer.from(JSON.stringify(holding)));
         changed.set(holdingKey(copy, key), encoded.get(holding));
@@ -115,8 +115,8 @@ export function mergedBytes(before: Uint8Array | undefined, incoming: Uint8Array
 }
 
 /**
- * Of two copies of a register, the one with the higher accepted ballot wins. If consensus had chosen a value, that copy
- * holds this value or one that was proposed after it.
+ * Of two copies of a register, the copy with the higher accepted ballot wins. If consensus had chosen
+ * a value, that copy holds this value or a later proposal.
  */
 function isNewer(register: Uint8Array, other: Uint8Array): boolean {
   const [one, two] = [register, other].map((bytes) => decodeBallots(bytes).accepted);
@@ -124,8 +124,8 @@ function isNewer(register: Uint8Array, other: Uint8Array): boolean {
 }
 
 /**
- * A request for a key whose tombstone was removed can have "nothing" accepted. That row keeps the tombstone here, which tells a deleted key
- * from a lost one.
+ * A request for a key whose tombstone was removed can get "no value" accepted. Here that row keeps the
+ * older tombstone, which distinguishes a deleted key from a lost key.
  */
 function withTombstoneOf(older: Uint8Array, newer: Uint8Array): Uint8Array {
   const state = decodeRegister(newer);

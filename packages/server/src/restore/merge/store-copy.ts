@@ -5,26 +5,26 @@ import type { VersionVector } from '@meridian/core/record/causality/version-vect
 import type { StoreSummary } from '../../node/backup/segment-summary.ts';
 import { lastGapOf, type StorePoint } from '../points/restore-point.ts';
 
-/** What was learnt about the copy of one store by reading it. */
+/** What was learned by reading one store's backup (its *copy*). */
 export class StoreCopy {
   readonly point: StorePoint;
-  /** Whether the cluster has found that this store id lost rows. Nobody knows since when, so the copy may be from before that. */
+  /** Whether the cluster has detected that this store id lost rows. The time of the loss is unknown, so the copy may predate it. */
   readonly mayLackRows: boolean;
-  /** Whether the other copies show that this one lacks live values which its store had merged. */
+  /** Whether the other copies show that this copy lacks live values which its store had merged. */
   lacksValues = false;
-  /** The sequence at which its last missing or damaged object ends, or 0. Its other objects were read. */
+  /** The sequence at which the copy's last missing or corrupt object ends, or 0. Its other objects were read. */
   corruptUpTo: number;
-  /** The time of its last restore point before any missing or damaged object, or 0. */
+  /** The time of the copy's last restore point before any missing or corrupt object, or 0. */
   intactUntilMs = 0;
   /** The layout that the store knew. */
   layout: LayoutDefinition | undefined;
-  /** The namespaces that the store knew, also dropped ones, but none that a restore was still filling. */
+  /** The namespaces that the store knew, including dropped ones, but excluding any that a restore was still populating. */
   readonly namespaces = new Set([namespaceIdFor(DEFAULT_NAMESPACE, DEFAULT_DEFINITION.generation)]);
   /** Releases up to 0.6.0 wrote no summary. */
   summary: StoreSummary | undefined;
   /** The first summary of the bootstrapped store. The copy has all tombstones that were removed after it. */
   first: (StoreSummary & { readonly atMs: number }) | undefined;
-  /** In the place of a summary: the last write of each origin that the store has had, and since when it has had its disk. */
+  /** A substitute for a missing summary: the last write per origin that the store has had, and since when it has had its disk. */
   inferred: { readonly reached: VersionVector; readonly sinceMs: number } | undefined;
 
   constructor(point: StorePoint, mayLackRows = false) {
@@ -35,7 +35,7 @@ export class StoreCopy {
 
   onSummary(summary: StoreSummary, atMs: number): void {
     if (summary.isBootstrapped) this.first ??= { ...summary, atMs };
-    // A store that is bootstrapped again keeps its rows, so the last summary from before that stays true.
+    // A store that is bootstrapped again keeps its rows, so the last summary from before that remains valid.
     if (summary.isBootstrapped || !this.first) this.summary = summary;
   }
 
@@ -43,7 +43,7 @@ export class StoreCopy {
     return this.summary?.isBootstrapped ?? true;
   }
 
-  /** Whether it has all keys of its store. */
+  /** Whether the copy has all keys of its store. */
   get isComplete(): boolean {
     return this.corruptUpTo === 0 && this.isBootstrapped;
   }

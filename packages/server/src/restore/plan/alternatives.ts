@@ -13,11 +13,14 @@ import type { BackupSource } from '../read/read-backup.ts';
 import { planRestore } from './plan-restore.ts';
 import type { PlanContext, RestorePlan, WantedRestore } from './restore-plan.ts';
 
-/* A refusal or a warning advises only what was tried: the backup is read again with the flags that the operator would add. */
+/*
+ * Finds alternatives to a rejected or incomplete restore. A rejection or warning suggests only what was
+ * tried: the backup is read again with the flags that the operator would add.
+ */
 
-/** Each try reads the backup once more. */
+/** Each attempt reads the backup once more. */
 const [TIMES_MAX, LATER_TIMES_MAX, LOSSES_MAX] = [6, 4, 3];
-/** These describe the restored data, so they wait until it is clear that there is any. */
+/** These warnings describe the restored data, so they are held back until it is clear that there is any. */
 const ABOUT_RESULT = new Set<Warning['kind']>([
   'cut-behind',
   'no-cut',
@@ -27,23 +30,23 @@ const ABOUT_RESULT = new Set<Warning['kind']>([
   'may-split',
   'store-behind',
 ]);
-/** The backup is in no doubt about these, but another time may have what is wanted. */
+/** The backup is conclusive about these rejections, but another restore point may have the wanted data. */
 const NOT_THERE = new Set<RestoreRejection['kind']>(['no-complete-copy', 'not-in-backup']);
 
 type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
 type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
 type Rejected = Partial<Pick<RestoreRejected, 'leads' | 'rejection'>>;
-/** Returns the refusal, or `undefined` if this source works. */
+/** Returns the rejection, or `undefined` if this source works. */
 type Try = (source: BackupSource) => Promise<Rejected | undefined>;
 
-/** Like `planRestore`, but a refusal has its `alternatives`. */
+/** Like `planRestore`, but a rejection includes its `alternatives`. */
 export async function planOrAdvise(
   source: BackupSource,
   wanted: WantedRestore,
   context: PlanContext,
 ): Promise<RestorePlan> {
   await context.cluster?.checkWriters?.();
-  // Whether another time works does not depend on the keys that the cluster has. The next run tells of those.
+  // Whether another restore point works does not depend on the keys that the cluster has. The next run reports those.
   const wantedAtOtherTime = wanted.kind === 'all' && !wanted.resumes ? { ...wanted, replaces: true } : wanted;
   return readOrAdvise(source, context.observer, (from, observer) =>
     planRestore(from, from === source ? wanted : wantedAtOtherTime, { ...context, observer }),
@@ -51,8 +54,8 @@ export async function planOrAdvise(
 }
 
 /**
- * Runs `attempt`. If the backup is not sure of that moment, the refusal has its `alternatives`. A warning of writes that are
- * left out has its `ways`.
+ * Runs `attempt`. If the backup is inconclusive for that restore point, the rejection includes its
+ * `alternatives`. A warning about omitted writes includes its `ways`.
  */
 export async function readOrAdvise<Result extends Read>(
   source: BackupSource,
@@ -85,7 +88,7 @@ export async function readOrAdvise<Result extends Read>(
   return result;
 }
 
-/** Writes that were lost are in the state before the loss. Those after the last cut are in what the cluster had left. */
+/** Lost writes are in the state from before the loss. Writes after the last cut are in the state that survived in the cluster. */
 async function waysToLeftOut(
   source: BackupSource,
   { namespace, doubts, leads }: Extract<Caveat, { kind: 'left-out' }>,
@@ -103,7 +106,7 @@ async function waysToLeftOut(
   return way ? [way, ...toReplaced] : toReplaced;
 }
 
-/** A way counts only if it reads the last copy of the disk that was replaced last. Its own plan names any disk before that. */
+/** An alternative counts only if it reads the last copy of the most recently replaced disk. Its own plan names any earlier disk. */
 async function waysToReplaced(
   source: BackupSource,
   { stores: disks, copiedAtMs }: RestoreRisk,
@@ -129,7 +132,7 @@ async function waysToReplaced(
   return ways;
 }
 
-/** A warning for which `leadsOf` returns any counts as a refusal. */
+/** A warning for which `candidatesOf` returns candidates counts as a rejection. */
 function trying(
   attempt: Attempt<Read>,
   observer: Observer,
@@ -144,11 +147,11 @@ function trying(
       const { rows, namespaces = [] } = await attempt(source, { ...observer, warn });
       await rows.close();
       if (leads) return { leads };
-      // A moment before the first key is in no doubt, and of no use.
+      // A restore point before the first key has no risks, but is useless.
       return namespaces.length > 0 && namespaces.every(({ keys }) => keys === 0) ? {} : undefined;
     } catch (error) {
       if (error instanceof RestoreRejected) return error;
-      // Another time may need another key, and that must not hide why this one was refused.
+      // Another restore point may need a different decryption key, and that must not hide why the requested one was rejected.
       if (error instanceof BackupTargetError) return {};
       throw error;
     }
@@ -160,7 +163,7 @@ async function alternatives(
   leads: CandidateRestorePoints | undefined,
   tried: Try,
 ): Promise<readonly RestoreAlternative[]> {
-  // A later time comes last, because it may have the mistake that the operator wants to undo.
+  // A later time is tried last, because it may include the mistake that the operator wants to undo.
   const time = (await earlierTime(source, leads, tried)) ?? (await laterTime(source, leads, tried));
   const ways = [time, await withoutLostDisks(source, leads, tried)];
   if (!ways.some(Boolean)) ways.push(await sampledTime(source, leads, tried));
@@ -180,7 +183,10 @@ async function sampledTime(
   return undefined;
 }
 
-/** With `seeksLostWrites`, the search ends at a moment that no cut precedes, because no earlier one that works has its transactions. */
+/**
+ * With `seeksLostWrites`, the search ends at a restore point that no cut precedes, because no earlier
+ * working restore point has its transactions.
+ */
 async function earlierTime(
   source: BackupSource,
   leads: CandidateRestorePoints | undefined,

@@ -1,14 +1,17 @@
 import type { ClusterCondition, RestoreCluster, Warning } from '../contract/dependencies.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 
-/* What a restore does to clients that go on working. No restore can prevent it, so the operator learns of it before the first change. */
+/*
+ * Warns of a restore's effects on clients that keep running. No restore can prevent them, so the
+ * operator is warned before the first change.
+ */
 
 type RestoreMode =
   | { readonly kind: 'none' | 'all' | 'namespace' | 'copy' }
   | { readonly kind: 'keys'; readonly prefix: string; readonly replace: boolean };
 type Namespaces = readonly { readonly from: BackupNamespace }[];
 
-/** Without a `condition`, the result has only what the backup can tell. */
+/** Without a `condition`, the result has only the warnings that follow from the backup alone. */
 export function consequencesOf(
   mode: RestoreMode,
   namespaces: Namespaces,
@@ -21,7 +24,7 @@ export function consequencesOf(
   return warnings;
 }
 
-/** A lock is a key with a TTL in a strong namespace. Without such keys, there is nothing to warn of. */
+/** A lock is a key with a TTL in a strong namespace. Without such keys, there is no warning. */
 export async function lockWarnings(
   mode: RestoreMode,
   namespaces: readonly (Namespaces[number] & { readonly expiring: number })[],
@@ -42,7 +45,7 @@ export async function lockWarnings(
   return warnings.filter((warning) => warning.namespaces.length > 0);
 }
 
-/** A new namespace means nothing to those who are away: their clients do not use it. */
+/** A new namespace does not affect unreachable regions or nodes: their clients do not use it. */
 export function awayWarnings(mode: RestoreMode, namespaces: Namespaces, away: readonly string[]): readonly Warning[] {
   if (away.length === 0 || namespaces.length === 0 || mode.kind === 'copy') return [];
   return [{ kind: 'away', away, namespaces: namesOf(namespaces), isReplaced: mode.kind !== 'keys' }];

@@ -4,7 +4,7 @@ import type { RestoreCluster } from '../contract/dependencies.ts';
 import type { ReturnedValue } from '../contract/live-key.ts';
 import type { PlannedNamespace, RestorePlan } from './restore-plan.ts';
 
-/** What a restore does to the live keys of a namespace, or to those with its prefix. `kept` includes keys that equal the backup. */
+/** A restore's effect on the live keys of a namespace, or on those with its prefix. `kept` includes keys that equal the backup. */
 export type KeyChanges =
   | Readonly<Record<'added' | 'overwritten' | 'removed' | 'kept', number>>
   | { readonly notCounted: 'slow' | 'unreadable' };
@@ -12,7 +12,7 @@ export type KeyChanges =
 interface Counting {
   readonly cluster: Pick<RestoreCluster, 'list'>;
   readonly nowMs: number;
-  /** Ends the counting of all namespaces. */
+  /** Aborts the counting of all namespaces. */
   readonly signal: AbortSignal;
 }
 
@@ -20,7 +20,7 @@ interface Counting {
 export async function countKeyChanges(plan: RestorePlan, counting: Counting): Promise<ReadonlyMap<string, KeyChanges>> {
   const changes = new Map<string, KeyChanges>();
   const notCounted = (): KeyChanges => ({ notCounted: counting.signal.aborted ? 'slow' : 'unreadable' });
-  // The small ones come first, so that a large one does not use up their time.
+  // Small namespaces come first, so that a large one does not use up their time.
   for (const planned of plan.namespaces.toSorted((a, b) => a.bytes - b.bytes))
     changes.set(planned.into, await count(planned, plan, counting).catch(notCounted));
   return changes;

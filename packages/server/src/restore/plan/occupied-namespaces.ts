@@ -7,22 +7,25 @@ import { NamespaceUnreadable, RestoreRejected } from '../contract/restore-errors
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 
 /*
- * A restore of everything is meant for an empty cluster. A namespace that has keys was either restored by an earlier attempt, or written
- * by a client that came too early. A cluster keeps no record of its restores, so only ids and keys can tell which. A
- * restore gives a namespace a later id than it has in the backup.
+ * A full restore is meant for an empty cluster. A namespace that has keys was either restored by an earlier attempt, or
+ * written by a client that connected too early. A cluster keeps no record of its restores, so only ids and keys can
+ * distinguish the two cases. A restore gives a namespace a later id than it has in the backup.
  */
 
-/** What may be done with namespaces that have keys. */
+/** How to handle namespaces that already have keys. */
 export interface OccupiedPolicy {
-  /** Those that were restored from this backup are skipped. */
+  /** Skip the namespaces that were restored from this backup. */
   readonly resumes?: boolean;
-  /** Those that are not skipped are replaced. */
+  /** Replace the namespaces that are not skipped. */
   readonly replaces?: boolean;
-  /** The moment is given as a time. An age, or the latest moment, is not the same in each attempt. */
+  /** Whether the restore point is given as an absolute time. An age, or the latest restore point, differs between attempts. */
   readonly isMomentFixed?: boolean;
 }
 
-/** The id of each namespace that has keys, by its name. @throws RestoreRefused if there is one, and nothing may be done with it */
+/**
+ * The id of each namespace that has keys, by name.
+ * @throws RestoreRejected if there is such a namespace, and it may be neither skipped nor replaced
+ */
 export async function occupiedIn(cluster: RestoreCluster, may: OccupiedPolicy): Promise<ReadonlyMap<string, string>> {
   const ids = new Map<string, string>();
   for (const name of await cluster.namespaceNames())
@@ -32,7 +35,7 @@ export async function occupiedIn(cluster: RestoreCluster, may: OccupiedPolicy): 
   throw new RestoreRejected({ kind: 'cluster-not-empty', namespaces: [...ids.keys()], written });
 }
 
-/** A restore never makes the first namespace of a name. */
+/** A restore never creates the first generation of a namespace name. */
 const isFirst = (name: string, id: string): boolean => id === namespaceIdFor(name, 1);
 
 const unreadable =
@@ -42,8 +45,9 @@ const unreadable =
   };
 
 /**
- * Whether a resumed restore may skip the live namespace with this id. If so, it returns how many keys that has besides those of the backup.
- * @throws RestoreRefused if the earlier attempt must have been of another moment, NamespaceUnreadable
+ * Decides whether a resumed restore may skip the live namespace with this id. If so, returns how many
+ * keys the namespace has besides the backup's.
+ * @throws RestoreRejected if the earlier attempt must have used a different restore point; NamespaceUnreadable
  */
 export async function foundRestored(
   from: BackupNamespace,
@@ -54,7 +58,7 @@ export async function foundRestored(
   if (isFirst(from.name, liveId) && (isMomentFixed || !replaces)) return undefined;
   const { hasAll, otherKeys, isCopied } = await compared(from, reading);
   const isOriginal = liveId === from.id;
-  // A backup that goes on has whatever the earlier attempt has left undone, so a comparison with it proves nothing.
+  // A continuous backup contains whatever the earlier attempt left unrestored, so a comparison with it proves nothing.
   if (isOriginal && isCopied && !isMomentFixed)
     throw new RestoreRejected({ kind: 'moment-needed', namespace: from.name });
   // Other keys may be the very mistake that is to be undone.
@@ -68,7 +72,7 @@ interface Reading {
   readonly nowMs: number;
 }
 
-/** `hasAll`: each key of the backup is live with the same values. `isCopied`: the backup has got some key from the live namespace. */
+/** `hasAll`: each key of the backup is live with the same values. `isCopied`: the backup received some key from the live namespace. */
 async function compared(from: BackupNamespace, { rows, cluster, nowMs }: Reading) {
   const lasts = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
     expiresAtMs === null || expiresAtMs > nowMs + EXPIRING_MS;

@@ -16,8 +16,8 @@ import { fittedPlacement, newRegions, type Regions, restoredSettings, settingCha
 import { checkSplit } from './split-transactions.ts';
 
 /**
- * Finds out what a restore would write, and changes nothing.
- * @throws RestoreRefused, and the errors of `readBackup` and of the cluster
+ * Determines what a restore would write, and changes nothing.
+ * @throws RestoreRejected, and the errors of `readBackup` and of the cluster
  */
 export async function planRestore(
   source: BackupSource,
@@ -25,12 +25,12 @@ export async function planRestore(
   context: PlanContext,
 ): Promise<RestorePlan> {
   const { cluster, observer, placement: asked, withAccess = false } = context;
-  // Nobody is told to replace live keys for a moment that the backup lacks.
+  // Check the restore point first, so that the operator is never advised to replace live keys for a restore point that the backup lacks.
   const afterMoment = async (error: unknown): Promise<never> => {
     if (error instanceof RestoreRejected) await ensureMoment(source, observer);
     throw error;
   };
-  // The cluster is checked first, because a large backup takes long to read.
+  // The cluster is checked first, because a large backup takes a long time to read.
   if (cluster) await ensurePlace(wanted, cluster);
   const occupied =
     cluster && wanted.kind === 'all' ? await occupiedIn(cluster, wanted).catch(afterMoment) : new Map<string, string>();
@@ -103,8 +103,8 @@ async function ensureSettingsKnown(chosen: readonly BackupNamespace[], cluster: 
 }
 
 /**
- * Where a namespace goes, and which settings change. The placement of the live namespace comes before that of the backup, also for a
- * copy, because data may have been moved out of a region for legal reasons.
+ * Determines a namespace's placement, and which settings change. The live namespace's placement takes precedence over the
+ * backup's, even for a copy, because data may have been moved out of a region for legal reasons.
  */
 async function placed(
   from: BackupNamespace,
@@ -117,7 +117,7 @@ async function placed(
   const live = await cluster.settingsOf(from.name);
   const fitted = fittedPlacement(inBackup, regions);
   const present = live?.placement;
-  // A new cluster has `default` too, in a placement that nobody has chosen for this data.
+  // A new cluster also has `default`, with a placement that nobody chose for this data.
   const isPreset = wanted.kind === 'all' && from.name === DEFAULT_NAMESPACE;
   const kept = present && isPreset && newRegions(present, fitted, regions).length === 0 ? undefined : present;
   const placement = asked ?? kept ?? fitted;
@@ -143,7 +143,8 @@ function isWanted(wanted: WantedRestore, namespace: string, key: string): boolea
   if (wanted.kind === 'namespace' || key.startsWith(wanted.prefix)) return true;
   // `overflowed-records.ts` chooses among these, once the keys are known.
   if (key.startsWith(OVERFLOW_RECORD_PREFIX)) return true;
-  // A receipt does not say which keys its transaction had, so a new namespace gets all. The live one has kept its own.
+  // An idempotency record does not list its transaction's keys, so a new namespace gets all such
+  // records. The live namespace has kept its own.
   return wanted.kind === 'copy' && key.startsWith(IDEMPOTENCY_RECORD_PREFIX);
 }
 

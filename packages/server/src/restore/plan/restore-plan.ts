@@ -5,13 +5,13 @@ import type { BackupNamespace, MergedRows, NamespaceSize } from '../merge/merged
 import type { OccupiedPolicy } from './occupied-namespaces.ts';
 import type { SettingChange } from './restored-settings.ts';
 
-/** What is to be restored, and where to. */
+/** What to restore, and into which namespace. */
 export type WantedRestore =
   /** No keys, because only roles and tokens are wanted. */
   | { readonly kind: 'none' }
   /** All namespaces, by default only into a cluster without keys. */
   | ({ readonly kind: 'all' } & OccupiedPolicy)
-  /** One namespace, in the place of the live one if there is one. */
+  /** One namespace, replacing the live namespace if there is one. */
   | { readonly kind: 'namespace'; readonly namespace: string }
   /** The keys with this prefix, into a new namespace with the name `as`. */
   | { readonly kind: 'copy'; readonly namespace: string; readonly prefix: string; readonly as: string }
@@ -20,29 +20,32 @@ export type WantedRestore =
 
 export interface PlannedNamespace extends NamespaceSize {
   readonly from: BackupNamespace;
-  /** The name that it has in the cluster. */
+  /** The namespace's name in the cluster. */
   readonly into: string;
-  /** Whether each of its keys was in a store that could be read whole, and none is in doubt. */
+  /** Whether each of its keys was in a store whose backup was fully readable, and no key is at risk. */
   readonly hasEveryKey: boolean;
-  /** The placement that it gets, which may differ from the one in its definition. Keys for a live namespace change none. */
+  /**
+   * The placement that the namespace gets, which may differ from the one in its definition. Restoring
+   * keys into a live namespace changes no placement.
+   */
   readonly placement: Placement;
-  /** The regions that get its data now, although its placement had kept it out of them. */
+  /** The regions that will receive its data, although its placement had excluded them. */
   readonly newRegions: readonly string[];
   /** Whether the placement is that of the live namespace. */
   readonly keepsPlacement: boolean;
-  /** The settings of the live namespace that change when this one takes its place. */
+  /** The settings of the live namespace that change when the restored namespace replaces it. */
   readonly changes: readonly SettingChange[];
-  /** Whether a restore of everything has found keys in the live namespace. */
+  /** Whether a full restore has found keys in the live namespace. */
   readonly replacesKeys: boolean;
   /** Whether the cluster is known to have no keys under the name `into`. */
   readonly isIntoEmpty: boolean;
 }
 
-/** A namespace that a restore of everything does not write. */
+/** A namespace that a full restore does not write. */
 export interface Skipped {
   readonly namespace: string;
   readonly reason: 'restored' | 'never-held' | 'not-in-backup';
-  /** How many keys a restored namespace has besides those of the backup. They stay. */
+  /** How many keys a restored namespace has besides the backup's. They are kept. */
   readonly otherKeys?: number;
 }
 
@@ -55,14 +58,14 @@ export interface RestorePlan {
   /** The roles, and the tokens that have not expired. They are restored only if `withAccess` is set. */
   readonly access: AccessDefinition;
   readonly withAccess: boolean;
-  /** The regions and nodes that could not be reached. */
+  /** The unreachable regions and nodes. */
   readonly away: readonly string[];
-  /** What was read. It no longer changes when nodes copy more to the backup. Whoever asked for the plan closes it. */
+  /** The rows that were read. They do not change when nodes add to the backup. The caller that requested the plan closes them. */
   readonly rows: MergedRows;
 }
 
 export interface PlanContext {
-  /** Without a cluster, the plan has only what the backup can tell. */
+  /** Without a cluster, the plan has only what follows from the backup alone. */
   readonly cluster: RestoreCluster | undefined;
   readonly observer: Observer;
   /** Replaces the placement of each namespace that is restored. */

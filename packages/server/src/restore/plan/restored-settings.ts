@@ -1,3 +1,5 @@
+// Computes the settings and placement that a restored namespace gets.
+
 import { isDeepStrictEqual } from 'node:util';
 import type { NamespaceSettings } from '@meridian/client/types';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
@@ -6,7 +8,7 @@ import { API_DEFAULTS, type ApiName, toApi } from '@meridian/core/cluster/placem
 import type { RestoredSettings } from '../contract/dependencies.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 
-/** How many stores each region of a cluster has. */
+/** The number of stores per region of a cluster. */
 export type Regions = ReadonlyMap<string, number>;
 
 /** A setting that a restore changes, with its name and values in the API. */
@@ -19,7 +21,7 @@ export interface SettingChange {
 /** The order in which a plan lists the settings that change. */
 const LISTED = [...Object.keys(API_DEFAULTS).filter((name) => name !== 'localReads'), 'localReads'] as ApiName[];
 
-/** What changes if a namespace with the settings `restored` takes the place of the `present` one. It inherits those that it does not name. */
+/** The settings that change if a namespace with the settings `restored` replaces the `present` one. Unspecified settings are inherited. */
 export function settingChanges(present: NamespaceSettings, restored: NamespaceSettings): readonly SettingChange[] {
   const before = { ...API_DEFAULTS, ...present };
   const after = { ...before, ...(restored.mode === 'eventual' && { localReads: 'none' }), ...restored };
@@ -34,7 +36,7 @@ export function settingChanges(present: NamespaceSettings, restored: NamespaceSe
   }));
 }
 
-/** The replicas of a placement that the cluster has stores for. If that is none of them, the result is one in each region. */
+/** Reduces a placement to the replicas for which the cluster has stores. If none remain, the result is one replica per region. */
 export function fittedPlacement(placement: Placement, regions: Regions): Placement {
   if (placement === 'all') return placement;
   const fitted = Object.entries(placement)
@@ -43,13 +45,13 @@ export function fittedPlacement(placement: Placement, regions: Regions): Placeme
   return fitted.some(([, replicas]) => replicas > 0) ? Object.fromEntries(fitted) : 'all';
 }
 
-/** The regions that get data with the placement `after`, and that `before` had kept it out of. */
+/** The regions that the placement `after` includes, and that `before` excluded. */
 export function newRegions(before: Placement, after: Placement, regions: Regions): readonly string[] {
   const has = (placement: Placement, region: string): boolean => placement === 'all' || (placement[region] ?? 0) > 0;
   return [...regions.keys()].filter((region) => has(after, region) && !has(before, region));
 }
 
-/** The settings that a namespace had, with this placement. Regions that the cluster lacks are taken out of `localReads`. */
+/** The settings that a namespace had, with this placement. Regions that the cluster lacks are removed from `localReads`. */
 export function restoredSettings(
   { id, definition }: BackupNamespace,
   placement: Placement,

@@ -2,8 +2,8 @@ import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 import type { PlanContext, WantedRestore } from './restore-plan.ts';
 
 /**
- * Warns if a restore takes only some keys of a namespace that has had transactions, or puts them among live keys. Even with `replace`,
- * the keys that later transactions have created stay.
+ * Warns if a restore takes only some keys of a namespace that has had transactions, or mixes them with
+ * live keys. Even with `replace`, the keys that later transactions created are kept.
  */
 export async function checkSplit(
   wanted: WantedRestore,
@@ -14,7 +14,7 @@ export async function checkSplit(
   if (!('prefix' in wanted)) return;
   const hasLiveKeys = () => cluster?.hasKeys(namespace).catch(() => true);
   if (!rows.hasTransactions(id)) {
-    // The backup cannot tell whether the first transaction came after its moment.
+    // The backup cannot show whether the first transaction came after the restore point.
     const isAmongLiveKeys = wanted.kind === 'keys' && definition.mode === 'strong' && (await hasLiveKeys());
     if (isAmongLiveKeys) await observer.warn({ kind: 'may-split', namespace, isOnlyLater: true });
     return;

@@ -1,3 +1,5 @@
+// Chooses which segments to read when two machines (writers) have backed up as the same store.
+
 import { storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../../node/backup/listing.ts';
@@ -19,8 +21,8 @@ import { openedAt } from './restore-point.ts';
 export const isWriterName = (name: string): boolean => name.includes('@');
 
 /**
- * Returns the segments without those of the writers in `without`, or of those that an operator has excluded in the backup itself.
- * @throws RestoreRefused if two writers of one store are left that had both begun by `timeMs`, BackupTargetError
+ * Returns the segments, except those of the writers in `without`, and of the writers that an operator has excluded in the backup itself.
+ * @throws RestoreRejected if two writers of one store remain that had both started by `timeMs`; BackupTargetError
  */
 export async function ofOneWriter(
   target: BackupTarget,
@@ -45,7 +47,7 @@ export async function ofOneWriter(
     }),
   );
   if (conflicts.length + excluded.size === 0) return listed;
-  // The flags override an exclusion.
+  // The command-line flags override a stored exclusion.
   const resolved = conflicts.flatMap((conflict) => {
     const resolution = log.resolutionOf(conflict);
     if (!resolution || conflict.some((first) => excluded.has(first))) return [];
@@ -55,7 +57,7 @@ export async function ofOneWriter(
       afterMs: replacedAtMs(resolution),
     };
   });
-  // A pack may have segments from both sides of the place where a branch begins.
+  // A pack may have segments from both before and after the start of a branch.
   let segments = listed;
   for (const { after } of conflicts.flat()) segments = await openedAt(target, segments, after.atMs);
   for (const { afterMs } of resolved) segments = await openedAt(target, segments, afterMs);
@@ -67,9 +69,9 @@ export async function ofOneWriter(
     const { store } = first.after;
     if (excluded.has(first) || without.includes(storeNameOf(store))) return undefined;
     if (resolved.some(({ branch }) => branch.includes(first))) return undefined;
-    // A branch that begins with the report of a conflict is that of the writer that was there first. It may have been idle since.
+    // A branch that starts with a conflict report belongs to the writer that was there first. That writer may have been idle since.
     const branch = [...log.branchOf(first), ...(first.rival ? log.ancestryOf(first.parent) : [])];
-    // Segments that two writers have mixed count for both.
+    // Segments in which two writers are mixed count for both.
     const inMixed = branch.filter(({ after }) => mixed.some((place) => copyKey(place) === copyKey(after)));
     const own = [...segmentsOf(branch), ...segments.filter((one) => inMixed.some(({ after }) => isAfter(one, after)))];
     const sinceMs = own.reduce((earliest, one) => Math.min(earliest, firstMsOf(one)), Number.POSITIVE_INFINITY);
@@ -92,12 +94,12 @@ export async function ofOneWriter(
   return segments.filter((segment) => !leftOut.has(segment) && !mixed.some((place) => isAfter(segment, place)));
 }
 
-/** If the kept writer began on a new disk, the excluded one was the real store until then. Returns 0 for a clone. */
+/** If the kept writer started on a new disk, the excluded writer was the real store until then. Returns 0 for a clone. */
 function replacedAtMs([excluded, kept]: Conflict): number {
   return kept.parent === undefined && kept.after.store !== excluded.after.store ? kept.atMs : 0;
 }
 
-/** A segment belongs to the last entry before it in its copy. A writer that reports a rival in its own copy has left that copy. */
+/** A segment belongs to the last log entry before it in its copy. A writer that reports a rival in its own copy has abandoned that copy. */
 export function writerFinder(log: WriterLog): (segment: Segment) => WriterEntry | undefined {
   const contested = new Set(log.contested().map(copyKey));
   const writing = log.entries

@@ -3,8 +3,9 @@ import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout
 import type { Definition } from '@meridian/core/cluster/definitions/namespace-definition';
 
 /**
- * Whether every key of a namespace is in a store that is not among `lacking`. The latest value of a strong key is only on a majority of its
- * replicas, so fewer than a majority may be lacking. Without the layout, nobody can tell which stores hold the same keys.
+ * Whether every key of a namespace is in a store that is not among `lacking`. The latest value of a
+ * strong key is only on a majority of its replicas, so fewer than a majority may be lacking. Without
+ * the layout, it is unknown which stores hold the same keys.
  */
 export function hasEveryKey(
   { mode, placement }: Pick<Definition, 'mode' | 'placement'>,

@@ -4,14 +4,17 @@ import type { Backup } from '../../ports/backup-target.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';
 import { momentsIn } from './restore-point.ts';
 
-/** One of the clusters that have written to a place, one after the other. */
+/** One of the clusters that have successively written to a backup location. */
 export interface ListedCluster {
   readonly number: number;
   readonly backup: Backup;
   readonly listing: BackupListing;
 }
 
-/** Lists the objects of each cluster of a place, the latest cluster first. @throws BackupTargetError */
+/**
+ * Lists the objects of each cluster in a backup location, latest cluster first.
+ * @throws BackupTargetError
+ */
 export async function listClusters(place: Backup): Promise<readonly ListedCluster[]> {
   const list = async (number: number): Promise<ListedCluster> => {
     const backup = backupOfCluster(place, number);
@@ -21,8 +24,9 @@ export async function listClusters(place: Backup): Promise<readonly ListedCluste
 }
 
 /**
- * Chooses the cluster with the number `wanted`, or else the latest one that had a complete copy at this time. If an earlier one has gone on
- * beside it, nobody can tell which of them is meant: one may be a copy for tests. @throws RestoreRefused
+ * Chooses the cluster with the number `wanted`, or else the latest cluster that had a complete copy at this time. If an
+ * earlier cluster kept writing concurrently with it, the choice is ambiguous: either may be a test clone.
+ * @throws RestoreRejected
  */
 export function clusterAt(clusters: readonly ListedCluster[], timeMs: number, wanted?: number): ListedCluster {
   if (wanted !== undefined) {

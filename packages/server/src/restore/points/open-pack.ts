@@ -4,9 +4,15 @@ import type { Segment } from '../../node/backup/listing.ts';
 import { type StoredSegment, segmentsOfPack } from '../../node/backup/pack-file.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 
-/* The objects that a pack was made of stay if the node may not delete them, or has found the pack damaged. They then make up for damage. */
+/*
+ * Opens packs, which combine several backup segments in one object. A pack's original objects are kept if the node
+ * may not delete them, or has found the pack corrupt. They then compensate for corruption.
+ */
 
-/** The segments of a pack, in order. Those that it has lost, or never had, are taken from its originals. @throws BackupTargetError */
+/**
+ * A pack's segments, in order. Segments that the pack has lost, or never had, are taken from its originals.
+ * @throws BackupTargetError
+ */
 export async function openPack(
   target: BackupTarget,
   pack: Segment,
@@ -27,7 +33,10 @@ export async function openPack(
 /** A pack ends where its last segment does. */
 const endOf = ({ upTo, atMs }: Segment): string => `${upTo} ${atMs}`;
 
-/** The other copies of a segment that was taken out of a pack. @throws BackupTargetError */
+/**
+ * The other copies of a segment that was extracted from a pack.
+ * @throws BackupTargetError
+ */
 export async function sparesOf(target: BackupTarget, segment: Segment): Promise<readonly StoredSegment[]> {
   const holders = segment.originals?.filter((original) => covers(original, segment)) ?? [];
   return (await segmentsIn(target, holders)).filter(({ object }) => object.name === segment.object.name);

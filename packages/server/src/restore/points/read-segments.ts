@@ -10,19 +10,19 @@ import { openPack, sparesOf } from './open-pack.ts';
 
 const LOCKED_MAX = 2;
 
-/** What was read of a segment. */
+/** The result of reading a segment. */
 export interface SegmentContents {
   readonly segment: Segment;
-  /** `undefined` if it is missing or damaged. */
+  /** `undefined` if the segment is missing or corrupt. */
   readonly rows: readonly BackupRow[] | undefined;
   readonly summary?: StoreSummary | undefined;
-  /** Its share of the bytes that the target has listed. */
+  /** The segment's share of the bytes that the target listed. */
   readonly bytes: number;
 }
 
 /**
- * Reads segments and packs in their order, and goes on past those that are damaged. A node may pack them meanwhile: then they are taken
- * from the new pack. @throws BackupTargetError, UnknownSegmentFormat
+ * Reads segments and packs in order, and continues past corrupt ones. If a node packs them meanwhile, they are read from the new pack.
+ * @throws BackupTargetError, UnknownSegmentFormat
  */
 export async function* readSegments(backup: Backup, listed: readonly Segment[]): AsyncGenerator<SegmentContents> {
   const [moved, decoder] = [new MovedSegments(backup), new Decoder(backup)];
@@ -44,7 +44,10 @@ export async function* readSegments(backup: Backup, listed: readonly Segment[]):
 
 type Content = Pick<SegmentContents, 'rows' | 'summary'>;
 
-/** A damaged header of an encrypted segment looks like one for another key. It is damage if the key fits nearly all of that copy. */
+/**
+ * Decodes segments. An encrypted segment with a corrupt header looks as if it needs a different key.
+ * It counts as corrupt if the key decrypts nearly all of that copy.
+ */
 class Decoder {
   readonly #backup: Backup;
   #copy = { folder: '', isOpened: false, locked: [] as BackupTargetError[] };
@@ -53,7 +56,10 @@ class Decoder {
     this.#backup = backup;
   }
 
-  /** `undefined` if all copies of the segment are damaged. @throws BackupTargetError, UnknownSegmentFormat */
+  /**
+   * `undefined` if all copies of the segment are corrupt.
+   * @throws BackupTargetError, UnknownSegmentFormat
+   */
   async contentOf(segment: StoredSegment): Promise<Content | undefined> {
     let content = await this.#decode(segment);
     if (!content)
@@ -78,7 +84,7 @@ class Decoder {
     }
   }
 
-  /** @throws BackupTargetError LOCKED if the key has opened no segment of the copy */
+  /** @throws BackupTargetError LOCKED if the key has decrypted no segment of the copy */
   endCopy(next = ''): void {
     const { isOpened, locked } = this.#copy;
     if (!isOpened && locked[0]) throw locked[0];
@@ -86,7 +92,7 @@ class Decoder {
   }
 }
 
-/** Finds segments that were packed after they were listed. It remembers the last pack, which usually has the next ones too. */
+/** Finds segments that were packed after they were listed. It caches the last pack, which usually has the next segments too. */
 class MovedSegments {
   readonly #backup: Backup;
   #last: { readonly pack: Segment; readonly members: readonly StoredSegment[] } | undefined;

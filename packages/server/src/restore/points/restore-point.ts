@@ -4,17 +4,17 @@ import type { Segment } from '../../node/backup/listing.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import { openPack } from './open-pack.ts';
 
-/** A store as it was at one time, and the segments that must be read to get this state. */
+/** A store's restore point: its state at one time, and the segments that must be read to get that state. */
 export interface StorePoint {
   readonly store: StoreName;
   readonly id: StoreId;
   readonly atMs: number;
   readonly segments: readonly Segment[];
-  /** Whether the segments that follow are missing, so that this state may be much older than the one that was asked for. */
+  /** Whether the following segments are missing, so that this state may be much older than the requested one. */
   readonly isCutShort: boolean;
 }
 
-/** Replaces each pack that begins by this time and ends after it with its segments, so that `pointAt` can choose among them. */
+/** Replaces each pack that starts by this time and ends after it with its segments, so that `pointAt` can choose among them. */
 export async function openedAt(
   target: BackupTarget,
   segments: readonly Segment[],
@@ -26,7 +26,7 @@ export async function openedAt(
   return segments.flatMap((segment) => opened.get(segment) ?? segment);
 }
 
-/** The first and the last moment that these segments can restore, and how many there are. The times are `null` without any. */
+/** The first and last restore point in these segments, and the number of restore points. The times are `null` if there are none. */
 export function momentsIn(segments: readonly Segment[]): {
   readonly fromMs: number | null;
   readonly untilMs: number | null;
@@ -41,20 +41,23 @@ export function momentsIn(segments: readonly Segment[]): {
   return moments === 0 ? { fromMs: null, untilMs: null, moments } : { fromMs, untilMs, moments };
 }
 
-/** A store that was last copied this long before the others has probably left the cluster. It is read only if they lack keys without it. */
+/**
+ * A store that was last backed up this long before the others has probably left the cluster. It is
+ * read only if the others lack keys without it.
+ */
 const GONE_AFTER_MS = 24 * 3_600_000;
 
-/** A state that is this close to the time that was asked for is good enough, even if the next one is missing. */
+/** A state this close to the requested time is good enough, even if the next state is missing. */
 const CLOSE_MS = 60_000;
 
-/** Those of `lastPoints` that are not much older than the others. `absentFrom` names the stores that are left out. */
+/** The results of `lastPoints` that are not much older than the others. `absentFrom` names the omitted stores. */
 export function pointAt(segments: readonly Segment[], timeMs: number, isLatest = false): readonly StorePoint[] {
   const points = lastPoints(segments, timeMs, isLatest);
   const lastMs = Math.max(...points.map(({ atMs }) => atMs));
   return points.filter(({ atMs }) => lastMs - atMs < GONE_AFTER_MS);
 }
 
-/** The end of the store's copy before this one, which may be of another disk. */
+/** The end of the store's previous copy, which may be of another disk. */
 export function pointBefore(
   { store, segments: [first] }: StorePoint,
   segments: readonly Segment[],
@@ -94,7 +97,7 @@ export function absentFrom(point: readonly StorePoint[], segments: readonly Segm
   return [...names].filter((name) => !point.some(({ store }) => store === name));
 }
 
-/** The sequence at which the last missing segment ends, or 0 if each segment begins where an earlier one ends. */
+/** The sequence at which the last missing segment ends, or 0 if each segment starts where an earlier one ends. */
 export function lastGapOf({ segments, isCutShort }: StorePoint): number {
   let [reached, gapEnd] = [0, 0];
   for (const { after, upTo } of segments) {

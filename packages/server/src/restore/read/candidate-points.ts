@@ -1,3 +1,5 @@
+// Proposes candidate restore points to try when the requested restore is rejected or omits writes.
+
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf, HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../../node/backup/listing.ts';
@@ -14,12 +16,15 @@ const OF_LOSS = new Set<RiskReason>([
   'no-cut-before-loss',
 ]);
 
-/** The stores that are backed up together have ended their copies within this time. */
+/** Stores that are backed up together finish their copies within this time. */
 const ROUND_MS_MAX = 24 * 3_600_000;
 /** Each sampled time may cost another read of the backup. */
 const SAMPLES_MAX = 6;
 
-/** Guesses the next moments that work after `afterMs`: when each store had ended a copy again, and when they had ended a cut after that. */
+/**
+ * Estimates the next working restore points after `afterMs`: when each store had finished another
+ * copy, and when the stores had finished a cut after that.
+ */
 export function timesAfter(afterMs: number, segments: readonly Segment[]): readonly number[] {
   const ends = segments
     .filter(({ isEnd, atMs }) => isEnd && atMs > afterMs)
@@ -34,7 +39,7 @@ export function timesAfter(afterMs: number, segments: readonly Segment[]): reado
   return [copiedMs, (cut?.atMs ?? copiedMs) + HOLD_MS_MAX];
 }
 
-/** The times at which the backups before the latest one ended, newest first. Of many, it returns an evenly spaced sample. */
+/** The end times of the backups before the latest one, newest first. If there are many, it returns an evenly spaced sample. */
 export function sampledTimes(segments: readonly Segment[]): readonly number[] {
   const ends: number[] = [];
   for (const { atMs } of segments.filter(({ isEnd }) => isEnd).sort((a, b) => b.atMs - a.atMs))
@@ -44,14 +49,14 @@ export function sampledTimes(segments: readonly Segment[]): readonly number[] {
   return Array.from({ length }, (_, at) => older[Math.floor((at * older.length) / length)] as number);
 }
 
-/** Guesses what may work in place of `rows`. `alternatives.ts` tries it. `uncopied` are the stores for whose keys it is refused. */
+/** Proposes alternatives to `rows`, which `alternatives.ts` tries. `uncopied` are the stores whose missing keys caused the rejection. */
 export function candidatesFrom(
   rows: MergedRows,
   risks: readonly RestoreRisk[],
   segments: readonly Segment[],
   uncopied: readonly StoreName[] = [],
 ): CandidateRestorePoints {
-  // The other stores may have ended their part of a cut a little after the copies that a doubt is about.
+  // The other stores may have finished their part of a cut a little after the copies that a risk concerns.
   const ofRisks = risks.flatMap(
     ({ cutAtMs, copiedAtMs }) => cutAtMs ?? (copiedAtMs > 0 ? [copiedAtMs + HOLD_MS_MAX, copiedAtMs] : []),
   );
@@ -60,7 +65,7 @@ export function candidatesFrom(
   );
   const beginningOf = ({ segments: [first] }: StorePoint) => (first ? firstMsOf(first) : []);
   const beginnings = rows.point.flatMap(beginningOf);
-  // No moment of a copy works that is damaged from its beginning, so a step back within it would waste a try.
+  // If a copy is corrupt from its start, none of its restore points works, so stepping back within it would waste an attempt.
   const ofUseless = rows.copies.flatMap(({ intactUntilMs, corruptUpTo, point }) =>
     corruptUpTo > 0 && intactUntilMs === 0 ? beginningOf(point) : [],
   );
@@ -72,10 +77,10 @@ export function candidatesFrom(
     Math.min(...beginnings) - 1,
     Math.max(...beginnings) - 1,
   ];
-  // Without the last disk of a store, the one before it would be taken for the lost one.
+  // If only a store's last disk were excluded, its previous disk would be mistaken for the lost one.
   const lost = risks.filter(({ reason }) => OF_LOSS.has(reason)).flatMap(({ stores }) => [...stores].map(storeNameOf));
   const disks = segments.filter(({ store, atMs }) => atMs <= rows.atMs && lost.includes(storeNameOf(store)));
-  // They may have ended the same backup a moment later, long before all stores were copied again.
+  // These stores may have finished the same backup a moment later, long before all stores were backed up again.
   const ofUncopied = segments.filter(({ store }) => uncopied.includes(storeNameOf(store)));
   return {
     earlierMs: times.filter((atMs) => atMs < rows.atMs),

@@ -9,7 +9,7 @@ import type { StoreCopy } from '../merge/store-copy.ts';
 import { storesOf } from '../points/coverage.ts';
 import type { StorePoint } from '../points/restore-point.ts';
 
-/* Which copies must not be merged with the others. That shows only once they were read. */
+/* Decides which stores' backups (*copies*) must not be merged with the others. That is known only after they have been read. */
 
 export function retiredAmong(copies: readonly StoreCopy[], layout: LayoutDefinition | undefined): readonly StoreCopy[] {
   const retired = copies.filter(({ point }) => retirementOf(layout, point.id));
@@ -27,12 +27,12 @@ export function lostAmong(copies: readonly StoreCopy[]): readonly StoreCopy[] {
         !summary?.losses.some((own) => own.mark >= mark),
     ),
   );
-  // The store that tells of the loss has to stay.
+  // The store that reports the loss must be kept.
   const others = copies.filter(({ point }) => !lost.some((one) => one.point.store === point.store));
   return lossesKnownTo(others).length > 0 ? lost : [];
 }
 
-/** The stores that have left the layout, once all others were copied with what they have taken over. */
+/** The stores that have left the layout, once all other stores have been backed up with the keys that they took over. */
 export function departedAmong(
   copies: readonly StoreCopy[],
   layout: LayoutDefinition | undefined,
@@ -47,8 +47,8 @@ export function departedAmong(
 }
 
 /**
- * The copies from before most disks were put back to an earlier time. They have writes that the cluster has given up, under dots and
- * ballots that it has used again.
+ * The copies from before most disks were rolled back to an earlier time. They have writes that the
+ * cluster has abandoned, under dots and ballots that it has since reused.
  */
 export function undoneAmong(
   copies: readonly StoreCopy[],
@@ -60,23 +60,24 @@ export function undoneAmong(
   return copies.filter(({ point }) => rolledBack.every(({ first }) => point.atMs < (first?.start.atMs ?? 0)));
 }
 
-/** The copies of stores that have started with less than an older copy had seen of them, and have not got that back. */
+/** The copies of stores that started with fewer of their own writes than an older copy had seen, and have not recovered those writes. */
 export function rolledBackAmong(copies: readonly StoreCopy[], segments: readonly Segment[]): readonly StoreCopy[] {
   return copies.filter(({ first, summary, point, beganAtMs }) => {
     if (!first || Math.min(beganAtMs, point.atMs) < first.start.atMs) return false;
     const { id, sequence, atMs } = first.start;
-    // The store's own segments have to show it too, because the other copy was dated by another clock.
+    // The store's own segments must show it too, because the other copy was timestamped by a different clock.
     if (!segments.some((own) => own.store === id && own.copy < beganAtMs && own.upTo > sequence && own.atMs < atMs))
       return false;
-    // A store that notices what it lacks takes a new id, and gets those writes from its peers.
+    // A store that detects its missing writes takes a new id, and gets those writes from its peers.
     const held = point.id === id ? sequence : Math.max(sequence, summary?.claims[id] ?? 0);
     return copies.some((older) => older.point.atMs < atMs && (older.summary?.claims[id] ?? 0) > held);
   });
 }
 
 /**
- * The copies that lack writes which their store had made under a former id, and which an older copy has, if they are a majority. Unlike
- * `putBackAmong`, this still shows after further restarts. Replaced disks can look the same, so it is no reason to leave a copy out.
+ * The copies that lack writes which their store had made under a former id, and which an older copy has. They
+ * are returned only if they are a majority. Unlike `rolledBackAmong`, this still works after further
+ * restarts. Replaced disks can look the same, so it is no reason to omit a copy.
  */
 export function regressedAmong(
   copies: readonly StoreCopy[],
@@ -89,7 +90,7 @@ export function regressedAmong(
     const older = copies.filter((other) => other.point.atMs < first.start.atMs);
     return segments.some(({ store: id, copy, upTo, atMs }) => {
       if (id === point.id || storeNameOf(id) !== point.store || copy >= beganAtMs) return false;
-      // A loss that the cluster knows of explains what is missing.
+      // A loss known to the cluster explains the missing writes.
       if (losses.some(({ stores, mark }) => stores.includes(point.store) && versionByClock(atMs) < mark)) return false;
       const held = summary.claims[id] ?? 0;
       return upTo > held && older.some((other) => (other.summary?.claims[id] ?? 0) > held);
@@ -99,15 +100,16 @@ export function regressedAmong(
 }
 
 /**
- * The copies of stores that have found the target ahead of their disks, if another store was last copied before that. This shows disks that
- * were put back and kept their ids, whatever they have written since. It does not tell which history the other copy belongs to.
+ * The copies of stores that found the target ahead of their disks, if another store was last backed up
+ * before that. This detects disks that were rolled back and kept their ids, whatever they have written
+ * since. It does not show to which history the other copy belongs.
  */
 export function forkedAmong(copies: readonly StoreCopy[], listing: BackupListing): readonly StoreCopy[] {
   return copies.filter(({ first, point, beganAtMs }) => {
     const forks = forksOf(point.id, listing).filter((copy) => copy <= beganAtMs);
     if (!first || forks.length === 0) return false;
     const rolledBackByMs = believable(Math.min(Math.max(...forks), first.start.atMs), point);
-    // No disk remembers the segments of release 0.6.0, so beside a copy of that release, the note proves nothing.
+    // No disk remembers the segments of release 0.6.0, so against a copy from that release, the fork marker proves nothing.
     return copies.some(
       (other) => other.summary && other.point.store !== point.store && other.point.atMs < rolledBackByMs,
     );
@@ -115,8 +117,8 @@ export function forkedAmong(copies: readonly StoreCopy[], listing: BackupListing
 }
 
 /**
- * `beforeMs` should be a time before the copy began. If it is later than the copy's end, a clock was ahead. Then this returns the date of
- * the first segment that is not later than that end.
+ * `beforeMs` should be a time before the copy started. If it is later than the copy's end, a clock was ahead.
+ * This then returns the timestamp of the first segment that is not later than that end.
  */
 function believable(beforeMs: number, { atMs: endMs, segments }: StorePoint): number {
   return beforeMs <= endMs ? beforeMs : (segments.find(({ atMs }) => atMs <= endMs)?.atMs ?? endMs);

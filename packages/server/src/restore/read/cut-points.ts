@@ -14,7 +14,7 @@ import { isWhole, openedAt, pointAt, type StorePoint } from '../points/restore-p
 
 /** A restore warns if the cut that it uses is more than this much older than the rest of the restored data. */
 const BEHIND_MS_MAX = 60_000;
-/** The search for a cut opens at most this many packs for each store, because opened packs stay in memory. */
+/** The search for a cut opens at most this many packs per store, because opened packs stay in memory. */
 const PACKS_PER_STORE_MAX = 4;
 
 type Point = readonly StorePoint[];
@@ -22,11 +22,12 @@ type Point = readonly StorePoint[];
 type Read = (point: Point, names: readonly string[], skipsLost?: boolean) => Promise<MergedRows>;
 
 /**
- * Keeps a restore from containing half of a transaction. For each namespace that has had transactions, `rows` is switched to the state at
- * the latest cut that includes enough stores. A cut is a consistent point across the backups of several stores (`node/backup/snapshots.ts`).
- * `segments` are the segments up to the time to restore. With `maySplit`, a cut after a loss is used even if it may have parts of
- * transactions.
- * @throws what `read` throws
+ * Keeps a restore from containing half of a transaction. For each namespace that has had transactions,
+ * `rows` is switched to the state at the latest cut that includes enough stores. A cut is a consistent
+ * point across the backups of several stores (`node/backup/snapshots.ts`).
+ * `segments` are the segments up to the restore time. With `maySplit`, a cut after a loss is used even
+ * if it may contain partial transactions.
+ * @throws any error that `read` throws
  */
 export async function takeFromCuts(
   rows: MergedRows,
@@ -111,7 +112,7 @@ async function wholeIn(atCut: MergedRows, namespaces: readonly BackupNamespace[]
   return whole;
 }
 
-/** Notes the keys that the copies have in another state than an old cut. */
+/** Records a risk for each key whose state in the copies differs from an old cut. */
 async function flagChanges(rows: MergedRows, atCut: MergedRows, id: NamespaceId): Promise<void> {
   const versionOf = (row: Uint8Array | undefined): number | undefined => {
     const stored = row && decodeRegister(row).accepted?.value;
@@ -124,7 +125,7 @@ async function flagChanges(rows: MergedRows, atCut: MergedRows, id: NamespaceId)
   ] as const)
     for await (const page of one.table.pages(id)) {
       const found = await other.table.get(page.map(([key]) => key));
-      // The second round looks only for the keys that were removed.
+      // The second pass looks only for the keys that were removed.
       for (const [at, [key, row]] of page.entries())
         if ((one === rows || !found[at]) && versionOf(row) !== versionOf(found[at]))
           atCut.sourceOf(id).flagRisk('cut-behind', key, []);
@@ -167,7 +168,7 @@ function latestAmong(segments: readonly Segment[], isGood: (cut: Point) => boole
 }
 
 function pointOf({ store: id, copy, upTo, atMs }: Segment, all: readonly Segment[]): StorePoint {
-  // An idle store adds segments without rows. Their summaries may tell of a loss that came after the cut.
+  // An idle store adds segments without rows. Their summaries may report a loss that came after the cut.
   const isUpToEnd = (one: Segment): boolean => one.upTo < upTo || (one.upTo === upTo && one.atMs <= atMs);
   const segments = all.filter((one) => one.store === id && one.copy === copy && isUpToEnd(one));
   return { store: storeNameOf(id), id, atMs, segments, isCutShort: false };

@@ -5,8 +5,8 @@ import type { StoreCopy } from '../merge/store-copy.ts';
 import type { BackupReading } from './merge-copies.ts';
 
 /*
- * What a restore says about stores that have silently lost rows. It rejects nothing because of them: the time of the loss is unknown, and
- * a copy from before it may be the only one that has the keys.
+ * A restore's warnings about stores that have silently lost rows. The restore rejects nothing because of them: the time
+ * of the loss is unknown, and a copy from before the loss may be the only one that has the keys.
  */
 
 const isSuspect = ({ mayLackRows, lacksValues }: StoreCopy): boolean => mayLackRows || lacksValues;
@@ -16,7 +16,7 @@ export function incompleteWarnings({ copies }: MergedRows): readonly Warning[] {
   return idsOf(copies.filter(isSuspect)).map((store) => ({ kind: 'store-incomplete', store }));
 }
 
-/** Warns if the other copies cannot make up for the lost rows of a namespace. */
+/** Warns if the other copies cannot compensate for a namespace's lost rows. */
 export async function warnOfLostRows(
   { incomplete, segments, observer }: BackupReading,
   rows: MergedRows,
@@ -25,7 +25,7 @@ export async function warnOfLostRows(
   const affected = new Set(segments.flatMap(({ store }) => (incomplete.has(store) ? storeNameOf(store) : [])));
   if (affected.size === 0 && !rows.copies.some(isSuspect)) return;
   const map = await rows.replicaMap(id);
-  // A refill gives the store a new id, but cannot bring back keys that have no other replica.
+  // Bootstrapping the store again gives it a new id, but cannot recover keys that have no other replica.
   const lacking = rows.copies.filter(
     (copy) => isSuspect(copy) || (affected.has(copy.point.store) && map.isAnyOnlyIn(copy)),
   );

@@ -1,3 +1,5 @@
+// Merges the stores' backups (*copies*) into one set of rows, removes deleted keys, and adds the writes that only lost disks had.
+
 import type { StoreId } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Segment } from '../../node/backup/listing.ts';
@@ -19,24 +21,24 @@ import { dropOutdated } from '../merge/outdated-rows.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
 import { pointBefore, type StorePoint } from '../points/restore-point.ts';
 
-/** What the steps of reading a backup share. */
+/** The state shared by the steps of reading a backup. */
 export interface BackupReading {
   readonly backup: Backup;
-  /** All that may be read: those of the chosen stores, up to the wanted time. */
+  /** All segments that may be read: those of the chosen stores, up to the requested time. */
   readonly segments: readonly Segment[];
-  /** The store ids that have lost rows, even if that was detected after the wanted time. */
+  /** The store ids that have lost rows, even if that was detected after the requested time. */
   readonly incomplete: ReadonlySet<StoreId>;
   readonly wants: Wants;
   readonly scratchDirectory: string;
   readonly observer: Observer;
-  /** The operator wants all that is there, even if it does not belong together. */
+  /** The operator wants all available data, even if it is inconsistent. */
   readonly allowsMissing?: boolean | undefined;
   readonly isOneKey?: boolean | undefined;
-  /** Only what the cluster had left after its losses is wanted. */
+  /** Only the data that survived the cluster's losses is wanted. */
   readonly skipsLost?: boolean | undefined;
 }
 
-/** Merges the copies of `point`, and lets `next` go on with the rows. They are closed if it fails. */
+/** Merges the copies of `point`, and passes the rows to `next`. They are closed on failure. */
 export async function withMerged<Result>(
   reading: BackupReading,
   point: readonly StorePoint[],
@@ -72,7 +74,7 @@ export async function addCopies(
   }
 }
 
-/** A store that was copied during its bootstrap lacks keys, so its copy before is read too. That may be such a copy again. */
+/** A store that was backed up during its bootstrap lacks keys, so its previous copy is read too. That copy may also be from a bootstrap. */
 export async function addEarlierCopies(reading: BackupReading, rows: MergedRows): Promise<void> {
   for (const { isBootstrapped, point } of rows.copies) {
     const before = isBootstrapped ? undefined : pointBefore(point, reading.segments);
@@ -80,7 +82,7 @@ export async function addEarlierCopies(reading: BackupReading, rows: MergedRows)
   }
 }
 
-/** Takes out of merged rows what had been deleted, and adds what only lost disks had. */
+/** Removes deleted data from the merged rows, and adds the writes that only lost disks had. */
 export async function settle(reading: BackupReading, rows: MergedRows): Promise<readonly Warning[]> {
   await settleAmongCopies(reading, rows);
   const warnings: Warning[] = [];
@@ -88,7 +90,7 @@ export async function settle(reading: BackupReading, rows: MergedRows): Promise<
   const losses = reading.skipsLost
     ? []
     : [...lossesKnownTo(later), ...(await suspectedLosses(reading.backup, rows, reading.segments))];
-  // The latest loss comes first. The copy of a lost disk may tell of an earlier one.
+  // The latest loss comes first. The copy of a lost disk may report an earlier loss.
   for (let loss = latestOf(losses); loss; loss = latestOf(losses, loss)) {
     const [found, point] = [loss, pointsLostIn(loss, reading.segments)];
     const live = [CATALOG_NAMESPACE, ...(await rows.namespaces()).map(({ id }) => id)];
@@ -128,7 +130,7 @@ async function dropOutlived(
     for await (const page of onlyInLost(rows, lost, loss, copy)) await keepDeleted(page, { rows, lost, between }, loss);
     await between.close();
   }).catch((error: unknown) => {
-    // They may have been encrypted with another key. Without them, more keys are in doubt.
+    // The earlier copies may have been encrypted with a different key. Without them, more keys are at risk.
     if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
   });
 }
@@ -153,7 +155,7 @@ async function settleAmongCopies({ backup, segments }: BackupReading, rows: Merg
   await rows.flagCorruptKeys();
 }
 
-/** The latest loss before `last`. Several stores may tell of it, each with its own namespaces. */
+/** The latest loss before `last`. Several stores may report it, each with its own namespaces. */
 function latestOf(losses: readonly KnownLoss[], last?: KnownLoss): KnownLoss | undefined {
   const mark = Math.max(...losses.map((one) => one.mark).filter((one) => !last || one < last.mark));
   const reports = losses.filter((one) => one.mark === mark);

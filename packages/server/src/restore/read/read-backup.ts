@@ -29,61 +29,66 @@ import { addCopies, addEarlierCopies, type BackupReading, settle, withMerged } f
 import { flagReplacedDisks } from './replaced-disks.ts';
 
 /*
- * The rule: a restore gives the newest whole state of one history, says what it leaves out for that, and fails only if the backup shows
- * no such state. Each step of reading, and each doubt in `merge/doubts.ts`, serves one of its words:
- *
- * - **Newest**: the last copy of each store is merged (`points/restore-point.ts`, `read/merge-copies.ts`), without what later copies show to be
- *   deleted (`merge/outdated-rows.ts`).
- * - **Whole**: each key is in enough intact copies (`merge/replica-map.ts`), and keys of transactions come from one cut (`read/cut-points.ts`).
- * - **One history**: the one that the cluster went on with. Copies that it has given up are not merged (`read/chosen-copies.ts`), and those of
- *   lost disks add only what cannot contradict it (`losses/lost-disks.ts`, `losses/before-loss.ts`, `read/replaced-disks.ts`).
+ * Reads a backup at a restore point. The rule: a restore uses the latest consistent state of one
+ * history, lists the writes that it omits, and fails only if the backup has no such state. Each reading
+ * step, and each risk in `merge/restore-risks.ts`, serves one part of this rule:
+ * - **Latest**: each store's last backup (its *copy*) is merged (`points/restore-point.ts`,
+ * `read/merge-copies.ts`), except for keys that later copies show to be deleted (`merge/outdated-rows.ts`).
+ * - **Consistent**: each key is in enough intact copies (`merge/replica-map.ts`), and the keys of
+ * transactions come from one *cut*, a snapshot across stores (`read/cut-points.ts`).
+ * - **One history**: the history with which the cluster continued. Copies that the cluster has abandoned are not
+ * merged (`read/chosen-copies.ts`), and the copies of lost disks add only writes that cannot contradict that
+ * history (`losses/lost-disks.ts`, `losses/before-loss.ts`, `read/replaced-disks.ts`).
  */
 
 /** The last copies of stores that are backed up continuously are closer together than this. */
 const BEHIND_MS_MAX = 60_000;
-/** An object that is dated further ahead than this was written by a node with a wrong clock. It would hide all later ones. */
+/** An object timestamped further in the future than this was written by a node with a wrong clock. It would hide all later objects. */
 const AHEAD_MS_MAX = 5 * 60_000;
 const OF_TRANSACTIONS = new Set<RiskReason>(['no-cut', 'no-cut-before-loss', 'lost-since-cut']);
 
-/** A backup, and what is to be read of it. */
+/** A backup, and the options for reading it. */
 export interface BackupSource {
   readonly backup: Backup;
   readonly nowMs: number;
-  /** The moment, in milliseconds since 1970. `undefined`: the latest. */
+  /** The restore point, in milliseconds since 1970. `undefined`: the latest. */
   readonly atMs?: number | undefined;
-  /** Which of the clusters that have written to the place is read. By default it is the one of that moment. */
+  /**
+   * Which of the clusters that have written to the backup location is read. The default is the cluster
+   * that was active at the restore point.
+   */
   readonly clusterNumber?: number | undefined;
-  /** The names of stores that are not read, the ids of single disks, or the names of single writers. */
+  /** What not to read: store names, ids of individual disks, or names of individual writers. */
   readonly withoutStores?: readonly string[] | undefined;
-  /** Whether stores are read that the cluster had retired. They may bring deleted keys back. */
+  /** Whether to read stores that the cluster had retired. They may resurrect deleted keys. */
   readonly withRetired?: boolean | undefined;
-  /** Whether a namespace may be read although keys of it may be missing, or are in doubt. */
+  /** Whether a namespace may be read although some of its keys may be missing, or are at risk. */
   readonly allowsMissing?: boolean | undefined;
   /** Whether a single key is read, which needs no cut. */
   readonly isOneKey?: boolean | undefined;
-  /** The merged rows are kept in a new folder inside this one. */
+  /** The merged rows are kept in a new subdirectory of this directory. */
   readonly scratchDirectory: string;
 }
 
 export interface ReadBackup {
   /** The caller closes them. */
   readonly rows: MergedRows;
-  /** @throws RestoreRefused if the backup shows no such namespace at that moment */
+  /** @throws RestoreRejected if the backup has no such namespace at the restore point */
   readonly named: (name: string) => Promise<BackupNamespace>;
-  /** Whether the target was meant to get this namespace. One with a region gets only some. */
+  /** Whether the target was meant to receive this namespace. A target restricted to a region receives only some namespaces. */
   readonly isHeld: (namespace: BackupNamespace) => boolean;
   /**
-   * Whether the backup is sure of each wanted key of the namespace. It warns of what a loss has done to them.
-   * @throws RestoreRefused if it was never held, or if it is not sure and the source does not allow that
+   * Whether the backup is conclusive for each wanted key of the namespace. Warns of the effects of a loss on those keys.
+   * @throws RestoreRejected if the target never held the namespace, or if the backup is inconclusive and the source does not allow that
    */
   readonly check: (namespace: BackupNamespace) => Promise<boolean>;
-  /** @throws RestoreRefused if the last changes of roles and tokens may be missing, and the source does not allow that */
+  /** @throws RestoreRejected if the last changes of roles and tokens may be missing, and the source does not allow that */
   readonly checkAccess: () => void;
 }
 
 /**
- * Reads the keys that `wants` selects, as they were at the moment of the source.
- * @throws RestoreRefused, BackupTargetError, UnknownSegmentFormat
+ * Reads the keys that `wants` selects, as of the source's restore point.
+ * @throws RestoreRejected, BackupTargetError, UnknownSegmentFormat
  */
 export async function readBackup(place: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
   const clusters = await listClusters(place.backup);
@@ -125,13 +130,16 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
   }
 }
 
-/** Looks only at the names of the objects. @throws RestoreRefused if the backup has no such moment, BackupTargetError */
+/**
+ * Checks only the object names.
+ * @throws RestoreRejected if the backup has no such restore point; BackupTargetError
+ */
 export async function ensureMoment(place: BackupSource, observer: Observer): Promise<void> {
   const { backup, listing } = clusterAt(await listClusters(place.backup), momentOf(place), place.clusterNumber);
   pointIn(await chosenSegments({ ...place, backup }, listing, observer), place);
 }
 
-/** Adds the stores of the layout that were last copied long ago, if the others lack keys without them. */
+/** Adds the layout's stores that were last backed up long ago, if the other stores lack keys without them. */
 async function addOldCopies(reading: BackupReading, rows: MergedRows, all: readonly StorePoint[]): Promise<void> {
   const stores = storesOf(await rows.layout());
   const old = all.filter(({ store }) => stores.includes(store) && !rows.point.some((read) => read.store === store));
@@ -229,7 +237,7 @@ async function judged(
   const stores = storesOf(layout);
   const complete = [...rows.copies, ...rows.standIns].filter(({ isComplete }) => isComplete);
   const lacking = stores.filter((store) => !complete.some(({ point }) => point.store === store));
-  // Whoever leaves a store out has accepted that its keys are missing.
+  // An operator who excludes a store has accepted that its keys are missing.
   const mayLack = allowsMissing || (lacking.length > 0 && lacking.every((store) => withoutStores.includes(store)));
   const firsts = rows.point.flatMap(({ segments }) => segments.slice(0, 1));
   const settings = await Promise.all(firsts.map((first) => settingsOf(backup.target, first, listing)));

@@ -13,12 +13,12 @@ import { lastPoints, type StorePoint } from '../points/restore-point.ts';
 import { type BackupReading, withMerged } from './merge-copies.ts';
 
 /*
- * A store can back up eventual writes that it has not replicated yet, and then lose its disk. The cluster reports no loss, since most
- * replicas are intact, and the copy of the new disk hides that of the old one. Clients went on without those writes, so a restore leaves
- * them out, but says so.
+ * A store can back up eventual writes that it has not replicated yet, and then lose its disk. The cluster
+ * reports no loss, since most replicas are intact, and the new disk's backup hides the old disk's. Clients
+ * have continued without those writes, so a restore omits them, but reports that.
  */
 
-/** Notes the keys whose writes only the last copy of a replaced disk has. It changes no row. */
+/** Records a risk for the keys with writes that only the last copy of a replaced disk has. It changes no row. */
 export async function flagReplacedDisks(reading: BackupReading, rows: MergedRows): Promise<void> {
   // Without claims, a lost write looks like a deleted key.
   if (!rows.copies.every(({ summary }) => summary)) return;
@@ -35,7 +35,7 @@ export async function flagReplacedDisks(reading: BackupReading, rows: MergedRows
 
 const claimOf = ({ summary }: StoreCopy, id: StoreId): number => summary?.claims[id] ?? 0;
 
-/** For each replaced disk, the segments from the first write on that its successor, or another store, has not merged. */
+/** Per replaced disk, the segments starting at the first write that its successor, or another store, has not merged. */
 function* unreplicatedTails({ segments }: BackupReading, { copies }: MergedRows): Generator<StorePoint> {
   for (const [id, own] of Map.groupBy(segments, ({ store }) => store)) {
     const successor = copies.find(({ point }) => point.store === storeNameOf(id));
@@ -44,7 +44,7 @@ function* unreplicatedTails({ segments }: BackupReading, { copies }: MergedRows)
     if (!last?.segments.some(({ upTo }) => upTo > claimOf(successor, id))) continue;
     const claims = copies.map((copy) => claimOf(copy, id)).filter((claim) => claim > 0);
     const merged = claims.length > 0 ? Math.min(...claims) : 0;
-    // Segments in key order may have any sequence up to that of the first end.
+    // The key-ordered segments of a full copy may contain any sequence up to that of the first restore point.
     const isInFullCopy = merged < (last.segments.find(({ isEnd }) => isEnd)?.upTo ?? 0);
     yield { ...last, segments: last.segments.filter(({ upTo }) => isInFullCopy || upTo > merged) };
   }
@@ -73,7 +73,7 @@ async function flagUnreplicatedIn(
         [...replicas.keys()].some((copy) => claimOf(copy, origin) >= sequence),
       );
       if (wasMerged) continue;
-      // Values are compared, because a restore that has brought the key back wrote it under another dot.
+      // Values are compared instead of dots, because an earlier restore of the key wrote it under a different dot.
       const [without, including] = [shown(found[at]), shown(mergedBytes(found[at], row))];
       if (without.size !== including.size || [...including].some((value) => !without.has(value)))
         rows.flagRisk('replaced-disk', key, replaced.copies);

@@ -9,34 +9,30 @@ import { withOwnOverflow } from './overflowed-records.ts';
 import { sendKeys } from './send-keys.ts';
 
 /*
- * Every restore, in stages. `plan/plan-restore.ts` runs the first three, which change nothing:
- *
- * 1. **Check** that the cluster has a place for what is wanted.
- * 2. **Read** the backup: `read-backup.ts` merges what the stores held at the wanted moment, as replicas would.
- * 3. **Plan** which namespace goes where, with how many keys, which settings change, and what is left out. `plan/consequences.ts` warns of
- *    what clients will notice.
- *
- * `restore` runs the others, and repeats the last three for each namespace:
- *
- * 4. **Confirm**: the store must have room, and the caller must agree.
+ * The stages of every restore. `plan/plan-restore.ts` runs the first three, which change nothing:
+ * 1. **Check** that the cluster can accept the requested restore.
+ * 2. **Read** the backup: `read-backup.ts` merges what the stores held at the restore point, as replicas would.
+ * 3. **Plan** which namespace goes where, with how many keys, which settings change, and what is
+ * omitted. `plan/consequences.ts` warns of what clients will notice.
+ * `restore` runs the other stages, and repeats the last three per namespace:
+ * 4. **Confirm**: the store must have enough free space, and the caller must agree.
  * 5. **Prepare** a new namespace with the old settings, which no client sees yet.
- * 6. **Fill** it with the keys, in the chunks that `send-keys.ts` makes. The node that gets a chunk stores its values as
- *    new writes, in `node/admin/restore.ts`, and answers once they are durable.
- * 7. **Swap** it with the live namespace, in `node/namespaces/namespace-drops.ts`. That one is dropped, and can be restored.
- *
- * Roles and tokens come last, so that clients find their data. After a restore of everything, the cluster goes on with its backups.
- *
- * So clients never see a half-filled namespace, and a restore that fails before the swap can simply be run again. The
- * exception is a restore of some keys into a live namespace: it has neither stage 5 nor 7, and what it wrote stays.
+ * 6. **Fill** it with the keys, in the chunks that `send-keys.ts` builds. The node that gets a chunk stores its
+ * values as new writes, in `node/admin/restore.ts`, and responds once they are durable.
+ * 7. **Swap** it with the live namespace, in `node/namespaces/namespace-drops.ts`. The previous live
+ * namespace is dropped, and can be restored.
+ * Roles and tokens come last, so that clients find their data. After a full restore, the cluster resumes its backups.
+ * So clients never see a partly filled namespace, and a restore that fails before the swap can simply be run again. The
+ * exception is a restore of some keys into a live namespace: it skips stages 5 and 7, and its writes are kept.
  */
 
-/** The pauses between this many attempts add up to about a minute, which is enough for a node to restart. */
+/** The backoff between this many attempts adds up to about a minute, which is enough for a node to restart. */
 const ATTEMPTS_MAX = 16;
 
 export interface RestoredNamespace extends Pick<PlannedNamespace, 'changes' | 'withLedger'> {
   readonly namespace: string;
   readonly counts: RestoreCounts;
-  /** The namespace that it has replaced, if that one can be put back. */
+  /** The namespace that was replaced, if it can still be restored. */
   readonly former: { readonly id: string; readonly restorableUntil: string } | undefined;
   /** The time since the restore was confirmed, which includes the namespaces before this one. */
   readonly tookMs: number;
@@ -46,15 +42,15 @@ export interface RestoreContext {
   readonly cluster: RestoreCluster;
   readonly observer: Observer;
   readonly time: Time;
-  /** Is called once, before the first change. It ends the restore by throwing. */
+  /** Called once, before the first change. It can abort the restore by throwing. */
   readonly confirm: () => Promise<void>;
-  /** Is called for each namespace as soon as clients see its keys. */
+  /** Called for each namespace as soon as clients see its keys. */
   readonly onRestored: (restored: RestoredNamespace) => Promise<void>;
 }
 
 /**
- * Carries out a plan, one namespace after the other. Returns how many roles and tokens were added.
- * @throws RestoreRefused if there is no room, RestoreInterrupted, and the errors of `confirm` and of the cluster
+ * Executes a plan, one namespace at a time. Returns how many roles and tokens were added.
+ * @throws RestoreRejected if there is not enough free space; RestoreInterrupted; and the errors of `confirm` and of the cluster
  */
 export async function restore(plan: RestorePlan, context: RestoreContext): ReturnType<RestoreCluster['addAccess']> {
   const { wanted } = plan;
@@ -82,7 +78,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
     for (const caveat of plan.rows.caveats)
       if (caveat.namespace === planned.from.name) await context.observer.warn(repeated(caveat));
   }
-  // A region may have gone away while the keys were written. The restore is done, whether or not the cluster can tell.
+  // A region may have become unreachable while the keys were written. The restore is done, even if this query fails.
   const { away = [] } = await cluster.condition().catch(() => ({ away: undefined }));
   const newlyAway = away.filter((place) => !plan.away.includes(place));
   for (const warning of awayWarnings(wanted, plan.namespaces, newlyAway)) await context.observer.warn(warning);
@@ -93,13 +89,13 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
   return added;
 }
 
-/** From now on, the latest moment of the backup has the restored namespace. So only the advice of an earlier time still holds. */
+/** From now on, the backup's latest restore point has the restored namespace. So only the advice to use an earlier time remains valid. */
 function repeated(caveat: Caveat): Caveat {
   if (caveat.kind !== 'left-out') return caveat;
   return { ...caveat, ways: (caveat.ways ?? []).filter(({ kind }) => kind === 'earlier') };
 }
 
-/** Only the store of the node that is asked is checked. The others are assumed to have as much room. */
+/** Only the store of the queried node is checked. The others are assumed to have as much free space. */
 async function ensureRoom({ namespaces }: RestorePlan, cluster: RestoreCluster): Promise<void> {
   const bytesNeeded = namespaces.reduce((sum, { bytes }) => sum + bytes, 0);
   const { name, bytesFree } = await cluster.store();
@@ -134,11 +130,11 @@ async function swap(name: string, id: string, { cluster, time }: RestoreContext)
     (await retrying(time, () => cluster.droppedNamespaces())).filter((one) => one.name === name);
   const before = new Set((await dropped()).map((one) => one.id));
   await retrying(time, () => cluster.swap(name, id));
-  // The swap does not tell which namespace it has replaced.
+  // The swap does not return the namespace that it replaced.
   return (await dropped()).findLast((one) => !before.has(one.id));
 }
 
-/** Retries a call after temporary failures. Without this, a restart of the node would undo hours of filling. */
+/** Retries a call after transient failures. Without this, a node restart would waste hours of writing. */
 function retrying<Result>(time: Time, call: () => Promise<Result>): Promise<Result> {
   return withRetries(call, time.pause, ATTEMPTS_MAX);
 }

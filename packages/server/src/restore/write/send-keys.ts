@@ -10,9 +10,9 @@ const CHUNK_BYTES = 1024 * 1024;
 const CHUNKS_IN_FLIGHT_MAX = 8;
 
 /**
- * Groups keys into chunks, and has `write` send several chunks at once. `onSent` gets the number of keys that are done
- * so far. Returns the sum of the answers.
- * @throws the first error of `write`, once no chunk is in flight any more
+ * Groups keys into chunks, and has `write` send several chunks concurrently. `onSent` gets the number
+ * of keys that are done so far. Returns the sum of the counts in the responses.
+ * @throws the first error of `write`, once no chunk is in flight
  */
 export async function sendKeys(
   keys: AsyncIterable<BackupKey>,

@@ -1,8 +1,10 @@
+// Detects numbers, booleans and JSON structures in table cells.
+
 import { orUndefined } from '@meridian/core/base/or-undefined';
 
-/** The exponent needs a sign, as programs write it. `12E5` may be an article number. */
+/** An exponent requires a sign, as programs write it, because `12E5` may be a product code. */
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]\d+)?$/;
-/** JavaScript and spreadsheets lose further digits. Longer numbers identify cards, accounts or orders. */
+/** JavaScript and spreadsheets lose precision beyond this many digits. Longer numbers are identifiers of cards, accounts or orders. */
 const DIGITS_MAX = 15;
 
 /** The cell's text if it is a JSON object or array, else `undefined`. */
@@ -14,7 +16,7 @@ export function booleanIn(cell: string): string | undefined {
   return /^(true|false)$/i.test(cell) ? cell.toLowerCase() : undefined;
 }
 
-/** Whether the cell is a number that loses nothing as one. `007`, `1,5`, `+49`, dates and long numbers are not. */
+/** Whether the cell converts to a number without loss. `007`, `1,5`, `+49`, dates and long numbers do not. */
 export function isNumber(cell: string): boolean {
   return NUMBER.test(cell) && cell.replaceAll(/\D/g, '').length <= DIGITS_MAX;
 }

@@ -6,10 +6,10 @@ import { lineEndsIn, ROW_LENGTH_MAX } from '../lines.ts';
 
 /** One row of a CSV file. */
 export interface CsvRecord {
-  /** The line where it begins, counted from 1. */
+  /** The line where the row starts, counted from 1. */
   readonly line: number;
   readonly cells: readonly string[];
-  /** Why the row cannot be read. `cells` is empty then. */
+  /** Why the row cannot be parsed. If set, `cells` is empty. */
   readonly problem?: string;
   /** The text of a row with a problem. */
   readonly raw?: string;
@@ -17,7 +17,7 @@ export interface CsvRecord {
 
 export interface Dialect {
   readonly separator: string;
-  /** Spaces beside separators are layout, not part of the cells. */
+  /** Whether spaces around separators are padding rather than part of the cells. */
   readonly isPadded: boolean;
 }
 
@@ -28,8 +28,8 @@ interface Parsed {
 }
 
 /**
- * Reads the rows of CSV text, including blank ones. `firstLine` is the line of the file where the text begins. Stops
- * after a row that is too long.
+ * Reads the rows of CSV text, including blank rows. `firstLine` is the line of the file where the text
+ * starts. Stops after a row that is too long.
  */
 export async function* csvRecordsOf(
   pieces: AsyncIterable<string> | Iterable<string>,
@@ -56,7 +56,7 @@ export async function* csvRecordsOf(
   let line = firstLine;
   for await (const { record, raw, error } of parser as AsyncIterable<Parsed>) {
     const cells = record.map((cell) => (/^\s*"/.test(cell) ? stripPaddedQuotes(cell, raw) : cell));
-    // Files that were joined can have byte-order marks in the middle.
+    // Concatenated files can have byte-order marks in the middle.
     if (cells[0]?.startsWith('\ufeff')) cells[0] = cells[0].slice(1);
     const lastLine = line + lineEndsIn(raw.trimEnd());
     if (error === undefined && !cells.includes(undefined)) yield { line, cells: cells as string[] };
@@ -75,12 +75,12 @@ function problemOfQuotes(raw: string, lastLine: number): string {
   return `This row has a quote without a closing one, so everything up to line ${lastLine} was skipped. Write quotes inside a text twice ("").`;
 }
 
-/** MySQL escapes quotes like this, and so do people who know JSON. */
+/** MySQL escapes quotes this way, and so do people who are used to JSON. */
 const BACKSLASHED = '\\"';
 
 /**
- * Removes quotes that the parser kept because spaces beside them separate them from the cell's ends. Returns
- * `undefined` for a cell with line ends or escaped quotes, which is a sign of a quoting mistake.
+ * Removes quotes that the parser kept because of spaces between them and the cell's boundaries. Returns
+ * `undefined` for a cell with line breaks or escaped quotes, which indicates a quoting mistake.
  */
 function stripPaddedQuotes(cell: string, raw: string): string | undefined {
   const [, within = cell] = /^\s*"(.*)"\s*$/s.exec(cell) ?? [];

@@ -7,12 +7,12 @@ import { type CsvRecord, csvRecordsOf } from './csv-records.ts';
 import type { Table } from './csv-table.ts';
 import { unreadableText } from './unreadable.ts';
 
-/** For each column, whether its numbers become JSON. `undefined`: all cells stay text, `true` and `false` too. */
+/**
+ * For each column, whether its numbers are converted to JSON numbers. If `undefined`, all cells stay text, including `true` and `false`.
+ */
 type NumericColumns = readonly boolean[] | undefined;
 
-/**
- * Reads the rows below the header of a table. Skips blank rows and repeated headers, which joined files have.
- */
+/** Reads the rows below a table's header. Skips blank rows, and the repeated headers of concatenated files. */
 export async function* csvRowsOf(
   pieces: AsyncIterable<string>,
   table: Table,
@@ -33,7 +33,7 @@ export async function* csvRowsOf(
   }
 }
 
-/** The line of dashes that Markdown and psql put below a header is blank, too. */
+/** The line of dashes that Markdown and psql put below a header also counts as blank. */
 function isBlank({ line, cells }: CsvRecord, table: Table): boolean {
   const isRule = line === table.line + 1 && cells.every((cell) => /^\s*([-:+]{3,}\s*)?$/.test(cell));
   return isRule || cells.every((cell) => cell.trim() === '');
@@ -67,7 +67,7 @@ function problemOfCells(cells: readonly string[], { names, separator }: Table): 
     : `The header has no column for cell ${extra + 1}. If a text contains ${JSON.stringify(separator)}, put it in quotes.`;
 }
 
-/** An object of all cells but the key. */
+/** A JSON object of all cells except the key. */
 function objectOf(cells: readonly string[], { names, columns }: Table, numbers: NumericColumns): string {
   const fields = names.flatMap((name, at) => {
     if (name === '' || name === columns.key) return [];

@@ -2,9 +2,9 @@ import { type ColumnFlags, type Columns, columnsOf, quoted } from '../columns.ts
 import { startOfLine } from '../lines.ts';
 import { type CsvRecord, csvRecordsOf, type Dialect } from './csv-records.ts';
 
-/** How a CSV file is read. */
+/** The detected structure of a CSV file. */
 export interface Table extends Dialect {
-  /** The column names. '' for a column without a name and without cells. */
+  /** The column names. '' stands for an unnamed, empty column. */
   readonly names: readonly string[];
   readonly columns: Columns;
   /** The line of the header. */
@@ -21,17 +21,17 @@ interface DialectCandidate extends Dialect {
   readonly header: CsvRecord;
   readonly below: readonly CsvRecord[];
   readonly hasKey: boolean;
-  /** The share of rows that are as wide as the header. */
+  /** The fraction of rows that have as many cells as the header. */
   readonly evenness: number;
 }
 
 /** Names for the tab, which is hard to type in a shell. */
 const NAMED_SEPARATORS: Readonly<Record<string, string>> = { tab: '\t', '\\t': '\t' };
 const SEPARATORS = [',', ';', '\t', '|'];
-/** How many rows to search for the header. Titles and notes above it are shorter. */
+/** How many rows to search for the header. Titles and notes above a header take fewer rows than this. */
 const HEADER_ROW_MAX = 20;
 
-/** Finds the separator and the header at the beginning of a file. `isWhole` if `head` is the whole file. */
+/** Detects the separator and the header at the start of a file. `isWhole` is true if `head` is the whole file. */
 export async function tableOf(
   head: string,
   isWhole: boolean,
@@ -100,8 +100,8 @@ async function rowsIn(head: string, isWhole: boolean, dialect: Dialect): Promise
 }
 
 /**
- * The first row with several cells, or a row below it that names the key, if only titles, notes and comments are above
- * it.
+ * Finds the header: the first row with several cells, or a later row that contains the key column's
+ * name, if only titles, notes and comments precede it.
  */
 function headerOf(rows: readonly CsvRecord[], key: string): CsvRecord | undefined {
   const first = rows.slice(0, HEADER_ROW_MAX).filter(({ cells }) => widthOf(cells) > 1 || namesAllButFirst(cells));
@@ -116,7 +116,7 @@ function widthOf(cells: readonly string[]): number {
   return cells.filter((cell) => cell.trim() !== '').length;
 }
 
-/** The header of data frames, which pandas and R save with the names of their rows in a first column without a name. */
+/** Detects the header of a data frame: pandas and R save the row names in an unnamed first column. */
 function namesAllButFirst([first, ...others]: readonly string[]): boolean {
   return first?.trim() === '' && others.length > 0 && others.every((cell) => cell.trim() !== '');
 }
@@ -130,8 +130,8 @@ function hasSpacesAfterSeparators(cells: readonly string[]): boolean {
 }
 
 /**
- * The names of the columns, without spaces around them. A column without a name gets one if it has cells. Otherwise its
- * name is '', and it is left out at the end.
+ * The trimmed column names. An unnamed column gets a generated name if it has data. Otherwise its name
+ * is '', and trailing such columns are dropped.
  */
 function namesOf({ header, below }: DialectCandidate): readonly string[] {
   const names = header.cells.map((cell, at) => {

@@ -6,13 +6,13 @@ import { type PeekedInput, peek } from '../peek.ts';
 import { objectIn } from './format-of.ts';
 import { splitAtFrames } from './zstd-frames.ts';
 
-/** Holds the first rows of nearly every table, and comes soon enough from a slow pipe. */
+/** Large enough for the first rows of nearly every table, and small enough to arrive soon from a slow pipe. */
 const HEAD_BYTES = 64 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 const GZIP = Buffer.from([0x1f, 0x8b]);
 export const ZSTD = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
 
-/** Decompresses gzip, and zstd if this version of Node can, also if they are nested. `unpack` is a command that does this. */
+/** Decompresses gzip, and zstd if this Node.js version supports it, even if they are nested. `unpack` is the equivalent shell command. */
 export async function decompressed(
   stream: AsyncIterable<Uint8Array>,
   name: string,
@@ -26,7 +26,7 @@ export async function decompressed(
   return { ...peeked, unpack };
 }
 
-/** A first line that is a row shows that the file is newline-delimited JSON. */
+/** If the first line is a complete row, the file is newline-delimited JSON. */
 function beginsWithRow(head: Buffer): boolean {
   const end = head.indexOf('\n');
   return end > 0 && 'key' in (objectIn(head.toString('utf8', 0, end).trim()) ?? {});

@@ -3,10 +3,10 @@ import { shellWord } from '../../output/printable.ts';
 import { INTO_IMPORT } from '../import-command.ts';
 import { UNREADABLE } from './text-encoding.ts';
 
-/** A file that is neither JSON nor CSV. */
+/** A file format that `import` does not support, because it is neither JSON nor CSV. */
 interface UnsupportedFormat {
   readonly what: string;
-  /** `FILE` is replaced with its name. */
+  /** `FILE` is replaced with the file's name. */
   readonly advice: string;
 }
 
@@ -14,7 +14,7 @@ const AS_CSV = 'Save it as "CSV UTF-8" in its program, and import that file.';
 const CONVERT = 'Convert it to CSV or newline-delimited JSON first.';
 const piped = (command: string): string => `Unpack it: ${command} ${INTO_IMPORT}`;
 
-/** The first bytes of a file, and others that follow near the beginning. Each character is one byte. */
+/** The first bytes of a file, and other bytes that occur near its start. Each character is one byte. */
 type Signature = readonly [start: string, inside: string];
 
 const BY_BYTES: readonly (readonly [Signature, UnsupportedFormat])[] = [
@@ -63,14 +63,14 @@ const BY_TEXT: readonly (readonly [RegExp, UnsupportedFormat])[] = [
   ],
 ];
 
-/** Refuses known binary formats, and says how to convert them. */
+/** Rejects known binary formats, with advice on how to convert them. */
 export function rejectForeignBytes(head: Buffer, name: string): void {
   const bytes = head.toString('latin1');
   const found = BY_BYTES.find(([[start, inside]]) => bytes.startsWith(start) && bytes.includes(inside));
   if (found) throw rejection(name, found[1]);
 }
 
-/** Refuses texts of other formats, and unknown binary files. */
+/** Rejects unsupported text formats, and unknown binary files. */
 export function rejectForeignText(text: string, name: string): void {
   const trimmed = text.trimStart();
   const found = BY_TEXT.find(([beginning]) => beginning.test(trimmed));

@@ -8,8 +8,8 @@ export type Format = 'json lines' | 'json values' | 'csv';
 const LINES_CHECKED = 5;
 
 /**
- * Detects the format from the beginning of a text. JSON begins with `{` or `[`, but so can a CSV header: `[id],[name]`.
- * `json values` are the elements of an array, or objects that span several lines.
+ * Detects the format from the start of a text. JSON starts with `{` or `[`, but so can a CSV header:
+ * `[id],[name]`. `json values` are the elements of an array, or objects that span several lines.
  */
 export function formatOf(text: string): Format | { readonly problem: string } {
   if (/^\s*\[\s*($|[[{"\]\d-]|(true|false|null)\b)/.test(text)) return 'json values';
@@ -17,7 +17,7 @@ export function formatOf(text: string): Format | { readonly problem: string } {
   const [first = '', ...below] = lines.filter((line) => line !== '');
   const isNextAnObject = below[0]?.startsWith('{') ?? true;
   if (first.startsWith('{')) return isNextAnObject || objectIn(first) ? 'json lines' : 'json values';
-  // If the lines below are JSON objects, this one is a bad row, not a header.
+  // If the following lines are JSON objects, the first line is an invalid row, not a header.
   if (first === '' || below.some(objectIn)) return 'json lines';
   if (!below.some((line) => /^(\[\s*\{|[[{]$)/.test(line))) return 'csv';
   return {
@@ -30,9 +30,7 @@ export function objectIn(text: string): Readonly<Record<string, unknown>> | unde
   return parseObject(text.replace(/,$/, ''));
 }
 
-/**
- * Advice for a text that is one object but no row: its names may be the keys, or one of its fields may hold the rows.
- */
+/** Advice for a text that is a single object but not a row: its field names may be the keys, or one of its fields may hold the rows. */
 export function problemOfOneObject(text: string, file: InputFile): string | undefined {
   const object = objectIn(text.trim());
   if (!object || isFailedRow(object) || Object.keys(object).some((field) => field.toLowerCase() === 'key'))

@@ -1,10 +1,10 @@
 import { shellWord } from '../../output/printable.ts';
 import { INTO_IMPORT } from '../import-command.ts';
 
-/** A file that was read, as commands about it need it. */
+/** The information about an input file that is needed to suggest shell commands for it. */
 export interface InputFile {
   readonly name: string;
-  /** The command that decompresses it, or an empty text. */
+  /** The command that decompresses the file, or an empty string. */
   readonly unpack: string;
 }
 

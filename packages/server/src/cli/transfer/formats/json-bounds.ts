@@ -1,15 +1,14 @@
 const [TAB, NEWLINE, RETURN, BLANK, QUOTE, COMMA, BACKSLASH] = [0x09, 0x0a, 0x0d, 0x20, 0x22, 0x2c, 0x5c];
 const [BRACKET_OPEN, BRACKET_CLOSE, BRACE_OPEN, BRACE_CLOSE] = [0x5b, 0x5d, 0x7b, 0x7d];
-/** Joined files can have byte-order marks between values. */
+/** Characters that are skipped between values. Concatenated files can have byte-order marks there. */
 const BETWEEN = new Set([TAB, BLANK, 0xfeff]);
 
 /** Whether a character is the first or last of a value, or the first one after it. */
 export type Bound = 'first' | 'last' | 'after' | undefined;
 
 /**
- * Finds where values begin and end in JSON with several values: the elements of outermost arrays, and objects that
- * follow each other. Takes one character at a time. It does not parse the values, so it finds the bounds of invalid
- * ones too.
+ * Finds the boundaries of the values in multi-value JSON: the elements of outermost arrays, and consecutive objects. Consumes one
+ * character at a time. It does not parse the values, so it also finds the boundaries of invalid values.
  */
 export class JsonBounds {
   #isInArray = false;
@@ -55,7 +54,7 @@ export class JsonBounds {
   }
 
   #inString(code: number): Bound {
-    // JSON strings have no line ends, so a quote is missing. Go on with the next line, which may be valid.
+    // JSON strings cannot contain line breaks, so a quote is missing. Continue with the next line, which may be valid.
     if (isLineEnd(code)) return this.#end('after');
     if (this.#isEscaped) this.#isEscaped = false;
     else if (code === BACKSLASH) this.#isEscaped = true;

@@ -1,11 +1,11 @@
 import { ROW_LENGTH_MAX } from '../lines.ts';
 import { JsonBounds } from './json-bounds.ts';
 
-/** The text of one value in JSON with several values. */
+/** The text of one value in multi-value JSON. */
 export interface JsonText {
   /** `undefined` if it is longer than `ROW_LENGTH_MAX`. */
   readonly text: string | undefined;
-  /** The line where it begins, counted from 1. */
+  /** The line where the value starts, counted from 1. */
   readonly line: number;
   /** The index of the value, counted from 1. */
   readonly item: number;
@@ -17,8 +17,8 @@ const NEWLINE = 0x0a;
 const RETURN = 0x0d;
 
 /**
- * Splits JSON into the elements of its outermost arrays, and into objects that follow each other. Streams, so that
- * files may be of any size, and keeps the exact text of numbers.
+ * Splits JSON into the elements of its outermost arrays, and into consecutive objects. Streams the
+ * input, so that files may be of any size, and keeps the exact text of numbers.
  */
 export async function* jsonTextsOf(pieces: AsyncIterable<string>): AsyncGenerator<JsonText, void, void> {
   const bounds = new JsonBounds();

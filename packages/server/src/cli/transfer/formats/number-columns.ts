@@ -1,19 +1,19 @@
 import { isNumber } from './cells.ts';
 import type { CsvRecord } from './csv-records.ts';
 
-/** Digits with what people and programs write between them: `007`, `1,5`, `+49 30 123`, `2024-01-31`. */
+/** Digits with common separators: `007`, `1,5`, `+49 30 123`, `2024-01-31`. */
 const DIGITS = /^\s*[+-]?\d[\d\s.,'eE+-]*$/;
 const DECIMAL_COMMA = /^-?\d+,\d+$/;
-/** Dots between groups of thousands, as in countries that use decimal commas. */
+/** Dots as thousands separators, as in countries that use decimal commas. */
 const GROUPED = /^-?[1-9]\d{0,2}(\.\d{3})+$/;
 /** With a decimal comma or commas between thousands: `2,5`, `1.234,50`, `1,234,567.8`. */
 const WITH_COMMAS = /^\s*[+-]?\d[\d\s.']*,\d[\d.,]*\s*$/;
 
-/** Whether the numbers of a column become JSON. With `commas` they stay text, because commas make their meaning unclear. */
+/** Whether a column's numbers are converted to JSON numbers. With `commas` they stay text, because commas make them ambiguous. */
 export type ColumnKind = 'numbers' | 'commas' | 'text';
 
 interface Column {
-  /** Has digits that are no number, such as the postcode `07030`. So `90210` is none either. */
+  /** The column has a digit string that is not a number, such as the postcode `07030`. Then `90210` is not treated as a number either. */
   hasOtherDigits: boolean;
   hasCommas: boolean;
   hasGroups: boolean;
@@ -21,8 +21,9 @@ interface Column {
 }
 
 /**
- * For each column of a table, whether the numbers in it are numbers. `1.234` may be 1,234 in a file that uses decimal commas, as
- * those with semicolons do. Then another cell of the column must show a decimal point.
+ * Determines for each column of a table whether its numeric-looking cells are numbers. `1.234` may
+ * mean 1,234 in a file that uses decimal commas, as semicolon-separated files do. In such a file,
+ * another cell of the column must have an unambiguous decimal point.
  */
 export async function numberColumns(
   records: AsyncIterable<CsvRecord> | Iterable<CsvRecord>,

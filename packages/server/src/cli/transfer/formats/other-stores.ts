@@ -1,26 +1,28 @@
+// Recognizes export files of Consul, etcd, DynamoDB and MongoDB, and suggests how to convert them for `import`.
+
 import type { ColumnFlags } from '../columns.ts';
 import { type InputFile, jqCommand } from './jq-command.ts';
 
 interface StoreExport {
   readonly store: string;
-  /** How such a file begins. */
+  /** Matches the start of such a file. */
   readonly begins: RegExp;
-  /** The program that makes rows of it. */
+  /** The `jq` program that converts the file to rows. */
   readonly jq: string;
-  /** The field with the key, unless the user has named one. */
+  /** The field that holds the key, unless the user has specified one. */
   readonly key?: string;
-  /** What becomes of keys that would end. The export does not say when. */
+  /** A warning about what happens to expiring keys. The export does not include their expiry times. */
   readonly ends: string;
 }
 
-/** MongoDB's own key. */
+/** MongoDB's primary key field. */
 const ID = '_id';
 const TEXT = 'encoding: "base64", contentType: "text/plain", ttl: null';
 const BASE64 = '(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?';
 /** A value with its type, such as `{"S":"Tea"}`. */
 const TYPED = String.raw`\{\s*"[^"]*"\s*:\s*\{\s*"(?:S|N|B|BOOL|NULL|M|L|SS|NS|BS)"\s*:`;
 
-/** `jq` rounds long numbers, so these stay text. */
+/** `jq` rounds long numbers, so this program keeps them as text. */
 const UNTYPED =
   'def n: if length > 15 then . else tonumber end; ' +
   'def v: to_entries[0] | .key as $t | .value | ' +
@@ -28,7 +30,7 @@ const UNTYPED =
   'elif $t == "NULL" then null else . end; ' +
   '(.Items[]?, .Item) | values | map_values(v)';
 
-/** Exports whose values are encoded in a way of their own, which `import` would store as it is. */
+/** Export formats with their own value encoding, which `import` would store without decoding. */
 const EXPORTS: readonly StoreExport[] = [
   {
     store: 'Consul',
@@ -61,7 +63,7 @@ const EXPORTS: readonly StoreExport[] = [
   },
 ];
 
-/** Says how to convert an export of another store, or returns `undefined` if the text is none. */
+/** Explains how to convert another store's export, or returns `undefined` if the text is not such an export. */
 export function problemOfExport(text: string, file: InputFile, { key: named }: ColumnFlags): string | undefined {
   const found = EXPORTS.find(({ begins, key }) => begins.test(text) && (key !== ID || (named ?? ID) === ID));
   if (!found) return undefined;

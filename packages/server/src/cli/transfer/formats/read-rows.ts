@@ -23,14 +23,14 @@ export interface FormatFlags extends TableFlags {
 
 interface Rows {
   readonly rows: AsyncIterable<ReadRow>;
-  /** How the file was understood, for the user to check. */
+  /** How the file was interpreted, for the user to check. */
   readonly notes: readonly string[];
 }
 
 /**
- * Reads newline-delimited JSON, a JSON array or CSV, gzipped or not, in any encoding. Detects these from the content.
- * Rows are yielded while the source is read.
- * @throws CommandFailure before the first row, if the file has another format or its columns are unclear
+ * Reads newline-delimited JSON, a JSON array or CSV, gzipped or not, in any encoding. All of these are
+ * detected from the content. Rows are yielded while the source is read.
+ * @throws CommandFailure before the first row, if the file has another format or its columns are ambiguous
  */
 export async function readRows(
   { content, name, again }: Pick<ImportSource, 'content' | 'name' | 'again'>,
@@ -44,7 +44,7 @@ export async function readRows(
   const { prefix = '' } = flags;
   const pieces = decoded(bytes, encoding);
   const notes = isProbablyUtf8(head, encoding) ? [`${name} looks like UTF-8, but is read as ${encoding}.`] : [];
-  // As a failed export leaves it.
+  // A failed export can leave an empty file.
   if (isWhole && text.trim() === '') notes.push(`${name} is empty.`);
   const file = { name, unpack };
   const oneObject = isWhole && flags.key === undefined ? problemOfOneObject(text, file) : undefined;
@@ -71,7 +71,7 @@ export async function readRows(
 const TYPES_OF_BEGINNING =
   'Only the beginning shows which columns have numbers. To have all rows looked at first, import a file, not a pipe.';
 
-/** Leaves out a last character of which `head` has only the first bytes. */
+/** Decodes `head`, omitting a final character that is cut off. */
 async function textOf(head: Buffer, isWhole: boolean, encoding: string): Promise<string> {
   const pieces: string[] = [];
   for await (const piece of decoded([head], encoding)) pieces.push(piece);

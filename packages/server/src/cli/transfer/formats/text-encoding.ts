@@ -18,14 +18,15 @@ export const SOME_ENCODINGS =
   'windows-1252, windows-1250, windows-1251, cp850, macintosh, shift_jis, gbk, big5, euc-kr';
 
 /**
- * Like browsers, read these as Windows-1252: it has all their characters, and files labelled so nearly always use it.
+ * These encodings are read as Windows-1252, as browsers do: it has all their characters, and files
+ * with these labels nearly always use it.
  */
 const READ_AS_WINDOWS_1252 = /^(ascii|us-ascii|ansi|latin-?1|iso-?8859-?1)$/i;
 
 /**
- * The encoding of a file that begins with `head`: the one of its byte-order mark, else `asked`, else UTF-16 if every
- * second byte is zero, else UTF-8.
- * @throws SettingError if `asked` is unknown
+ * Detects the encoding of a file that starts with `head`: from its byte-order mark, else `requested`,
+ * else UTF-16 if every second byte is zero, else UTF-8.
+ * @throws SettingError if `requested` is unknown
  */
 export function encodingOf(head: Buffer, requested: string | undefined): string {
   const wanted = requested !== undefined && READ_AS_WINDOWS_1252.test(requested) ? 'windows-1252' : requested;
@@ -39,10 +40,7 @@ export function encodingOf(head: Buffer, requested: string | undefined): string 
   return marked?.[0] ?? wanted ?? utf16WithoutMark(head) ?? 'utf-8';
 }
 
-/**
- * Detects UTF-16 without a byte-order mark: texts in all languages have line ends, spaces and separators, whose upper
- * byte is zero.
- */
+/** Detects UTF-16 without a byte-order mark: text in any language has line breaks, spaces and separators, whose high byte is zero. */
 function utf16WithoutMark(head: Buffer): string | undefined {
   const zeros = [0, 0];
   for (let at = 0; at < head.length; at++) if (head[at] === 0) zeros[at % 2]!++;

@@ -1,3 +1,5 @@
+// Diagnoses encoding problems in imported text.
+
 import { isUtf8 } from 'node:buffer';
 import iconv from 'iconv-lite';
 import { INTO_IMPORT } from '../import-command.ts';
@@ -17,8 +19,8 @@ export function unreadableText(text: string): string | undefined {
 }
 
 /**
- * Names the first line of `head` that is not in `encoding`, and suggests another encoding. `undefined` if all lines are
- * valid, or if most letters beyond ASCII are: then only single rows are damaged.
+ * Reports the first line of `head` that is not valid in `encoding`, and suggests another encoding. Returns `undefined` if all
+ * lines are valid, or if most non-ASCII characters are valid, in which case only individual rows are corrupt.
  */
 export function wrongEncoding(head: Buffer, text: string, encoding: string): string | undefined {
   const unreadable = text.split(UNREADABLE).length - 1;
@@ -35,7 +37,10 @@ export function wrongEncoding(head: Buffer, text: string, encoding: string): str
   );
 }
 
-/** Text in another encoding is practically never valid UTF-8 if it has letters beyond ASCII. */
+/**
+ * Whether a file that is read in another encoding is probably UTF-8. Text with non-ASCII characters in
+ * another encoding is practically never valid UTF-8.
+ */
 export function isProbablyUtf8(head: Buffer, encoding: string): boolean {
   return !/^u(tf|cs)/i.test(encoding) && isUtf8(head) && head.some((byte) => byte > 0x7f);
 }

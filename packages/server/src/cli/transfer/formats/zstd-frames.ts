@@ -1,12 +1,12 @@
-/** The first four bytes of a frame, and of the 16 kinds of frames that have no content (RFC 8878, 3.1). */
+/** The magic numbers of a zstd frame, and of the 16 kinds of skippable frames, which have no content (RFC 8878, 3.1). */
 const MAGIC = 0xfd2fb528;
 const SKIPPABLE_MAGIC = 0x184d2a50;
-/** A block of this type has one byte, which is repeated. */
+/** The RLE block type: the block holds one byte, which is repeated. */
 const REPEATED_BYTE = 1;
 
 /**
- * Passes on data of zstd so that each frame ends a piece, and throws as a decoder would if the last frame is incomplete.
- * The decoders of Node 22 and 24 drop what follows a frame in the same piece, and accept a frame whose end is missing.
+ * Re-chunks zstd data so that every frame ends at a chunk boundary, and throws as a decoder would if the last frame is
+ * incomplete. The decoders of Node.js 22 and 24 drop data that follows a frame in the same chunk, and accept a truncated frame.
  */
 export async function* splitAtFrames(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
   const frames = new FrameEnds();
@@ -21,7 +21,7 @@ export async function* splitAtFrames(pieces: AsyncIterable<Uint8Array>): AsyncGe
 
 class FrameEnds {
   #fields: Generator<number, void, number> | undefined;
-  /** How many bytes of the current field are still to come, and the first four of those that have come. */
+  /** How many bytes of the current field remain, and the first four bytes of the field that were read. */
   #left = 0;
   #head: number[] = [];
 
@@ -29,7 +29,7 @@ class FrameEnds {
     return this.#fields !== undefined;
   }
 
-  /** Reads a piece up to the end of the current frame, and returns how many bytes that is. */
+  /** Consumes a chunk up to the end of the current frame, and returns the number of bytes consumed. */
   take(piece: Uint8Array): number {
     this.#fields ??= fieldsOfFrame();
     for (let at = 0; ; ) {
@@ -49,7 +49,7 @@ class FrameEnds {
   }
 }
 
-/** Yields the length of each field of one frame, and gets back the number in it. */
+/** Yields the length of each field of one frame, and receives the field's numeric value in return. */
 function* fieldsOfFrame(): Generator<number, void, number> {
   const magic = yield 4;
   if (magic >>> 4 === SKIPPABLE_MAGIC >>> 4) {

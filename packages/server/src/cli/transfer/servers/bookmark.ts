@@ -7,12 +7,12 @@ export interface ImportCheckpoint {
   readonly written: number;
 }
 
-/** A file in the working folder that says how far an import has come, so that the same command goes on from there. */
+/** A checkpoint file in the working directory that records an import's progress, so that rerunning the same command resumes from there. */
 export class Bookmark {
   readonly name: string;
   readonly #path: string;
 
-  /** `what` names the source and the target. */
+  /** `what` identifies the source and the target. */
   constructor(directory: string, what: readonly string[]) {
     this.name = `meridian-import-${createHash('sha256').update(JSON.stringify(what)).digest('hex').slice(0, 12)}.json`;
     this.#path = join(directory, this.name);
@@ -27,7 +27,7 @@ export class Bookmark {
     }
   }
 
-  /** Returns whether it could. Without the file, an import that stops only has to begin again. */
+  /** Returns whether the write succeeded. Without the file, an interrupted import merely has to start over. */
   write(reached: ImportCheckpoint): boolean {
     try {
       writeFileSync(`${this.#path}.partial`, JSON.stringify(reached), { mode: 0o600 });
@@ -38,7 +38,7 @@ export class Bookmark {
     }
   }
 
-  /** Writes keys into a file beside the bookmark, each as a JSON string on a line. Returns its name, if it could. */
+  /** Writes keys to a file next to the bookmark, one JSON string per line. Returns the file's name, or `undefined` on failure. */
   writeKeyList(keys: readonly string[]): string | undefined {
     const named = (path: string): string => path.replace(/\.json$/, '.keys');
     try {

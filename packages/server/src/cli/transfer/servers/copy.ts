@@ -1,3 +1,5 @@
+// Copies keys from a Redis or etcd server into Meridian, and compares both sides afterwards.
+
 import type { MeridianClient } from '@meridian/client/client';
 import type { BatchResult } from '@meridian/client/types';
 import { withRetries } from '../../../bulk/retry-policy.ts';
@@ -10,7 +12,7 @@ import type { OtherRegion } from './other-regions.ts';
 import type { ServerSource, SourceItem } from './server-source.ts';
 import { KeyExamples } from './survey.ts';
 
-/** Pages whose writes may be under way while the next is read. */
+/** How many parts of pages may still be in flight while the next part is read. */
 const PARTS_AHEAD = 2;
 const LISTED_AT_ONCE = 1_000;
 
@@ -23,8 +25,8 @@ export interface CopyContext {
 }
 
 /**
- * Copies the keys from a place on. `onPage` is called when all keys before a place are written. Returns the keys that nodes have refused,
- * by the reason.
+ * Copies the keys, starting at the cursor `from`. `onPage` is called with a cursor once all keys before
+ * it are written. Returns the keys that nodes rejected, grouped by error code.
  */
 export async function copy(
   copying: CopyContext,
@@ -35,7 +37,7 @@ export async function copy(
   const rejected = new Map<string, KeyExamples>();
   const send = async ({ rows }: ImportChunk): Promise<void> => {
     for (const { row, code, detail, isTemporary } of await sendChunk(client, rows, sending)) {
-      // Otherwise the place would move past a key that a later try could write.
+      // Otherwise the cursor would advance past a key that a retry could write.
       if (isTemporary || code === 'QUOTA_EXCEEDED') throw new Error(`${code}: ${detail}`);
       rejected.set(code, rejected.get(code) ?? new KeyExamples());
       rejected.get(code)?.add(row.key);
@@ -60,7 +62,7 @@ export interface SourceComparison {
   readonly onlyHere: readonly string[];
 }
 
-/** Reads both sides again, and waits for the other regions to have what this one has. */
+/** Re-reads both sides, and waits until the other regions have caught up with this region. */
 export async function compare(copying: CopyContext, onProgress: (compared: number) => void): Promise<SourceComparison> {
   const { source, client, regions, prefix, sending } = copying;
   const differing = new KeyExamples();
@@ -96,7 +98,7 @@ export async function compare(copying: CopyContext, onProgress: (compared: numbe
   return { compared, differing, onlyHere: (await keysInMeridian(copying, false)).keys };
 }
 
-/** Meridian's keys under the prefix that the source has too, or those that it does not have. `of` counts both kinds. */
+/** Meridian's keys under the prefix that the source also has (if `isInSource`), or that it lacks. `of` counts both kinds. */
 export async function keysInMeridian(
   { source, client, prefix, sending }: CopyContext,
   isInSource: boolean,
@@ -137,9 +139,9 @@ async function inChunks(
   if (stop) throw stop.error;
 }
 
-/** Lets a few pieces of work go on while the next is prepared. */
+/** A pipeline that keeps a few tasks in flight while the next task is prepared. */
 class TaskPipeline {
-  /** Each resolves once its piece and all earlier ones are done. */
+  /** Each promise resolves once its task and all earlier tasks are done. */
   readonly #done: Promise<unknown>[] = [];
 
   async add(work: Promise<void>): Promise<void> {
@@ -152,7 +154,7 @@ class TaskPipeline {
   }
 
   #follow(done: Promise<unknown>): void {
-    // A failure is thrown when its turn comes.
+    // Suppress the unhandled rejection. A failure is thrown when this promise is awaited.
     done.catch(() => undefined);
     this.#done.push(done);
   }

@@ -19,13 +19,16 @@ const FORM =
   'expected etcd://[user:password@]host[:port][?prefix=TEXT], or etcds:// with TLS and the parameters sslrootcert, sslcert and sslkey';
 const PARAMETERS = ['prefix', 'sslrootcert', 'sslcert', 'sslkey'];
 const WAIT_MS = 30_000;
-/** etcd limits a page by keys, and not by bytes. So pages begin small, and grow while their values are small. */
+/** etcd limits a page by key count, not by bytes. Pages therefore start small, and grow while their values are small. */
 const PAGE = { keysMin: 8, keysMax: 2_000, bytes: 4 * 1024 * 1024 };
 const LEASES_AT_ONCE = 32;
-/** As a key, the first of all. As the end of a range, beyond the last. */
+/** As a key, this is the smallest key. As a range end, it means unbounded. */
 const ZERO = Buffer.of(0);
 
-/** Keys and values are base64, and 64-bit numbers are texts. Fields with their default are left out. */
+/**
+ * A key-value pair from the gateway. Keys and values are base64, and 64-bit numbers are strings.
+ * Fields with their default value are omitted.
+ */
 interface Pair {
   readonly key: string;
   readonly value?: string;
@@ -139,7 +142,7 @@ export class EtcdSource implements ServerSource {
     }
   }
 
-  /** When each lease ends. Those that have ended are left out. */
+  /** The expiry time of each lease. Expired leases are omitted. */
   async #leaseExpiries(leases: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const ends = new Map<string, number>();
     const ask = async (lease: string): Promise<void> => {
@@ -151,7 +154,7 @@ export class EtcdSource implements ServerSource {
     return ends;
   }
 
-  /** It logs in when it has no token, or when the token has ended. */
+  /** Calls the gateway. Authenticates first if there is no token, and again if the token has expired. */
   async #call<Result>(path: string, body: object): Promise<Result> {
     const { username, password } = this.#url;
     for (let tries = 0; ; tries++) {
@@ -189,7 +192,7 @@ export class EtcdSource implements ServerSource {
   }
 }
 
-/** Why an answer is none of the gateway. */
+/** Explains a response that is not a regular gateway response. */
 function explainResponse(status: number, body: string): string {
   if (/CommonName/.test(body))
     return 'its gateway accepts no client certificate with a common name (CN) once etcd has users. Use one without, and log in with a password';
@@ -198,7 +201,7 @@ function explainResponse(status: number, body: string): string {
   return `it responds with status ${status}, unlike etcd 3.4 or later`;
 }
 
-/** The first key after all that begin with the prefix. It is UTF-8, so its last byte is not 0xff. */
+/** The smallest key after all keys with the prefix. The prefix is UTF-8, so its last byte is not 0xff. */
 function endOf(prefix: Buffer): Buffer {
   return prefix.length === 0 ? ZERO : Buffer.from(prefix.with(-1, (prefix.at(-1) as number) + 1));
 }

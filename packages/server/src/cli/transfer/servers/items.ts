@@ -1,3 +1,5 @@
+// Converts keys read from a source server into import rows, and compares them with Meridian's values.
+
 import { isUtf8 } from 'node:buffer';
 import { parseJson } from '@meridian/client/parse-json';
 import type { BatchResult } from '@meridian/client/types';
@@ -6,12 +8,12 @@ import { quotedOfBinary } from '@meridian/core/record/values/collection-text';
 import type { ImportRow } from '../row.ts';
 import type { Content, SourceItem } from './server-source.ts';
 
-/** As the port for Redis stores a string. */
+/** The media type with which the Redis front end stores a string. */
 const TEXT_MEDIA = 'text/plain;charset=utf-8';
-/** The source tells the time that is left, so each reading gives a slightly different end. */
+/** The source reports the remaining TTL, so each read yields a slightly different expiry time. */
 const EXPIRY_TOLERANCE_MS = 5_000;
 
-/** One write of the whole key. */
+/** Builds the row that writes the whole key in one operation. */
 export function rowOfItem({ name, content, expiresAtMs }: SourceItem, prefix: string): ImportRow {
   const key = prefix + name.toString();
   const ttl =
@@ -42,7 +44,7 @@ function objectText(content: Exclude<Content, { type: 'string' }>): string {
   return `{${entries.join(',')}}`;
 }
 
-/** Whether Meridian's answer to a read shows the same value and end. A key that is about to expire may be gone. */
+/** Whether Meridian's read result has the same value and expiry time. A key that is about to expire may be missing. */
 export function isSame(
   { content, expiresAtMs }: SourceItem,
   { status, value, encoding, contentType, expiresAt }: BatchResult,

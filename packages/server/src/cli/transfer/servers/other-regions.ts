@@ -1,14 +1,14 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { errorLine } from '../../failure-text.ts';
 
-/** A region counts as behind once nothing that is awaited has arrived there for so long. */
+/** A region counts as behind if none of the awaited items has arrived there for this long. */
 const STALL_TIMEOUT_MS = 30_000;
 const POLL_MS = 250;
 
-/** Another region than the one that takes the import. Its client reads only what has arrived there. */
+/** A region other than the one that receives the import. Its client reads only what has been replicated there. */
 export class OtherRegion {
   readonly name: string;
-  /** Why it cannot be said to have the import. It is asked no more then. */
+  /** Why the region cannot be confirmed to have the import. Once this is set, the region is not queried again. */
   problem: string | undefined;
   readonly #client: MeridianClient;
   readonly #pause: (ms: number) => Promise<unknown>;
@@ -20,7 +20,7 @@ export class OtherRegion {
     this.#pause = pause;
   }
 
-  /** Waits for as long as some of these arrive. `missing` says which of them the region lacks. */
+  /** Waits for the items to be replicated, as long as there is progress. `missing` returns the items that the region lacks. */
   async waitUntilReplicated<Awaited>(
     all: readonly Awaited[],
     missing: (client: MeridianClient, some: readonly Awaited[]) => Promise<readonly Awaited[]>,

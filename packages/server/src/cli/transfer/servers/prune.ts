@@ -5,7 +5,7 @@ import type { CopyContext } from './copy.ts';
 
 const BATCH_SIZE = 1_000;
 
-/** Deletes keys, and waits until the other regions lack them too. */
+/** Deletes keys, and waits until the deletes have been replicated to the other regions. */
 export async function prune(
   { client, regions, sending }: CopyContext,
   keys: readonly string[],

@@ -10,10 +10,13 @@ import { CommandFailure, EXIT } from '../../exit-codes.ts';
 const WAIT_MS = 30_000;
 
 export interface RedisSourceConnection {
-  /** Without the login. */
+  /** The server's address, without credentials. */
   readonly name: string;
   readonly database: number;
-  /** Strings come back as buffers. Commands that are sent together share a round trip. @throws CommandFailure */
+  /**
+   * Strings are returned as buffers. Commands that are sent together share a round trip.
+   * @throws CommandFailure
+   */
   send<Reply>(...words: readonly (string | Buffer)[]): Promise<Reply>;
   close(): void;
 }
@@ -36,10 +39,10 @@ export async function connectToRedis(
   const options = standaloneOptions({ ...settings, password, tls });
   const client = createClient({
     ...options,
-    // Old servers do not know CLIENT SETINFO.
+    // Old servers do not support CLIENT SETINFO.
     disableClientInfo: true,
     commandsQueueMaxLength: 0,
-    // The timeout counts only while no byte arrives, and pings keep an idle connection busy.
+    // The timeout counts only while no data arrives, and pings keep an idle connection active.
     socket: { ...options.socket, reconnectStrategy: false, connectTimeout: WAIT_MS, socketTimeout: WAIT_MS },
   }).on('error', () => {});
   const close = (): void => {

@@ -14,16 +14,19 @@ import {
 const SCAN_COUNT = '1000';
 /** How much is read from the server at a time. */
 const PART_BYTES = 16 * 1024 * 1024;
-/** Assumed for each entry of a hash or set, if the server does not tell its size. */
+/** The assumed size of each hash or set entry, if the server does not report the key's size. */
 const ENTRY_BYTES = 256;
-/** The server's figure includes its own overhead, so only a key that is this many times too large is surely too large. */
+/**
+ * The size that the server reports includes its own overhead, so a key is certainly too large only if
+ * it exceeds the limit by this factor.
+ */
 const OVERHEAD_MAX = 2;
 const SIZE_COMMANDS: Readonly<Record<string, string>> = { string: 'STRLEN', hash: 'HLEN', set: 'SCARD' };
 const TYPE_NAMES: Readonly<Record<string, string>> = { list: 'lists', zset: 'sorted sets', stream: 'streams' };
-/** How the string of a HyperLogLog begins: a mark, its encoding (dense or sparse), and three unused bytes. */
+/** The start of a HyperLogLog string: a magic marker, its encoding (dense or sparse), and three unused bytes. */
 const HYPERLOGLOG_STARTS = ['HYLL\x00\0\0\0', 'HYLL\x01\0\0\0'];
 const HYPERLOGLOG_HEADER_BYTES = 16;
-/** Nothing tells a bitmap from another string, so only the counts of these commands show that there are some. */
+/** A bitmap cannot be distinguished from other strings, so only the call counts of these commands reveal that bitmaps exist. */
 const BITMAP_COMMANDS = ['setbit', 'getbit', 'bitcount', 'bitpos', 'bitop', 'bitfield', 'bitfield_ro'];
 
 interface MeasuredKey extends ScannedKey {
@@ -31,20 +34,20 @@ interface MeasuredKey extends ScannedKey {
   readonly bytes: number;
 }
 
-/** Reads one database of a Redis server with `SCAN`, so that the server goes on serving. */
+/** Reads one database of a Redis server with `SCAN`, so that the server keeps serving. */
 export class RedisSource implements ServerSource {
   readonly name: string;
   readonly identity: string;
-  /** Whether the server has dropped keys to make room. */
+  /** Whether the server has evicted keys to free memory. */
   readonly hasEvicted: boolean;
   readonly #redis: RedisSourceConnection;
   readonly #rules: ImportRules;
   readonly #info: ReadonlyMap<string, string>;
-  /** As `scan` has found it. It says how many strings one `MGET` may ask for. */
+  /** The size of the largest string that `scan` found. It determines how many strings one `MGET` may request. */
   #stringBytesMax = 0;
   #supportsMemoryUsage = true;
   #supportsGetRange = true;
-  /** Without `INFO`, this shows only when a command is refused. */
+  /** Without `INFO`, cluster mode is detected only when a command is rejected. */
   #isCluster: boolean;
   #mayHaveFieldTtls: boolean;
 
@@ -53,7 +56,7 @@ export class RedisSource implements ServerSource {
     this.#rules = rules;
     this.#info = new Map(Array.from(info.matchAll(/^(\w+):(.*?)\r?$/gm), ([, name = '', value = '']) => [name, value]));
     this.#isCluster = this.#info.get('cluster_enabled') === '1';
-    // Redis 7.4 and Valkey 9 count the hashes that have them.
+    // Redis 7.4 and Valkey 9 count the hashes that have field TTLs.
     const counts = this.#info.get(`db${redis.database}`);
     this.#mayHaveFieldTtls = counts === undefined || /(?:subexpiry|volatile_items)=[1-9]/.test(counts);
     this.name = redis.name;
@@ -62,11 +65,11 @@ export class RedisSource implements ServerSource {
   }
 
   static async open(redis: RedisSourceConnection, rules: ImportRules): Promise<RedisSource> {
-    // Some users may not send INFO. They only miss the notes.
+    // Some users lack permission for INFO. They only miss the notices.
     const asked = [redis.send('INFO'), redis.send('INFO', 'commandstats')];
     const sections = await Promise.all(asked.map((reply) => reply.catch(() => '')));
     const source = new RedisSource(redis, rules, sections.join('\n'));
-    // A replica of a cluster would otherwise redirect every read. Other servers do not need it, and may refuse it.
+    // Without READONLY, a cluster replica would redirect every read. Other servers do not need it, and may reject it.
     const needsReadOnly = source.#isCluster && source.#info.get('role') === 'slave';
     if (needsReadOnly) await redis.send('READONLY');
     else if (source.#info.size === 0) await redis.send('READONLY').catch(() => undefined);
@@ -105,7 +108,7 @@ export class RedisSource implements ServerSource {
   }
 
   async has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
-    // In a cluster, a key of another server is answered with an error.
+    // In a cluster, a key that belongs to another server gets an error reply.
     const isThere = (name: Buffer) =>
       this.#redis.send<number>('EXISTS', name).catch(fallbackOnError(/: MOVED /, undefined));
     return (await Promise.all(names.map(isThere))).map((count) => (count === undefined ? undefined : count > 0));
@@ -179,7 +182,7 @@ export class RedisSource implements ServerSource {
     });
   }
 
-  /** Small strings need no measuring: `MGET` answers with nothing for any other type. A cluster takes no `MGET` across its slots. */
+  /** Small strings need no size check: `MGET` returns nil for any other type. A cluster rejects an `MGET` across slots. */
   async *#partsOf(names: readonly Buffer[]): AsyncIterable<readonly SourceItem[]> {
     let rest = names;
     const bytesMax = Math.min(PART_BYTES / names.length, this.#rules.valueBytesMax);
@@ -205,7 +208,7 @@ export class RedisSource implements ServerSource {
     }
   }
 
-  /** One command reads a whole key. It returns none if the key is gone, or has changed its type. */
+  /** Reads a whole key with one command. Returns no item if the key is gone, or has changed its type. */
   async #readOne({ name, type }: MeasuredKey): Promise<readonly SourceItem[]> {
     const command = type === 'string' ? 'GET' : type === 'hash' ? 'HGETALL' : 'SMEMBERS';
     const reply = await this.#redis

@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { MeridianError } from '@meridian/core/base/errors';
 import { checkKey } from '../../../admission/check-key.ts';
 
-/** A key of the source, and why it cannot move, if it cannot. */
+/** A key of the source, and the reason why it cannot be migrated, if any. */
 export interface ScannedKey {
   readonly name: Buffer;
   readonly obstacle: string | undefined;
@@ -13,7 +13,7 @@ export type Content =
   | { readonly type: 'hash'; readonly entries: readonly (readonly [name: Buffer, value: Buffer])[] }
   | { readonly type: 'set'; readonly members: readonly Buffer[] };
 
-/** A whole key, as it was at one moment. */
+/** A snapshot of one whole key. */
 export interface SourceItem {
   readonly name: Buffer;
   readonly content: Content;
@@ -23,29 +23,35 @@ export interface SourceItem {
 export interface SourcePage {
   /** Each part takes a bounded amount of memory. */
   readonly parts: AsyncIterable<readonly SourceItem[]> | readonly (readonly SourceItem[])[];
-  /** Where to go on after this page. `undefined` after the last. */
+  /** The cursor from which to continue after this page. `undefined` after the last page. */
   readonly next: string | undefined;
 }
 
-/** A running server of another store. It is only read. A key that exists all the time is in the pages at least once. */
+/**
+ * A running server of another database, used as a read-only import source. A key that exists
+ * throughout the import appears in the pages at least once.
+ */
 export interface ServerSource {
   /** For messages, without a password. */
   readonly name: string;
-  /** A place is valid only as long as this stays the same. */
+  /** A cursor is valid only as long as this identity is unchanged. */
   readonly identity: string;
-  /** What the user should know before the data moves. It is complete after `scan`. */
+  /** Notices that the user should see before the migration. Complete only after `scan`. */
   notes(): readonly string[];
-  /** Goes through all keys without reading their values. */
+  /** Iterates over all keys without reading their values. */
   scan(): AsyncIterable<readonly ScannedKey[]>;
-  /** Reads the keys that can move, from a place that an earlier page has named. */
+  /** Reads the keys that can be migrated, starting at a cursor from an earlier page. */
   read(from: string | undefined): AsyncIterable<SourcePage>;
-  /** Which of these sorted keys it has. `undefined` for a key outside of what is copied, such as that of another server of its cluster. */
+  /**
+   * Which of these sorted keys the source has. `undefined` for a key outside the copied range, such as a
+   * key on another server of its cluster.
+   */
   has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]>;
   close(): void;
 }
 
 export interface ImportRules {
-  /** It goes before each key. */
+  /** Prepended to each key. */
   readonly prefix: string;
   readonly valueBytesMax: number;
 }

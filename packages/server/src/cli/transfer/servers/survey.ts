@@ -1,10 +1,12 @@
+// Surveys the keys of a source server before an import, to find those that cannot be migrated.
+
 import { countText } from '@meridian/client/reports/figures';
 import type { ServerSource } from './server-source.ts';
 
 const EXAMPLES_MAX = 3;
 const EXAMPLE_LENGTH_MAX = 60;
 
-/** Keys with something in common, and a few of their names. */
+/** Counts the keys of one category, and keeps a few of their names as examples. */
 export class KeyExamples {
   count = 0;
   readonly names: string[] = [];
@@ -20,7 +22,7 @@ export class KeyExamples {
     if (this.names.length < EXAMPLES_MAX) this.names.push(name.toString().slice(0, EXAMPLE_LENGTH_MAX));
   }
 
-  /** `what` is said of several keys, as in "are lists". */
+  /** `what` is a plural predicate, such as "are lists". */
   line(what: string): string {
     const names = this.names.map((name) => JSON.stringify(name)).join(', ');
     return `Keys that ${what}: ${countText(this.count)} (${names}${this.count > this.names.length ? ', …' : ''})`;
@@ -30,9 +32,9 @@ export class KeyExamples {
 export interface SourceSurvey {
   readonly keys: number;
   readonly unmovable: number;
-  /** A line for each kind of key that cannot move. */
+  /** One line per category of keys that cannot be migrated. */
   readonly obstacles: readonly string[];
-  /** Whether it has looked at all keys. */
+  /** Whether all keys were scanned. */
   readonly isComplete: boolean;
 }
 

@@ -11,44 +11,50 @@ import {
 import { PlainRequest, PlainRequestParser } from './plain-request.ts';
 import { PlainResponse } from './plain-response.ts';
 
-/** A client that sends head and body in two packets sends the second one at once. A slower request is given to Node's server. */
+/**
+ * How long to wait for the rest of a body. A client that sends head and body in two packets sends the
+ * second immediately. A slower request is handed to Node's server.
+ */
 const BODY_WAIT_MS = 100;
 /**
- * How much is read while an answer is being made. Reading goes on so that this server notices when the client closes its
- * side.
+ * How much input is read ahead while a response is being produced. Reading continues so that this
+ * server detects when the client closes its side.
  */
 const AHEAD_BYTES_MAX = 64 * 1024;
 /**
- * `Keep-Alive` announces a timeout this much shorter, so that no client sends a request just as its connection closes. Node
- * does the same.
+ * `Keep-Alive` advertises a timeout that is this much shorter than the real one, so that no client
+ * sends a request just as its connection closes. Node.js does the same.
  */
 const IDLE_GRACE_MS = 1_000;
-/** The start of requests that change nothing. */
+/** Matches the start of read-only requests. */
 const READS = /^(?:GET|HEAD) /;
 
 export interface PlainHandling {
-  /** Called for each new connection, which it may close. */
+  /** Called for each new connection. It may close the connection. */
   readonly admit: (connection: PlainConnection, socket: Socket) => void;
   readonly handle: (request: PlainRequest, response: PlainResponse) => void;
-  /** Whether `PlainResponse` can send the answer to this request. Otherwise Node's server handles it. */
+  /** Whether `PlainResponse` can send the response to this request. Otherwise Node's server handles it. */
   readonly isPlain: (request: PlainRequest) => boolean;
   /** How long a new connection may take to send its first request. */
   readonly headersTimeoutMs: number;
   /** How long a connection may be idle between requests. */
   readonly idleTimeoutMs: number;
-  /** How long a client may receive nothing of an answer before its connection closes. */
+  /** How long a client may read nothing of a response before its connection is closed. */
   readonly stallTimeoutMs: number;
-  /** How long an answer may take to begin after the client has closed its side. */
+  /** How long a response may take to start after the client has closed its side. */
   readonly leftTimeoutMs: number;
 }
 
 /**
- * Paths whose answers are sent as a whole: all except watches, and the documentation pages, which Fastify streams from files. Unusual
- * spellings do not match, because the router decodes a path and may find one of these.
+ * Paths whose responses are not streamed: all except watches, and the documentation pages, which Fastify streams from files.
+ * Unusual spellings do not match, because the router decodes a path and may resolve it to a streamed route.
  */
 const NON_STREAMING_PATHS = /^\/(?!docs\b|watch\b|namespaces\/[^/]*\/[w%])[a-z.]+(?:[/?]|$)/;
 
-/** Decides which requests this reader answers. It leaves those that need CORS headers to Node's server, and all once the node stops. */
+/**
+ * Decides which requests this reader handles. Requests that need CORS headers go to Node's server, as
+ * do all requests once the node is stopping.
+ */
 export function plainRequestFilter(server: {
   readonly isStopping: boolean;
   readonly corsOrigins: readonly unknown[];
@@ -60,9 +66,9 @@ export function plainRequestFilter(server: {
 }
 
 /**
- * Reads plain requests from a connection, one after the other. At the first input that is not a plain request, the
- * connection goes to Node's server for good, with all input that is not answered yet. So this class needs no error handling
- * for bad requests.
+ * A fast HTTP reader for one connection. It sequentially reads *plain* requests: strictly well-formed requests that are delimited
+ * by `Content-Length` alone. At the first input that is not a plain request, the connection is permanently handed to Node's
+ * server, with all input that has no response yet. This class therefore needs no error handling for bad requests.
  */
 export class PlainConnection {
   readonly #socket: Socket;
@@ -77,9 +83,9 @@ export class PlainConnection {
   #bodyTimer: NodeJS.Timeout | undefined;
   #response: PlainResponse | undefined;
   #hasBegun = false;
-  /** What `bytesMovedOn` was at the last `watch`. */
+  /** The value of `bytesTransferred` at the last `watch`. */
   #bytesMoved = 0;
-  /** For how long that has been the same. */
+  /** How long that value has been unchanged. */
   #inactiveMs = 0;
   /** The client has closed its side. */
   #isHalfClosed = false;
@@ -90,7 +96,7 @@ export class PlainConnection {
     this.#handling = handling;
     this.#toNode = toNode;
     this.#requests = new PlainRequestParser(socket);
-    // The readable stream of a socket takes more time for a small request than everything else together, so it is left out.
+    // For a small request, a socket's readable stream takes more time than everything else together, so it is bypassed.
     interceptInput(socket, this.#take);
     socket.setTimeout(handling.headersTimeoutMs);
     socket.on('timeout', this.#onTimeout);
@@ -106,7 +112,7 @@ export class PlainConnection {
     return this.#socket.remoteAddress ?? '';
   }
 
-  /** For how long the connection has had no request, or 0 while it has one. Also works after Node's server has taken over. */
+  /** How long the connection has had no request, or 0 while it has one. Also works after Node's server has taken over. */
   get idleMs(): number {
     const socket = this.#socket;
     const isUsed = currentResponse(socket) !== undefined || this.#inputBytes > 0 || socket.writableLength > 0;
@@ -122,9 +128,9 @@ export class PlainConnection {
   }
 
   /**
-   * Closes the connection if it has been idle for too long, or if the client receives nothing of an answer. Must be called every
-   * `intervalMs`, also after Node's server has taken over. A socket timeout would restart with every read and write, which takes 2 % of
-   * the time of a small read, and notices a client that does not receive only after twice its time.
+   * Closes the connection if it has been idle for too long, or if the client has stopped reading a response. Must be called every
+   * `intervalMs`, even after Node's server has taken over. A socket timeout would restart with every read and write, which takes
+   * 2 % of the time of a small read, and would detect a stalled client only after twice its duration.
    */
   watch(intervalMs: number): void {
     const socket = this.#socket;
@@ -139,7 +145,7 @@ export class PlainConnection {
     }
   }
 
-  /** Returns whether the socket should go on reading. `null` is the end. */
+  /** Returns whether the socket should continue reading. `null` marks the end. */
   readonly #take = (part: Buffer | null): boolean => {
     if (part === null) return this.#end();
     this.#input.push(part);
@@ -158,7 +164,7 @@ export class PlainConnection {
     const input = this.#joined();
     const request = this.#requests.read(input);
     if (this.#isHalfClosed && !READS.test(input.toString('latin1', 0, 5))) {
-      // The client may have given up and sent this write to another node. Reads are still answered.
+      // The client may have given up and sent this write to another node. Reads are still served.
       this.#socket.destroySoon();
     } else if (request instanceof PlainRequest && this.#handling.isPlain(request)) {
       this.#input = [];
@@ -180,7 +186,7 @@ export class PlainConnection {
   readonly #onResponseEnd = (): void => {
     const socket = this.#socket;
     if (!this.#response?.shouldKeepAlive) socket.destroySoon();
-    // A client that does not receive its answers gets no more of them.
+    // Backpressure: a client that is not reading its responses gets no more until the socket drains.
     else if (socket.writableNeedDrain) socket.once('drain', this.#next);
     else this.#next();
   };
@@ -229,7 +235,7 @@ export class PlainConnection {
   }
 
   readonly #onTimeout = (): void => {
-    // If an answer is still being made, the client is waiting for this node, not the other way round.
+    // If a response is still being produced, the client is waiting for this node, not the other way round.
     if (!this.#response || this.#response.headersSent) this.#socket.destroy();
   };
 }

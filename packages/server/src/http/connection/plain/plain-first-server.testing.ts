@@ -20,7 +20,7 @@ export interface Started {
   stop(): Promise<void>;
 }
 
-/** Starts a server that passes each request with its body to `answer`, whether it is plain or Node's. */
+/** Starts a server that passes each request with its body to `result`, whether it is plain or Node's. */
 export async function startPlainFirst(result: Result, handling: Partial<PlainHandling> = {}): Promise<Started> {
   const server = new PlainFirstServer({ keepAliveTimeout: LONG_MS }, (request, response) => {
     let body = '';

@@ -2,19 +2,19 @@ import type { Socket } from 'node:net';
 import { Server } from '../node-http.ts';
 import { PlainConnection, type PlainHandling } from './plain-connection.ts';
 
-/** How often to look for connections that have been idle for too long. */
+/** How often to check for connections that have been idle for too long. */
 const WATCH_MS = 250;
 
 /**
- * Node's HTTP server, which gets only the connections whose requests are not plain. `PlainConnection` answers plain requests in
- * half of the processor time (docs/decisions/own-http-reader.md).
+ * Node's HTTP server with a fast path in front. `PlainConnection` handles plain (simple, strictly well-formed) requests in half
+ * the CPU time (docs/decisions/own-http-reader.md), and Node's server gets only the connections with other requests.
  */
 export class PlainFirstServer extends Server {
   readonly #plain = new Set<PlainConnection>();
 
   /**
-   * Must be called once, before the server listens and after all listeners for `connection` are added. These get only the
-   * connections that go to Node's server.
+   * Must be called once, before the server listens and after all `connection` listeners have been added.
+   * Those listeners then receive only the connections that are handed to Node's server.
    */
   handlePlainRequests(handling: PlainHandling): void {
     const listeners = this.listeners('connection');

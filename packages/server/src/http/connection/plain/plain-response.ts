@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { STATUS_CODES } from '../node-http.ts';
 import type { PlainRequest } from './plain-request.ts';
 
-/** Statuses of answers without a body (RFC 9110, 15.3.5 and 15.4.5). */
+/** Statuses of responses without a body (RFC 9110, 15.3.5 and 15.4.5). */
 const BODILESS: ReadonlySet<number> = new Set([204, 304]);
 
 const STATUS_LINES = new Map(
@@ -12,7 +12,7 @@ const STATUS_LINES = new Map(
 let dateSecond = -1;
 let date = '';
 
-/** A time in the format of the header `Date`, such as `Mon, 23 Nov 2026 03:00:00 GMT`. The text is built once a second. */
+/** Formats a time for the `Date` header, such as `Mon, 23 Nov 2026 03:00:00 GMT`. The text is cached per second. */
 export function dateText(timeMs: number): string {
   const second = Math.floor(timeMs / 1000);
   if (second !== dateSecond) {
@@ -22,10 +22,10 @@ export function dateText(timeMs: number): string {
   return date;
 }
 
-/** The answer to a plain request, with the part of Node's `ServerResponse` that the router and the routes use. */
+/** The response to a plain (fast-path) request, with the subset of Node's `ServerResponse` that the router and the routes use. */
 export class PlainResponse extends EventEmitter {
   readonly req: PlainRequest;
-  /** If `false`, the connection closes after this answer. */
+  /** If `false`, the connection closes after this response. */
   shouldKeepAlive: boolean;
   statusCode = 200;
   headersSent = false;
@@ -37,7 +37,7 @@ export class PlainResponse extends EventEmitter {
   readonly #keepAliveSeconds: number;
   readonly #onEnd: () => void;
 
-  /** `onEnd` is called when the whole answer has been written to the socket. */
+  /** `onEnd` is called when the whole response has been written to the socket. */
   constructor(req: PlainRequest, keepAliveSeconds: number, onEnd: () => void) {
     super();
     this.req = req;
@@ -48,10 +48,9 @@ export class PlainResponse extends EventEmitter {
   }
 
   /**
-   * Writes a whole answer at once, with the same bytes as `writeHead` and `end`.
-   *
-   * @param body binary text; `headers` must have its length
-   * @param date the time in the form of the header `Date`
+   * Writes a whole response in one call, with the same bytes as `writeHead` and `end`.
+   * @param body binary text (one character per byte); `headers` must include its length
+   * @param date the time in the format of the `Date` header
    */
   writeWhole(status: number, headers: string, body: string, date: string): void {
     const head = this.#headOf(status, headers + this.extraHeaders, date);

@@ -1,4 +1,5 @@
-// A batch that the client has made of separate calls. Each result must tell what the response to its call would have.
+// Automatic batches, which the client assembles from separate calls. Each result must contain what the
+// response to the separate call would have contained.
 
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -7,12 +8,12 @@ import { type BatchContext, performAll } from './batch-operations.ts';
 import { failed, type Result } from './batch-results.ts';
 import type { SentOperation } from './operations.ts';
 
-/** Reads are given up once others of their batch have ended, and then none has for this long. */
+/** Unfinished reads are abandoned once some reads of their batch have finished, and no further read has finished for this long. */
 const STALLED_MS = 50;
 
 /**
- * Strong calls need their own ids and retries. Reads of other regions would take several round trips, because a batch runs only a few at
- * once until it knows their sizes.
+ * Checks that a batch may be automatic. Strong calls need their own ids and retries. Reads from other regions would take
+ * several round trips, because a batch runs only a few reads concurrently until their sizes are known.
  * @throws INVALID_BODY
  */
 export function checkAutomatic({ mode, placement }: Namespace, region: string, isOfReads: boolean): void {
@@ -21,7 +22,7 @@ export function checkAutomatic({ mode, placement }: Namespace, region: string, i
     throw invalidBody('"automatic" reads need a replica in this region. Send them singly.');
 }
 
-/** Like `performAll`, but a read of a slow key does not hold back the others. It gets the status 408, and the client repeats it. */
+/** Like `performAll`, but the read of a slow key does not delay the others. That read gets status 408, and the client retries it. */
 export async function performReads(
   batch: BatchContext,
   operations: readonly SentOperation[],

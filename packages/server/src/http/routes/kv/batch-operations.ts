@@ -1,3 +1,5 @@
+// Executes the operations of a batch, and collects their results.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 import { KeyMap } from '@meridian/core/base/key-map';
@@ -28,7 +30,7 @@ import { failed, noRoom, notFound, type Result, resultOfWrite } from './batch-re
 import { editOfOperation, type SentOperation, statusText } from './operations.ts';
 import { ResultLookup, type WriteCalls } from './result-of.ts';
 
-/** What the operations of one batch share. */
+/** The state shared by all operations of one batch. */
 export interface BatchContext {
   readonly http: HttpContext;
   readonly service: Service;
@@ -36,17 +38,17 @@ export interface BatchContext {
   readonly writes: WriteCalls;
   readonly writeId?: WriteId | undefined;
   readonly reads: BatchReads;
-  /** No operation begins later, in terms of `performance.now()`. */
+  /** The deadline for starting an operation, in terms of `performance.now()`. */
   readonly beginsUntilMs: number;
-  /** The same, from the start of the batch. */
+  /** The same deadline, relative to the start of the batch. */
   readonly beginsWithinMs: number;
-  /** Set if the batch fails as a whole. Its results then do not count. */
+  /** Set if the batch fails as a whole. Its results are then discarded. */
   failure?: MeridianError;
 }
 
 /**
- * Operations on the same key run in order, and each continues the session of the last successful one before it. The writes of keys that
- * come only once go to the node together, as runs.
+ * Operations on the same key run in order, and each continues the session of the last successful operation before
+ * it. Writes to keys that occur only once are passed to the node in groups, called runs.
  */
 export async function performAll(
   batch: BatchContext,
@@ -58,7 +60,7 @@ export async function performAll(
   return results;
 }
 
-/** Begins all operations, and pauses after large values with `yield`. `results` is complete once the returned promises have resolved. */
+/** Starts all operations, and pauses with `yield` after large values. `results` is complete once the returned promises have resolved. */
 function* beginAll(
   batch: BatchContext,
   operations: readonly SentOperation[],
@@ -97,7 +99,7 @@ function* beginAll(
   return running;
 }
 
-/** The operations of a key that comes several times. */
+/** The sequence of operations on a key that occurs several times in the batch. */
 interface Chain {
   last: Promise<unknown> | undefined;
   seen: WithSession | undefined;
@@ -126,18 +128,18 @@ function performInOrder(
   return chain.last;
 }
 
-/** A write that is ready for the node. `at` is its place in the batch. */
+/** A write that is ready to be passed to the node. `at` is its index in the batch. */
 interface PlannedWrite extends KeyMutation {
   readonly at: number;
 }
 
-/** A read, or a write that was refused before it reached the node. */
+/** A finished read, or a write that was rejected before it reached the node. */
 interface FinishedOperation {
   readonly at: number;
   readonly result: Result;
 }
 
-/** Never throws or rejects. */
+/** Performs a read, or prepares a write. Never throws or rejects. */
 function plan(
   batch: BatchContext,
   operation: SentOperation,
@@ -203,15 +205,16 @@ async function performRun(
     });
   } catch (thrown) {
     if (thrown instanceof ReusedWriteId) batch.failure = thrown;
-    // An error of a lookup says nothing about the write, so it must not appear as the write's result.
+    // A failed lookup says nothing about the original write, so its error must not appear as the write's result.
     if (writes instanceof ResultLookup) batch.failure ??= new UnknownWrite();
     for (const { at } of run) results[at] ??= failed(http, thrown, options);
   }
 }
 
 /**
- * Refuses to begin an operation too late. The client may have given up on the batch and written the key again, and a delayed
- * write would replace the newer value. @throws SHUTTING_DOWN, RATE_LIMITED
+ * Rejects an operation that would start too late. The client may have given up on the batch and
+ * written the key again, and a delayed write would replace the newer value.
+ * @throws SHUTTING_DOWN, RATE_LIMITED
  */
 function checkTime({ http, beginsUntilMs, beginsWithinMs: batchTimeoutMs }: BatchContext): void {
   if (http.isStopping) throw new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was done.');

@@ -6,7 +6,7 @@ import type { RequestOptions } from '../../../node/service/request.ts';
 import { jsonStringLength } from '../../json/text.ts';
 import { overruledText } from '../../response/envelope.ts';
 
-/** How many reads of a batch run at the same time: at first, and when its values have turned out to be small. */
+/** The concurrency of a batch's reads: the initial limit, and the limit once its values have proved small. */
 const READS_MIN = 8;
 const READS_MAX = 32;
 const QUOTES = 2;
@@ -15,30 +15,31 @@ type Read = (hooks: Pick<RequestOptions, 'onDecompress' | 'onSmallRead'>) => Key
 type Found = KeyReadResult | undefined;
 
 /**
- * Runs the reads of one batch, whose values share the space in the answer. When a value does not fit any more, no further
- * ones are read. The size of a value is unknown until it is read, so few reads run at first, and more after each small
- * value. A read that the node knows to be small does not count, so a batch of such reads takes one round trip to other regions.
+ * Runs the reads of one batch, whose values share the response's size limit. Once a value does not fit, no further values are
+ * read. A value's size is unknown until it is read, so concurrency starts low and grows after each small value. A read that the
+ * node knows to be small does not count toward the concurrency limit, so a batch of such reads takes one round trip to other
+ * regions.
  */
 export class BatchReads {
   readonly #bytesMax: number;
   #admit: (bytes: number) => void;
-  /** Reads of the node's own store do not wait, so other requests need a turn between them. */
+  /** Reads from the local store are synchronous, so the queue yields to other requests between them. */
   readonly #queue = new WorkQueue();
   #bytes = 0;
-  /** Of values that are being decompressed or measured. */
+  /** The size of the values that are being decompressed or measured. */
   #heldBytes = 0;
   #isFull = false;
   #running = 0;
   #runningMax = READS_MIN;
   #waiting: (() => void)[] = [];
 
-  /** `admit` gets the bytes of all values so far, and throws if the node has no room for them. */
+  /** `admit` receives the total size of all values so far, and throws if the node has no memory for them. */
   constructor(bytesMax: number, admit: (bytes: number) => void) {
     this.#admit = admit;
     this.#bytesMax = bytesMax;
   }
 
-  /** The result of `read`, or `undefined` if it does not fit into the answer of the batch. Then `read` may never be called. */
+  /** The result of `read`, or `undefined` if it does not fit in the batch response. In that case `read` may never be called. */
   get(read: Read): Found | Promise<Found> {
     if (this.#isFull) return undefined;
     if (this.#running >= this.#runningMax)
@@ -68,7 +69,7 @@ export class BatchReads {
       const admitted = (known: number): Found => (this.#admits(known) ? result : undefined);
       return bytes instanceof Promise ? bytes.then(admitted) : admitted(bytes);
     };
-    // Reads of the node's own store need no promise, which would cost as much as the read.
+    // Reads from the local store avoid a promise, which would cost as much as the read itself.
     let found: Found | Promise<Found>;
     try {
       const result = this.#queue.call(() =>
@@ -84,7 +85,7 @@ export class BatchReads {
     return found;
   }
 
-  /** For a response that does not wait for all reads. No further one begins or takes memory. */
+  /** Called if the response does not wait for all reads. No further read starts or reserves memory. */
   close(): void {
     this.#isFull = true;
     this.#admit = () => undefined;
@@ -92,7 +93,7 @@ export class BatchReads {
   }
 
   #admits(bytes: number): boolean {
-    // Small enough that `READS_MAX` values of this size fit into the answer.
+    // Small enough that `READS_MAX` values of this size fit in the response.
     const isSmall = bytes * READS_MAX <= this.#bytesMax;
     this.#runningMax = isSmall ? Math.min(this.#runningMax + 1, READS_MAX) : READS_MIN;
     if (this.#bytes + bytes > this.#bytesMax) {
@@ -112,11 +113,11 @@ export class BatchReads {
 }
 
 /**
- * The size of the values in an envelope, without writing it. In a conflict the envelope has the winner twice. Counts no further
- * when it is above `bytesMax`.
+ * The size of the values in an envelope, computed without rendering it. In a conflict, the envelope
+ * contains the winner twice. Stops counting above `bytesMax`.
  */
 function* bytesInEnvelope(values: readonly SeenValue[], bytesMax: number): Coroutine<number> {
-  // No form is shorter than the value, and to measure a text means to read all of it.
+  // No encoding is shorter than the raw value, and measuring text requires scanning all of it.
   const plainBytes = plainBytesOf(values);
   if (plainBytes > bytesMax) return plainBytes;
   let bytes = values.length > 1 ? yield* bytesInJson(values[0] as SeenValue) : 0;

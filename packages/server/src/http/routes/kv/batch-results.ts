@@ -1,3 +1,5 @@
+// Renders the results of a batch's operations, and the body of the batch response.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { KeyMutation, KeyWriteResult, ResultHead, WithSession } from '../../../node/service/key-values.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
@@ -8,11 +10,11 @@ import { keyNotFound, versionText, writtenText } from '../../response/envelope.t
 import { publicError, renderProblem } from '../../response/problem.ts';
 import { statusText } from './operations.ts';
 
-/** The answer to one operation: its JSON, and the session after it, if it has shown the client anything. */
+/** The result of one operation: its JSON, and the resulting session if the operation has revealed any data to the client. */
 export interface Result {
   readonly body: JsonWriter;
   readonly seen?: WithSession | undefined;
-  /** What the headers of a single request's response would be made of, and whether they would include `ETag`. */
+  /** The data for the headers that the response to a separate request would have, and whether they would include `ETag`. */
   readonly head?: ResultHead;
   readonly hasTag?: boolean;
 }
@@ -37,12 +39,12 @@ function written(key: string, writeResult: KeyWriteResult): Result {
   return { body, seen: writeResult.head, head: writeResult.head, hasTag: true };
 }
 
-/** Has the context of the deletion, which the next write needs to replace it. */
+/** A not-found result. It includes the context of the deletion, which the next write needs in order to supersede the deletion. */
 export function notFound(key: string, head: ResultHead, options: RequestOptions): Result {
   return { body: problemText(keyNotFound({ key, context: head.context }), options.requestId), seen: head, head };
 }
 
-/** Returns the old session token: the client has not seen this value. */
+/** The result of a read that does not fit in the response. It keeps the old session token, because the client has not seen this value. */
 export function noRoom(http: HttpContext, key: string, options: RequestOptions): Result {
   const bytesMax = batchResponseBytesMax(http.limits.valueBytesMax);
   const error = new MeridianError(
@@ -83,7 +85,7 @@ export function bodyOf(results: readonly Result[]): JsonWriter {
   return whole;
 }
 
-/** For an automatic batch, whose results also say what the headers of single responses would. */
+/** The response body of an automatic batch, whose results also contain what the headers of separate responses would. */
 export function bodyWithHeads(results: readonly Result[], ownRegion: string): JsonWriter {
   const whole = new JsonWriter();
   whole.ascii('{"results":[');

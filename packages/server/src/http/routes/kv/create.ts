@@ -1,3 +1,5 @@
+// `POST /kv/`: creates a value for a key that has none.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
@@ -59,7 +61,7 @@ async function create(
   reply: FastifyReply,
   writes: WriteCalls,
 ): Promise<void> {
-  // The parser leaves `value` as the bytes that were sent, which no schema can express.
+  // The parser leaves `value` as raw bytes, which no schema can express.
   const { key, ...envelope } = request.body as SentEnvelope & { key: string };
   checkKey(key);
   const { conditions, ...options } = writeOptionsOf(http, request, writeIdOf(http, request));

@@ -1,3 +1,5 @@
+// `DELETE /kv/?prefix=`: deletes all keys with a prefix, page by page.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type Static, Type } from 'typebox';
@@ -61,7 +63,7 @@ async function deletePrefix(
   reply: FastifyReply,
 ): Promise<void> {
   const { prefix, limit = Infinity, dryRun } = request.query;
-  // Shells send this for a variable without a value.
+  // An empty prefix is what a shell sends for an unset variable.
   if (prefix === '')
     throw new MeridianError(
       'INVALID_PARAMETER',
@@ -83,7 +85,7 @@ async function deletePrefix(
   try {
     do {
       if (http.isStopping) throw new MeridianError('SHUTTING_DOWN', 'This node is stopping.');
-      // The request was counted as one operation when it came.
+      // The request was already counted as one operation on arrival.
       if (page) countOperations(http, service, options, page.deleted);
       const range = { prefix, cursor: page?.cursor, limit: Math.min(LIST_LIMIT_MAX, limit - deleted) };
       page = await pageOf({ ...range, withBodies: false });
@@ -97,7 +99,10 @@ async function deletePrefix(
   send(http, reply.raw, 200, headers, JSON.stringify({ deleted, more: page.cursor !== undefined }));
 }
 
-/** A `limit` in the body is ignored only if the query has one too, or asks for a dry run. @throws INVALID_BODY */
+/**
+ * Rejects a `limit` in the body, unless the query also has a limit or requests a dry run.
+ * @throws INVALID_BODY
+ */
 function rejectMisplacedLimit({ body, query }: FastifyRequest): void {
   const { limit, dryRun } = query as Static<typeof DeleteQuery>;
   if (limit || dryRun || !(body as { limit?: unknown } | null | undefined)?.limit) return;
@@ -105,7 +110,7 @@ function rejectMisplacedLimit({ body, query }: FastifyRequest): void {
   throw new UnknownNameError({ kind: 'field', name: 'limit', known: [], problem }, [inQuery(namesIn(DeleteQuery))]);
 }
 
-/** The same error, which also says how many keys were deleted before. */
+/** The same error, extended with the number of keys deleted before it. */
 function afterDeleting(deleted: number, thrown: unknown): unknown {
   if (deleted === 0 || !(thrown instanceof MeridianError)) return thrown;
   const detail = `${thrown.message} ${deleted} keys were deleted before. Send the request again to delete the rest.`;

@@ -1,3 +1,5 @@
+// `DELETE /kv/{key}`: deletes a value.
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { App, HttpContext } from '../../http-context.ts';
 import { contextOf, keyOf, namespaceOf, overwriteOptionsOf } from '../../request/call.ts';

@@ -1,13 +1,15 @@
+// The schemas of the fields of a partial update.
+
 import { Type } from 'typebox';
 import { model, nullable, Ttl } from '../schemas.ts';
 
-/** JavaScript and many JSON parsers round whole numbers beyond these bounds. */
+/** JavaScript and many JSON parsers round integers beyond these bounds. */
 const SafeInteger = (description: string) =>
   Type.Integer({ minimum: Number.MIN_SAFE_INTEGER, maximum: Number.MAX_SAFE_INTEGER, description });
 
 /**
- * Schemas of changes in place, in requests and in batches. An increment and a merge reach validation as the bytes that were sent, which
- * pass as an object. `editOf` checks what is in them.
+ * Schemas of partial updates, in single requests and in batches. An increment or a merge reaches
+ * validation as raw bytes, which pass as an object. `editOf` validates their content.
  */
 export const Increment = Type.Union(
   [

@@ -1,3 +1,5 @@
+// `GET /kv/{key}`: reads a value as an envelope or as raw bytes, with support for conditional requests and long polls.
+
 import { namesTag, namesVersion, rawTag, tagsIn, versionTagOf } from '@meridian/core/base/entity-tags';
 import { MeridianError } from '@meridian/core/base/errors';
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
@@ -61,10 +63,10 @@ const ReadQuery = strictObject({
   ),
 });
 
-/** A browser must neither guess the type of a raw value nor run it. */
+/** A browser must neither sniff the content type of a raw value nor execute it. */
 const RAW_POLICY = "Content-Security-Policy: sandbox; default-src 'none'\r\n";
 const VARY = 'Vary: Accept, Accept-Encoding\r\n';
-/** A read that waits compares each answer with so many tags of `If-None-Match`. */
+/** A long poll compares each result with at most this many tags from `If-None-Match`. */
 const TAGS_MAX = 8;
 const ETAG = /^ETag: "(.*)"\r$/m;
 
@@ -158,7 +160,7 @@ function sendReadResult(
   result: LongPollResult,
 ): void | Promise<void> {
   if (result.isBehind) {
-    // The client keeps what it has, and so gets neither the tag nor the context of the older version.
+    // The client keeps its newer version, so it gets neither the ETag nor the context of the older version.
     const [known = ''] = tagsIn(request.headers['if-none-match'] ?? '');
     const { session, receipt } = result.head;
     const headers = headersWithoutBody(request, known) + VARY + keyHeaders(request, { session, receipt });
@@ -175,7 +177,7 @@ function sendReadResult(
   const { plainBytes } = winner;
   let deliver = sendBody;
   if (isUnchanged(request, result, etag)) {
-    // A 304 needs the `Vary` and the `ETag` of the full answer (RFC 9110, 15.4.5).
+    // A 304 needs the `Vary` and the `ETag` of the full response (RFC 9110, 15.4.5).
     const sendUnchanged = (tag: string): void =>
       send(http, reply.raw, 304, headersWithoutBody(request, tag) + VARY + keyHeaders(request, head));
     const known = plainBytes === undefined ? evidentTag(http, request, etag) : `${etag}-zstd`;
@@ -197,8 +199,9 @@ function sendReadResult(
 }
 
 /**
- * The tag of the full answer, if the request shows it: the client takes no coding, or has this version in the one that it likes best.
- * Otherwise the tag depends on whether compression pays, which only an attempt shows.
+ * The ETag of the full response, if the request alone determines it: the client accepts no
+ * compression, or already has this version in its preferred encoding. Otherwise the ETag depends on
+ * whether compression is worthwhile, which is known only after compressing.
  */
 function evidentTag({ compressor }: HttpContext, { headers }: FastifyRequest, etag: string): string | undefined {
   const accept = headers['accept-encoding'];
@@ -213,7 +216,7 @@ function formOf({ query, headers }: FastifyRequest, contentType: string): Return
   return raw === 'false' ? wantedForm(headers.accept, contentType) : 'bytes';
 }
 
-/** Raw bytes show the winner of a conflict only, so the next write must not replace the other values. */
+/** A raw response contains only the winner of a conflict, so its context must not let the next write replace the other values. */
 function headOfWinner(head: ResultHead, { context }: SeenValue): ResultHead {
   return context === undefined ? head : { context, etag: head.etag, session: head.session, receipt: head.receipt };
 }

@@ -1,3 +1,5 @@
+// `GET /kv/`: lists keys in order, one page per request.
+
 import type { FastifyReply } from 'fastify';
 import { type Static, Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';
@@ -93,7 +95,7 @@ async function list(
   for (const name of ['prefix', 'start', 'end'] as const) checkBound(name, query[name] ?? '');
   const range = {
     prefix: query.prefix ?? '',
-    // HTML forms also send empty fields. Nothing sorts before an empty `end`, so it cannot be meant as a limit.
+    // HTML forms also send empty fields. Nothing sorts before an empty `end`, so it cannot be meant as a bound.
     start: query.start === '' ? undefined : query.start,
     end: query.end === '' ? undefined : query.end,
     isReverse: query.reverse ?? false,

@@ -36,7 +36,7 @@ export const Results = Type.Array(Result, {
     'on its own.',
 });
 
-/** The amount that an increment adds if it does not give one. */
+/** The amount that an increment adds if none is specified. */
 const ONE = Buffer.from('1');
 
 /**

@@ -1,3 +1,5 @@
+// `PATCH /kv/{key}`: applies a partial update, which is an increment, a merge or a TTL change.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { Edit } from '@meridian/core/record/edits/edit';
@@ -124,7 +126,7 @@ async function patch(
   const checked = editOf(sentEditOf(request), http.limits.valueBytesMax);
   const edit = checked instanceof Promise ? await checked : checked;
   if (!options.rejectsOverlap) rejectContext(request, edit);
-  // Programs may send `refuse` with every write, and releases up to 0.5.0 ignored it beside an increment or a TTL.
+  // Programs may send `refuse` with every write, and releases up to 0.5.0 ignored it for an increment or a TTL change.
   const isChecked = options.rejectsOverlap === true ? edit.kind === 'merge' : options.rejectsOverlap;
   const result = await (isChecked
     ? editIfUnchanged(writes, request, edit, options)
@@ -152,7 +154,10 @@ async function editIfUnchanged(
   return resultOf(outcome as Outcome<KeyWriteResult>);
 }
 
-/** The change in the body, with the options of the query. A merge patch has no other place for them. @throws INVALID_PARAMETER */
+/**
+ * The update in the body, combined with the options in the query. A merge patch has no other place for options.
+ * @throws INVALID_PARAMETER
+ */
 function sentEditOf({ body, query }: FastifyRequest): CheckedEdit {
   const sent: CheckedEdit = Buffer.isBuffer(body) ? { merge: body } : ((body as CheckedEdit | undefined) ?? {});
   const { create, ttl } = query as { create?: boolean; ttl?: number | 'null' };
@@ -173,8 +178,9 @@ function agreed<Value>(parameter: string, inQuery: Value | undefined, inBody: Va
 }
 
 /**
- * Some programs send the context of their last read with every write. That does no harm to an increment or a TTL, which never
- * replace what others have written. A merge does, and its writer may rely on the context to prevent that.
+ * Rejects a merge that has a context. Some programs send the context of their last read with every write.
+ * That is harmless for an increment or a TTL change, which never replace other writes. A merge does replace
+ * them, and its writer may be relying on the context to prevent that.
  */
 function rejectContext(request: FastifyRequest, { kind }: Edit): void {
   if (kind !== 'merge' || contextOf(request) === undefined) return;

@@ -1,3 +1,5 @@
+// `PUT /kv/{key}`: creates or replaces a value, sent as an envelope or as raw bytes.
+
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { FastifyReply } from 'fastify';
@@ -81,7 +83,7 @@ async function put(http: HttpContext, request: Request, reply: FastifyReply, wri
   const key = keyOf(request);
   const options = overwriteOptionsOf(http, request);
   const namespace = namespaceOf(request);
-  // The server would store a part as the whole value (RFC 9110, 14.5).
+  // Otherwise the server would store partial content as the whole value (RFC 9110, 14.5).
   if (request.headers['content-range'] !== undefined)
     throw new MeridianError(
       'INVALID_REQUEST',

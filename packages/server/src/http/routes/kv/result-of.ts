@@ -1,4 +1,4 @@
-// Under `/result-of`, a client repeats a write to ask for its result (docs/internals/retries.md).
+// Under `/result-of`, a client resends a write to look up its result (docs/internals/retries.md).
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { RESULT_OF } from '@meridian/core/base/write-id';
@@ -23,8 +23,9 @@ type Writes<Schema> = (
 ) => Promise<void>;
 
 /**
- * Declares the route of a write that can have an id, and its twin under `/result-of`. The handler must write only through `writes`, which
- * for the twin cannot apply anything. Stripping the prefix before the router would instead expose every route.
+ * Declares the route of a write that can have an id, and the matching lookup route under `/result-of`.
+ * The handler must write only through `writes`, which cannot apply anything in the lookup route.
+ * Stripping the prefix before the router instead would expose every route.
  */
 export function writeRoute<Schema extends FastifySchema>(
   app: App,
@@ -44,7 +45,7 @@ export function writeRoute<Schema extends FastifySchema>(
   });
 }
 
-/** Returns what each call returned when the node first got it. */
+/** Returns the result that each call had when the node first received it. */
 export class ResultLookup implements WriteCalls {
   readonly #service: Pick<KeyValueService, 'resultsOf'>;
   readonly #reply: FastifyReply;
@@ -77,7 +78,7 @@ export class ResultLookup implements WriteCalls {
 
   async writeEach(namespace: string, mutations: readonly KeyMutation[], options: RequestOptions) {
     const outcomes = await this.#service.resultsOf(namespace, mutations, options);
-    // That write was not looked up, and the client may have had the permission when it sent it.
+    // A denied write was not looked up, and the client may have had the permission when it sent the original.
     const denial = outcomes.find(isDenial);
     if (denial) throw denial;
     this.#hasFound = true;
@@ -85,7 +86,7 @@ export class ResultLookup implements WriteCalls {
     return outcomes;
   }
 
-  /** Tells the client that the response is that of its write, and not one to the lookup itself. */
+  /** Marks the response as the replayed response to the original write, rather than a response to the lookup itself. */
   markReplayed(): void {
     addHeader(this.#reply.raw, 'Meridian-Replayed', '1');
   }

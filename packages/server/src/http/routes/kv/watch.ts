@@ -1,3 +1,5 @@
+// `GET /watch`: streams the changes to a key or a prefix as server-sent events.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyReply } from 'fastify';
 import { type Static, Type } from 'typebox';

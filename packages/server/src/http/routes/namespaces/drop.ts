@@ -36,7 +36,7 @@ const RestoreBody = strictModel('RestoreOptions', {
   ),
 });
 
-/** Drops and restores namespaces. */
+/** Declares the routes that drop and restore namespaces. */
 export function dropRoutes(app: App, http: HttpContext): void {
   jsonRoute(app, http, {
     method: 'DELETE',

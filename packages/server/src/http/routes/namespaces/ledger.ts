@@ -1,3 +1,5 @@
+// The routes that list and restore a key's ledger entries: values that lost a conflict under last writer wins.
+
 import { Type } from 'typebox';
 import { checkKey } from '../../../admission/check-key.ts';
 import type { App, HttpContext } from '../../http-context.ts';

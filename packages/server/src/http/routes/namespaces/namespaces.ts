@@ -1,3 +1,5 @@
+// The routes that list, read, create and change namespaces.
+
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
 import type { FastifyRequest } from 'fastify';

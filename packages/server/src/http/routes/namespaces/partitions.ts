@@ -1,3 +1,5 @@
+// The route that lists the partitions that this node serves locally, so that clients can route requests without an extra hop.
+
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';
 import { namespaceOf } from '../../request/call.ts';
