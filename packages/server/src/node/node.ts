@@ -104,8 +104,8 @@ export class MeridianNode {
     await repair.corruptStore.beginBootstrap();
     await bootstrap.start();
     // A failure is tolerable: a failing store accepts no client writes either, and the job retries.
-    inBackground(context.log, 'noting that the store is new', this.#components.earlyWrites.recordWriter());
-    inBackground(context.log, 'noting that the repaired store needs a new backup', repair.backUpRepairedStore());
+    inBackground(context.log, 'recording that the store is new', this.#components.earlyWrites.recordWriter());
+    inBackground(context.log, 'recording that the repaired store needs a new backup', repair.backUpRepairedStore());
     if (lifecycle.isStopping) return;
     lifecycle.startedAtMs = clock.monotonicMs();
     await context.links.open(peerMessages, (node) => sender.onRoom(node));
@@ -162,7 +162,7 @@ export class MeridianNode {
     const begun = context.bootstrap
       .begin(`the placement of ${namespace.name} has changed`)
       .then(() => replication.receiver.followAllAgain());
-    inBackground(context.log, 'filling', begun);
+    inBackground(context.log, 'bootstrapping', begun);
   }
 
   readonly #jobs = (): readonly JobStatus[] =>

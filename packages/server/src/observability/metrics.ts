@@ -29,7 +29,7 @@ export class Metrics {
   ): void {
     const add = (name: string, help: string, read: (now: NodeMetricsSnapshot) => number): void =>
       this.#readOne(name, help, () => read(metrics()));
-    add('reads_local_total', 'Reads answered from this store alone', (now) => now.readsLocal);
+    add('reads_local_total', 'Reads served from this store alone', (now) => now.readsLocal);
     add('reads_quorum_total', 'Reads of a majority', (now) => now.readsQuorum);
     add('read_repairs_total', 'Replicas repaired after a quorum read found them outdated', (now) => now.readRepairs);
     add('writes_passed_on_total', 'Writes forwarded to another node that holds the key', (now) => now.writesPassedOn);
@@ -39,7 +39,7 @@ export class Metrics {
       (now) => now.conflicts,
     );
     add('outcomes_unknown_total', 'Writes with an unknown outcome', (now) => now.outcomesUnknown);
-    add('reads_by_lease_total', 'Strong reads that this store has answered alone', (now) => now.readsByLease);
+    add('reads_by_lease_total', 'Strong reads that this store served alone', (now) => now.readsByLease);
     this.#readEach({
       name: 'leases_held',
       help: 'How many other stores have granted this one a lease, in a namespace with local reads',
@@ -70,7 +70,7 @@ export class Metrics {
       Number(now.isIncomplete),
     );
     add('open_losses', 'Losses of a majority of replicas that no operator has accepted yet', (now) => now.openLosses);
-    add('store_damaged', '1 while this store refuses requests because of damaged files', (now) =>
+    add('store_damaged', '1 while this store rejects requests because of corrupt files', (now) =>
       now.isCorrupt ? 1 : 0,
     );
     add('replication_rows_sent_total', 'Records sent to other stores', (now) => now.sender.rowsSent);
@@ -159,7 +159,7 @@ export class Metrics {
       read: () => metrics().namespacesWithoutBackup.map((namespace) => ({ labels: { namespace }, value: 1 })),
     });
     add('replication_inbox_bytes', 'Bytes received and not merged yet', (now) => now.receiver.inboxBytes);
-    add('calls_pending', 'Calls to peers that wait for an answer', (now) => now.callsPending);
+    add('calls_pending', 'Calls to peers that await a response', (now) => now.callsPending);
     add('store_sequence', 'The highest durable sequence of this store', (now) => now.sequence);
     add('store_filled', '1 once this store has all data that belongs to it', (now) => (now.isFilled ? 1 : 0));
     add(
@@ -179,11 +179,11 @@ export class Metrics {
     add('store_slow', '1 while its commits are much slower than those of the other stores', (now) =>
       Number(now.slow.disk),
     );
-    add('node_slow', '1 while this node answers most of its peers late', (now) => Number(now.slow.node));
+    add('node_slow', '1 while this node responds late to most of its peers', (now) => Number(now.slow.node));
     this.#peerGauge('link_unsteady', '1 while the link loses packets, or comes and goes', metrics, (peer) =>
       Number(metrics().slow.links.includes(peer.node)),
     );
-    this.#peerGauge('peer_reachable', '1 while the peer answers', metrics, (peer) => (peer.reachable ? 1 : 0));
+    this.#peerGauge('peer_reachable', '1 while the peer responds', metrics, (peer) => (peer.reachable ? 1 : 0));
     this.#peerGauge('peer_round_trip_ms', 'Round trip to the peer', metrics, (peer) => peer.rttMs);
     this.#peerGauge(
       'replication_lag_ms',
@@ -215,7 +215,7 @@ export class Metrics {
   watchRejections(read: () => Readonly<Record<string, number>>): void {
     this.#readEach({
       name: 'requests_refused_total',
-      help: 'Requests refused because a client has sent too many, or because the node had too many (nodeLoad)',
+      help: 'Requests rejected because a client has sent too many, or because the node had too many (nodeLoad)',
       labels: ['limit'],
       read: () => Object.entries(read()).map(([limit, value]) => ({ labels: { limit }, value })),
     });

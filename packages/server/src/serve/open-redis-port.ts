@@ -51,7 +51,7 @@ export async function openRedisPort(
     metrics: [
       {
         name: 'redis_refused_total',
-        help: 'Commands of Redis clients that were refused because they are not supported',
+        help: 'Commands of Redis clients that were rejected because they are not supported',
         labels: ['command'],
         read: () => [...server.frontEnd.refused].map(([command, value]) => ({ labels: { command }, value })),
       },

@@ -30,13 +30,13 @@ const fills = (gauge: string, result: string): Names => ({
   gauge,
   counter: 'cache_filled_keys_total',
   labels: { result },
-  help: 'Records sent to the cache after a read: kept, or refused because the cache had a newer one',
+  help: 'Records sent to the cache after a read: kept, or rejected because the cache had a newer one',
 });
 const writes = (gauge: string, result: string): Names => ({
   gauge,
   counter: 'cache_written_keys_total',
   labels: { result },
-  help: 'Keys written by this node: updated or removed in the cache, or missed because the cache did not answer',
+  help: 'Keys written by this node: updated or removed in the cache, or missed because the cache did not respond',
 });
 
 const COUNTERS: Readonly<Record<Counted, Names>> = {
@@ -47,7 +47,7 @@ const COUNTERS: Readonly<Record<Counted, Names>> = {
   savedReads: {
     gauge: 'cache_saved_reads',
     counter: 'cache_spared_reads_total',
-    help: 'Reads answered without a query to the database',
+    help: 'Reads served without a query to the database',
   },
   fills: fills('cache_fills', 'kept'),
   fillsRejected: fills('cache_fills_refused', 'refused'),

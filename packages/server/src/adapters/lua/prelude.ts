@@ -10,7 +10,7 @@ local resp, script = 2, nil
 
 local function raise(message) error({ err = message }) end
 
--- The shortest text that is read as the same number. The library would keep only 14 digits.
+-- Formats a number as the shortest text that parses back to it. The library would keep only 14 digits.
 local function digits(number)
   if number == floor(number) and number > -2^63 and number < 2^63 then return format32('%.0f', number + 0) end
   for precision = 15, 16 do
@@ -268,7 +268,7 @@ function encode(value, depth)
   else add(isResp3 and '_\r\n' or '$-1\r\n') end
 end
 
--- There is no library "debug", but "error" tells the line of any caller.
+-- The "debug" library is not loaded, but "error" reports the line of any caller.
 local function callerLine()
   for level = 3, 20 do
     local _, place = protected(error, '', level)
@@ -288,7 +288,7 @@ getmetatable(_G).__index = function(_, name)
   error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
 end
 
--- Returns why the source is no Lua, if it is none.
+-- Returns the syntax error of the source, if it has one.
 function __compile(source)
   local message
   script, message = loadstring(source, '@user_script')

@@ -25,7 +25,7 @@ const COUNTERS: Readonly<Record<keyof PostgresCounters, readonly [gauge: string,
   doubts: [
     'postgres_doubts',
     'postgres_unanswered_commits_total',
-    'Commits whose answer was lost, so that their outcome was looked up',
+    'Commits whose response was lost, so that their outcome was looked up',
   ],
   connections: ['postgres_connections', 'postgres_write_connections_total', 'Connections opened for transactions'],
   readsDisconnected: [

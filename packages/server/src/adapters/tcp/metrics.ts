@@ -84,7 +84,7 @@ export function peerMetrics(metrics: () => TcpMetrics): readonly AdapterMetric[]
     gauge: `peer_rejected_${reason.replaceAll('-', '_')}`,
     counter: 'peer_rejections_total',
     labels: { reason },
-    help: 'Connections refused or closed because of an error of the other side',
+    help: 'Connections rejected or closed because of an error by the remote side',
     read: () => metrics().rejected[reason],
   }));
   const saved = {

@@ -1,4 +1,4 @@
-// @peculiar/x509 requires this to be loaded first.
+// @peculiar/x509 requires reflect-metadata to be loaded first.
 import 'reflect-metadata';
 import { createPrivateKey, createPublicKey, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';

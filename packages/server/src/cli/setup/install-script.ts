@@ -30,7 +30,7 @@ const OUT_OF_REACH = /^(?:file:\/\/)?\/(home|root|run\/user|tmp|var\/tmp|usr|boo
 /** If a node started by the systemd unit cannot write a backup to this URL, returns the reason. */
 export function unreachableByUnit(url: string): string | undefined {
   const directory = OUT_OF_REACH.exec(url)?.[1];
-  return directory && `the systemd unit keeps a node from writing below /${directory}; use a folder below /mnt or /srv`;
+  return directory && `the systemd unit keeps a node from writing below /${directory}; use a directory below /mnt or /srv`;
 }
 
 /**
@@ -44,7 +44,7 @@ function backupDirectoriesText(urls: readonly string[]): string {
   if (directories.length === 0) return '';
   return `for folder in ${directories.map(shellWord).join(' ')}; do
   if [ ! -e "$folder" ] && install -d -o meridian -m 700 "$folder"; then
-    echo "Created $folder for backups. All machines must share this folder."
+    echo "Created $folder for backups. All machines must share this directory."
   fi
   runuser -u meridian -- test -w "$folder" || echo "Backups will fail until the user meridian can write to $folder." >&2
 done
@@ -121,7 +121,7 @@ done
 meridian --version >/dev/null || fail "Install Node and Meridian for all users first: npm install --global meridian-VERSION.tgz"
 for file in ${secrets}; do
   [ -n "$replace" ] || [ ! -e "$home/$file" ] || cmp -s "$file" "$home/$file" ||
-    fail "This machine has another $file than this folder, so nothing was changed. If the folder's is the right one, add --replace-secrets."
+    fail "The installed $file differs from the one in this directory, so nothing was changed. To replace the installed one, add --replace-secrets."
 done
 [ -z "$check" ] || exit 0
 

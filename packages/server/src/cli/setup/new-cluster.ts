@@ -79,7 +79,7 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingDi
     { path: NAMES.rootKey, text: authority.key, mode: 'secret' },
     {
       path: NAMES.settings,
-      text: `# With these settings, commands in this folder reach the cluster as its administrator.\n${settings}`,
+      text: `# With these settings, commands in this directory reach the cluster as its administrator.\n${settings}`,
     },
     ...(flags.backup === undefined ? [] : [{ path: NAMES.backupKey, text: `${identity}\n`, mode: 'secret' } as const]),
   ];

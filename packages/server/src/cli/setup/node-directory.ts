@@ -10,7 +10,7 @@ import { NAMES, type NewFile, type ReadInDirectory } from './new-files.ts';
 import { certificateFor, type Signer } from './node-certificate.ts';
 
 const [CERTIFICATE, KEY] = ['node.pem', 'node.key'];
-const FIRST_SETTINGS = '# The settings of `meridian serve` in this folder. `meridian serve --help` explains them.\n';
+const FIRST_SETTINGS = '# The settings of `meridian serve` in this directory. `meridian serve --help` explains them.\n';
 
 export interface Sources {
   readonly cluster: string;

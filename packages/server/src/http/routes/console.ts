@@ -61,7 +61,7 @@ export function consoleRoute(app: App, http: HttpContext): void {
 function readPage(origins: readonly string[]): Page {
   const built = FILES.map((file) => textOf(join(import.meta.dirname, file))).find((text) => text !== undefined);
   if (built === undefined)
-    throw new MeridianError('NO_SUCH_PATH', 'The console is not built. Run "npm run build" in the folder of Meridian.');
+    throw new MeridianError('NO_SUCH_PATH', 'The console is not built. Run "npm run build" in the Meridian checkout.');
   const html = built.replace('data-origins=""', `data-origins="${origins.join(' ')}"`);
   const etag = hashOf(html).slice(0, 22);
   return {

@@ -72,7 +72,7 @@ export class KeptRows {
     this.#storedAtMs = clock.monotonicMs();
     inBackground(
       log,
-      'noting the age of deleted records',
+      'recording the age of deleted records',
       store.setMetadataEntry(METADATA_NAME, JSON.stringify(this.#samples)),
     );
   }

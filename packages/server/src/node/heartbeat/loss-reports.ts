@@ -67,5 +67,5 @@ export function learnLosses({ losses, log }: Pick<NodeContext, 'losses' | 'log'>
     shutOut: fenced,
     isRollback: marks.includes(mark),
   }));
-  inBackground(log, 'noting a loss', losses.learn(lost));
+  inBackground(log, 'recording a loss', losses.learn(lost));
 }

@@ -121,7 +121,7 @@ export class Channels implements ChannelService {
     } catch (error) {
       if (!peers.isLive(peer) || (error instanceof MeridianError && error.code === 'SHUTTING_DOWN')) return [];
       if (!(error instanceof CallFailed)) throw error;
-      throw new MeridianError('REPLICA_UNAVAILABLE', `${peer.node} did not notify its subscribers in time. Try again.`);
+      throw new MeridianError('REPLICA_UNAVAILABLE', `${peer.node} did not report its subscriber counts in time. Try again.`);
     }
   }
 

@@ -246,7 +246,7 @@ export class StreamReceiver {
     // Send the request only once `recordSource` has recorded on disk whether the origin is itself fully bootstrapped. If that write fails,
     // `onTick` requests the stream again.
     const sent = recorded.then(() => this.#isFollowed(origin) && origin.stream === stream && send());
-    inBackground(log, 'noting which store is read', sent);
+    inBackground(log, 'recording the source store of a stream', sent);
   }
 
   /**
@@ -259,7 +259,7 @@ export class StreamReceiver {
       // Mark the peer as still bootstrapping, so that it is read again later. The check made when the stream was requested is not enough,
       // because the peer may have begun a new bootstrap since.
       const recorded = recordSource(this.#context.store, origin.storeId, false);
-      if (recorded) inBackground(this.#context.log, 'filling', recorded);
+      if (recorded) inBackground(this.#context.log, 'bootstrapping', recorded);
       return;
     }
     if (!wasReadIncomplete(this.#context.store, origin.storeId)) return;
@@ -271,7 +271,7 @@ export class StreamReceiver {
         this.#follow(peer);
       })
       .finally(() => this.#beingReset.delete(origin.storeId));
-    inBackground(this.#context.log, 'filling', reset);
+    inBackground(this.#context.log, 'bootstrapping', reset);
   }
 
   /**

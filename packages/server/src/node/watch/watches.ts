@@ -248,7 +248,7 @@ export class Watches implements WatchService {
     this.#watermarks.onTick();
     for (const feed of this.#feeds.values()) if (!this.#views.isCurrent(feed.view)) feed.end();
     if (this.#watcherLimit.taken > 0 && !this.#isTicking)
-      inBackground(this.#context.log, 'telling watchers of progress', this.#sendProgress());
+      inBackground(this.#context.log, 'sending progress to watchers', this.#sendProgress());
   }
 
   async #sendProgress(): Promise<void> {

@@ -186,7 +186,7 @@ function rejectContext(request: FastifyRequest, { kind }: Edit): void {
   if (kind !== 'merge' || contextOf(request) === undefined) return;
   throw new MeridianError(
     'INVALID_PARAMETER',
-    'A merge changes the value that the key has now, not the one that "Meridian-Context" stands for. Nothing was changed. To have it refused if the key was written since your read, add "Meridian-Overlap: refuse-all". In a strong namespace, "If-Match" makes sure that the value is still the one that you have read.',
+    'A merge changes the value that the key has now, not the one that "Meridian-Context" stands for. Nothing was changed. To have it rejected if the key was written since your read, add "Meridian-Overlap: refuse-all". In a strong namespace, "If-Match" makes sure that the value is still the one that you have read.',
     { parameter: 'Meridian-Context' },
   );
 }

@@ -240,9 +240,9 @@ export class StoreIdentity {
    */
   #recordHeldAtStart(): void {
     const { store, log } = this.#context;
-    if (this.#isVerified) inBackground(log, 'noting that the store is up to date', forgetHeldAtStart(store));
+    if (this.#isVerified) inBackground(log, 'recording that the store is up to date', forgetHeldAtStart(store));
     else if (this.#surelyHeldTo !== undefined)
-      inBackground(log, 'noting what the store held at its start', recordHeldAtStart(store, this.#surelyHeldTo));
+      inBackground(log, 'recording what the store held at its start', recordHeldAtStart(store, this.#surelyHeldTo));
   }
 
   /**
@@ -252,7 +252,7 @@ export class StoreIdentity {
    */
   #recordFile(): void {
     const { store, peers, log } = this.#context;
-    if (this.#isVerified && peers.count > 0) inBackground(log, 'noting the file of the store', recordFile(store));
+    if (this.#isVerified && peers.count > 0) inBackground(log, 'recording the file of the store', recordFile(store));
   }
 
   /** Detects lost writes, by comparing how many of this store's writes a peer has seen with how many the store holds. */

@@ -46,7 +46,7 @@ export class UnreplicatedValues {
     const written = this.#write(text).finally(() => {
       this.#isWriting = false;
     });
-    inBackground(log, 'noting unreplicated values', written);
+    inBackground(log, 'recording unreplicated values', written);
   }
 
   async #write(text: string): Promise<void> {

@@ -55,7 +55,7 @@ export class DurableGrantList {
     });
     inBackground(
       log,
-      'noting leases',
+      'recording leases',
       written.finally(() => {
         this.#isWriting = false;
       }),
